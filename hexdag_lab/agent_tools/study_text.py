@@ -16,7 +16,7 @@ from ..core.dag.code.source.text_nodes import own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import SOURCE
 from ..core.machine.explain.diffs import experiment_diff
-from ..core.machine.studies.control import describe_control
+from ..core.machine.studies.control import control_finding
 from ..core.machine.studies.evolve_studies import study_of
 from ..core.machine.studies.intervening import why_excluded
 from ..core.machine.studies.scope import chain, readable
@@ -109,7 +109,7 @@ def control_text(study: StudyState) -> str:
         return "not known yet"
     if study.control.outcome == "faithful":
         return "the unchanged code gives the run's results"
-    finding = framed_lines(describe_control(study).removeprefix("Control: "), CONTROL, INPUT)
+    finding = framed_lines(control_finding(study), CONTROL, INPUT)
     return f"{finding} {_ADVICE[study.control.outcome]}"
 
 

@@ -22,8 +22,7 @@ from ..core.machine.studies.evolve_studies import study_of
 from ..core.runs.experiment import BASELINE
 from ..core.runs.run import NodeState
 from ..lab.lab import connection_of
-from ..lab.study.cell_changes import cell_change
-from ..lab.study.changes import change_for
+from ..lab.study.builders import Submission
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from . import study_text
@@ -173,23 +172,11 @@ def _running(toolbox: Toolbox, study: Study, idea: Idea, base: Experiment) -> Ex
     state = study.feed.state
     queue = (study_of(state).experiments[id_] for id_ in study_of(state).queue)
     own = {state.dag.apply(one.change).digest: one.id for one in queue if one.by == toolbox.agent and not one.look}
-    if not own or not (idea.cells or idea.files if study.plan else idea.code or idea.params or idea.remove):
+    if not own:
         return None
-    code = {name: text.lstrip("\n") for name, text in (idea.code or {}).items()}
-    shipping = connection_of(toolbox.lab).shipping
+    submission = study.builder.check(Submission(idea.code, idea.cells, idea.files, idea.params, idea.remove or ()))
     with suppress(DagError):  # `submit` says what is wrong
-        if study.plan is not None:
-            change = cell_change(state, base.id, idea.cells or {}, idea.files or {})
-        else:
-            change = change_for(
-                state,
-                shipping,
-                by=toolbox.agent,
-                parent=base.id,
-                code=code,
-                params=idea.params or {},
-                remove=idea.remove or (),
-            )
+        change = study.builder.build(state, base.id, submission, toolbox.agent)
         if id_ := own.get(state.dag.apply(change).digest):
             return study.experiment(id_)
     return None

@@ -23,9 +23,10 @@ from ..core.dag.regions import changed_regions, files_of
 from ..core.machine.studies.requests import cannot_read
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.ballot import Choice
+from ..core.votes.caveat import Caveat, caveats_of
 from ..core.votes.file_plan import FilePlan, format_rows
 from ..core.votes.proposal import ProposalState
-from ..core.votes.study import PAUSES, UNLIMITED
+from ..core.votes.study import UNLIMITED
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.study.terms import StudyRequest
@@ -130,7 +131,7 @@ def _has_lab(store: str) -> bool:
     return True
 
 
-def print_plan(plan: FilePlan, request: FileRequest, agents: Sequence[Agent | str]) -> list[str]:
+def print_plan(plan: FilePlan, request: FileRequest, agents: Sequence[Agent | str]) -> list[Caveat]:
     """Print a plan with its agents, and what is known against them. Return all its warnings."""
     print(safe(f"{plan}\n{'Agents':<12}{listed([name_of(agent) for agent in agents]) or 'none'}"), flush=True)
     remarks: list[str] = []
@@ -141,7 +142,7 @@ def print_plan(plan: FilePlan, request: FileRequest, agents: Sequence[Agent | st
             remarks += function.warnings_for_file(plan, request.file.between(*plan.may_change))
     for remark in remarks:
         print(format_rows(("Warning", safe_line(remark))), flush=True)
-    return [*plan.doubts, *remarks]
+    return [*plan.caveats, *caveats_of("note", remarks)]
 
 
 def _agrees_to_start() -> bool:
@@ -171,12 +172,12 @@ def _opened(
     return _opened(lab, request, prepared, limits._replace(sandbox=None), options, go_unconfined)
 
 
-def say_what_is_new(study: Study, said: Sequence[str]) -> None:
+def say_what_is_new(study: Study, said: Sequence[Caveat]) -> None:
     """Print the warnings of a new study that its plan did not have."""
     terms = study.terms
-    for warning in dict.fromkeys((*terms.weaknesses, *terms.warnings)):
-        if warning not in (*said, PAUSES):
-            print(format_rows(("Warning", safe_line(warning))))
+    new = [str(caveat) for caveat in terms.caveats if caveat.kind != "pause" and caveat not in said]
+    for warning in (*terms.unconfined, *new):
+        print(format_rows(("Warning", safe_line(warning))))
 
 
 def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Namespace) -> int:

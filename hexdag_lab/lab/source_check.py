@@ -94,7 +94,7 @@ def gaps_between(file: str, texts: Mapping[int, str], cells: Mapping[int, str]) 
     pairs = pairwise(sorted(cells))
     if is_notebook(file):
         return tuple("\n".join(masked_code(texts[n]) for n in texts if above < n < below) for above, below in pairs)
-    lines = lines_of(masked_code(texts[1]))
+    lines = lines_of(masked_code(texts[1], keep_lines=True))
     return tuple("".join(lines[above - 1 + len(lines_of(cells[above])) : below - 1]) for above, below in pairs)
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ..agents import Agent, name_of
 from ..core.base.errors import Refused, RunFailed
+from ..core.base.safe_text import safe_line
 from ..core.dag.cells import CELLS, is_notebook
 from ..core.dag.code.syntax import lines_of
 from ..core.dag.regions import changed_regions, region_name
@@ -149,6 +150,8 @@ def improve(
         study = open_file_study(lab, latest, prepared._replace(plan=plan), asked, agents, by)
         if again and (note := take_over_from_last(lab, study)):
             search.notes.append(note)
+            if not search.is_shown:
+                print(safe_line(note))
         return study
 
     search = Search(Path(request.path), open_next)

@@ -61,7 +61,7 @@ def _texts(argument: str, given: object) -> tuple[str, ...]:
     for item in items:
         if not isinstance(item, str | os.PathLike):
             raise TypeError(f"{argument} must be a list of texts, and {item!r} is none; put it in quotes")
-    return tuple(map(os.fspath, items))
+    return tuple(map(str, items))
 
 
 def _changeable_path(file: Path, name: str) -> str:

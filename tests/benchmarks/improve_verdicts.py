@@ -47,9 +47,10 @@ def without_effect(lab: hx.Lab, studies: int) -> str:
         write_rows(Path(), 200, seed=first)
         path = Path(f"rows_{first}.ipynb")
         path.write_text(notebook_text([*CELLS[:4], baseline]).replace('df.plot(kind=\\"no such kind\\")', "pass"))
-        prepared = prepare_folds(run_file(file_request(path, None, None, folds=1), limits.sandbox))
+        request = file_request(path, None, None, folds=1)
+        prepared = prepare_folds(run_file(request, limits.sandbox))
         for number in range(first, min(first + STUDIES_EACH, studies)):
-            study = open_file_study(lab, prepared, limits, [], None)
+            study = open_file_study(lab, request, prepared, limits, [], None)
             for n in range(3 * number + 1, 3 * number + 4):
                 study.submit(cells={5: changed.format(n=n)}, base="baseline")
             proposal = study.wait()

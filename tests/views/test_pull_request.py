@@ -12,7 +12,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine.explain import checklist
 from hexdag_lab.core.machine.explain.markdown import as_text
 from hexdag_lab.core.votes.evidence import Evidence
-from hexdag_lab.core.votes.study import TEST_ROWS
+from hexdag_lab.core.votes.subject import TEST_ROWS
 from hexdag_lab.views.model.review import review_data
 from hexdag_lab.views.render.terminal import rows_of
 from hexdag_lab.views.render.terminal_verdict import print_verdict

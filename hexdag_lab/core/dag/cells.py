@@ -6,7 +6,6 @@ A cell has a number: its place in a notebook, or its first line in a script.
 from __future__ import annotations
 
 import ast
-import re
 from collections.abc import Mapping, Sequence
 from typing import TypeGuard
 

@@ -7,7 +7,7 @@ from typing import Literal
 
 from ..base.codec import record
 
-CaveatKind = Literal["note", "doubt", "leak"]
+CaveatKind = Literal["note", "pause", "doubt", "exposure", "leak"]
 
 
 @record
@@ -15,7 +15,8 @@ class Caveat:
     """One thing that the owner of a study should know. Print it to read it.
 
     Attributes:
-        kind: A "note" informs. A "doubt" weakens the evidence. A "leak" also makes the verdict "unchecked".
+        kind: A "note" informs, and a "pause" says when the study would rest. A "doubt" weakens the evidence, and so
+            does an "exposure" of the score or its labels to changed code. A "leak" makes the verdict "unchecked".
         text: What is the case.
         fix: What to do about it; may be empty.
     """

@@ -21,7 +21,8 @@ from .digits import (
     rounded_score,
     rounded_share,
 )
-from .study import TEST_ROWS, UNCONFINED, better
+from .study import UNCONFINED, better
+from .subject import TEST_ROWS
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
@@ -318,7 +319,8 @@ class Evidence:
         if self.is_sequence:
             return f"The interval counts the holdout's {self.rows:,} values as independent rows, not as resamples."
         if self.groups is not None:
-            return f"The interval covers {self.rows:,} rows in {self.groups:,} {'blocks' if self.is_ordered else 'groups'}."
+            unit = "blocks" if self.is_ordered else "groups"
+            return f"The interval covers {self.rows:,} rows in {self.groups:,} {unit}."
         return f"The interval covers {self.rows:,} independent rows."
 
     def side_effects(self) -> Iterator[str]:

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import field, replace
 
-from ..base.codec import record
+from ..base.codec import STORED_AS, record
 from ..base.frozen import FrozenDict
 from ..base.wording import listed, span
 from ..runs.experiment import Fingerprint
 from ..runs.metrics import Direction
 from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept
+from .caveat import Caveat, caveats_of, sentences
 from .digits import rounded
 from .file_plan import FilePlan
+from .subject import FileSubject, GraphSubject, Subject
 
 MARK = "~"  #: between the id of a run and the number of its study; no run's own id has it
 PAUSES = (
@@ -22,7 +24,6 @@ PAUSES = (
 DEFAULT_EXPERIMENTS = 100
 UNLIMITED = 10**9 - 1  #: the `experiments` of a study that only its time limits
 THE_STUDY = "study"  #: a proposal's `by` if people wrote all its experiments; they may then vote on it
-TEST_ROWS = "on the test rows"  #: the name of the holdout in the evidence of a notebook or script
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
 
 
@@ -81,8 +82,7 @@ class StudyTerms:
     holdout    "node", or "node.key" if its key is not `metric`
     sandbox    None: experiments are not confined
     plain      the nodes that must hand over plain data, because they do so in the baseline
-    cuts       how changed code can reach the score or its labels, each with the fix
-    warnings   what else the approver should know;  doubts  those of them that weaken the evidence
+    caveats    what the approver should know;  old_…  the same as lists of sentences, up to release 0.3
     repeats    how often each side is fitted afresh for the verdict, if the code is random
     best_stated   whether the owner passed `best`;  holdout_best  the holdout's direction, as known at the opening
     holdout_whole  the holdout's result is its score, although the objective's is under a key
@@ -90,7 +90,6 @@ class StudyTerms:
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
                holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
     plan       if the run was made from an ordinary notebook or script, the same in that file's words
-    leak       where changed code can read the holdout's labels, with the fix; empty if they were not found
     """
 
     id: str
@@ -110,8 +109,8 @@ class StudyTerms:
     sandbox: Sandbox | None = None
     isolated: bool = False
     plain: tuple[str, ...] = ()
-    cuts: tuple[str, ...] = ()
-    warnings: tuple[str, ...] = ()
+    old_cuts: tuple[str, ...] = field(default=(), metadata={STORED_AS: "cuts"})
+    old_warnings: tuple[str, ...] = field(default=(), metadata={STORED_AS: "warnings"})
     directory: str = ""
     preload: tuple[str, ...] = ()
     names: Kept | None = None
@@ -122,27 +121,34 @@ class StudyTerms:
     holdout_best: Direction | None = None
     holdout_whole: bool = False
     baseline_seconds: float = 0.0
-    doubts: tuple[str, ...] | None = None
+    old_doubts: tuple[str, ...] | None = field(default=None, metadata={STORED_AS: "doubts"})
     plan: FilePlan | None = None
-    leak: str = ""
+    caveats: tuple[Caveat, ...] = ()
+
+    @property
+    def subject(self) -> Subject:
+        """What the study is about."""
+        if self.plan is not None:
+            return FileSubject(self.plan)
+        score = f"{self.objective}.{self.metric}" if self.metric else self.objective
+        if self.baseline.count is not None:
+            score = MEAN_OF + score
+        return GraphSubject(self.may_change, score, self.holdout, better(self.holdout_best or self.best))
 
     @property
     def label(self) -> str:
         """The name of the score: "evaluate.rmse", or "mean of score" for a sequence."""
-        if self.plan is not None:
-            return self.plan.metric
-        name = f"{self.objective}.{self.metric}" if self.metric else self.objective
-        return name if self.baseline.count is None else MEAN_OF + name
+        return self.subject.words.score
 
     @property
     def changeable(self) -> str:
         """What may change, in words: "features and model", or "cell 7"."""
-        return listed(self.may_change) if self.plan is None else self.plan.changeable
+        return self.subject.words.changeable
 
     @property
     def holdout_label(self) -> str:
         """The name of the holdout; "" if there is none."""
-        return self.holdout if self.plan is None else TEST_ROWS
+        return self.subject.words.holdout
 
     @property
     def holdout_node(self) -> str:
@@ -155,10 +161,45 @@ class StudyTerms:
         return "" if self.holdout_whole else self.holdout.partition(".")[2] or self.metric
 
     @property
+    def all_caveats(self) -> tuple[Caveat, ...]:
+        """The caveats, also of the terms of earlier releases."""
+        return (*caveats_of("exposure", self.old_cuts), *map(self._old_caveat, self.old_warnings), *self.caveats)
+
+    def _old_caveat(self, warning: str) -> Caveat:
+        if warning == PAUSES:
+            return Caveat("pause", warning)
+        is_doubt = self.old_doubts is None or warning in self.old_doubts  # release 0.2 does not tell them apart
+        return Caveat("doubt" if is_doubt else "note", warning)
+
+    @property
+    def cuts(self) -> tuple[str, ...]:
+        """How changed code can reach the score or its labels, each with the fix."""
+        return sentences(self.all_caveats, "exposure")
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """What else the approver should know."""
+        return sentences(self.all_caveats, "note", "pause", "doubt", "leak")
+
+    @property
+    def doubts(self) -> tuple[str, ...]:
+        """The warnings that weaken the evidence."""
+        return sentences(self.all_caveats, "doubt", "leak")
+
+    @property
+    def leak(self) -> str:
+        """The first leak that rules out a verdict, with the fix; empty if none is known."""
+        return next(iter(sentences(self.caveats, "leak")), "")
+
+    @property
+    def unconfined(self) -> tuple[str, ...]:
+        """The warning that there is no sandbox, if there is none."""
+        return (UNCONFINED,) if self.sandbox is None else ()
+
+    @property
     def weaknesses(self) -> tuple[str, ...]:
-        """What is known at the opening to weaken the evidence. The terms of 0.2 do not tell doubts from warnings."""
-        doubts = tuple(text for text in self.warnings if text != PAUSES) if self.doubts is None else self.doubts
-        return (*self.cuts, *([UNCONFINED] if self.sandbox is None else []), *doubts)
+        """What is known at the opening to weaken the evidence."""
+        return (*self.cuts, *self.unconfined, *self.doubts)
 
     @property
     def max_experiments(self) -> int | None:
@@ -177,6 +218,10 @@ class StudyTerms:
 
     def lines(self) -> tuple[str, ...]:
         """Say what an approval allows, and what the approver should know."""
+        return (*self.allowances(), *self.unconfined, *self.cuts, *self.warnings)
+
+    def allowances(self) -> tuple[str, ...]:
+        """Say what an approval allows."""
         who = listed(self.agents) if self.agents else "Only the owner"
         way = "lower" if self.best == "min" else "raise"
         said = [
@@ -184,20 +229,12 @@ class StudyTerms:
             f"to {way} {self.label} (now {rounded(self.baseline.mean, None)}).",
             f"Limits: {describe_limit(self.experiments)}, {span(self.seconds)} in all, {span(self.timeout)} for each.",
         ]
-        if self.sandbox is None:
-            said.append(UNCONFINED)
-        else:
+        if self.sandbox is not None:
             said.append(f"The code runs in a sandbox: {'; '.join(self.sandbox.allows())}.")
         if self.agents:
             said.append("These agents will see the rows that the code can read.")
-        if self.plan is not None:
-            said = [*(f"{heading}: {text}" for heading, text in self.plan.rows()), *said]
-        elif self.holdout:
-            way = better(self.holdout_best or self.best)
-            said.append(f"The holdout {self.holdout} is computed when the study has ended; {way} is better there.")
-        what = "The run" if self.plan is None else self.plan.file
-        said.append(f"{what} changes only if a person approves the study's proposal.")
-        return (*said, *self.cuts, *self.warnings)
+        promise = f"{self.subject.words.whole} changes only if a person approves the study's proposal."
+        return (*self.subject.describe(said), promise)
 
     def __str__(self) -> str:
         return f"open a study of {self.changeable} to improve {self.label}"

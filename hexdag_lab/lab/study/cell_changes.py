@@ -6,6 +6,7 @@ import ast
 import posixpath
 import re
 from collections.abc import Mapping
+from difflib import SequenceMatcher
 from textwrap import dedent, indent
 
 from ...core.base.encoding import text_of
@@ -25,14 +26,13 @@ from ...core.votes.file_plan import FilePlan
 
 @limited_nesting()
 def cell_change(
-    state: RunState, parent: str, cells: Mapping[int, str], files: Mapping[str, str], look: str = ""
+    state: RunState, plan: FilePlan, parent: str, cells: Mapping[int, str], files: Mapping[str, str], look: str = ""
 ) -> Changeset:
     """Return the change from the baseline to `parent` with other regions. Raises `SchemaError` or `Refused`.
 
     `look` is a cell that runs in their place, for `Study.inspect`."""
     study = study_of(state)
-    plan, baseline = study.terms.plan, state.dag.nodes[CELLS]
-    assert plan is not None
+    baseline = state.dag.nodes[CELLS]
     old_cells = cells_in(baseline)
     old_files = files_in(baseline)
     regions = regions_in(state.dag.apply(study.experiments[parent].change).nodes[CELLS])
@@ -80,11 +80,17 @@ def _checked_module(path: str, given: object, old: str) -> str:
 
 def _with_secrets(old: str, text: str) -> str:
     """An agent sends back the masks that it was shown. No diff would show that they replace her secrets."""
-    lines = text.split("\n")
-    for line, masked in zip(old.split("\n"), masked_code(old).split("\n"), strict=False):
-        if masked != line and masked.strip() and masked in lines:
-            lines[lines.index(masked)] = line
-    return "\n".join(lines)
+    masked = masked_code(old).split("\n")
+    lines = old.split("\n")
+    pairs: list[tuple[str, str]] = []
+    for tag, start, stop, old_start, old_stop in SequenceMatcher(None, masked, lines).get_opcodes():
+        if tag == "replace" and stop - start == old_stop - old_start:
+            pairs += zip(masked[start:stop], lines[old_start:old_stop], strict=True)
+        elif tag == "replace":  # a secret of several lines
+            pairs.append(("\n".join(masked[start:stop]), "\n".join(lines[old_start:old_stop])))
+    for shown, original in pairs:
+        text = f"\n{text}\n".replace(f"\n{shown}\n", f"\n{original}\n", 1)[1:-1]
+    return text
 
 
 def _checked(plan: FilePlan, number: int, given: object, old: str, *, is_first: bool) -> str:

@@ -11,11 +11,9 @@ from ...agents import Agent, name_of
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
 from ...core.dag.cells import CELLS, cells_in, files_in, has_regions
-from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import TextDiff
 from ...core.dag.code.source.text_nodes import full_source, own_params
 from ...core.dag.dag import Dag
-from ...core.dag.regions import changed_regions, failing_place, region_name
 from ...core.machine import messages as ms
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
@@ -134,8 +132,7 @@ class Experiment:
         record = self.record
         if record.failure is None:
             return None
-        plan = study_of(self._state).terms.plan
-        where = record.node if plan is None else failing_place(plan.file, record.failure.trace, plan.files)
+        where = study_of(self._state).terms.subject.failing_place(record.node, record.failure.trace)
         return f"{where}: " * bool(where) + str(record.failure)
 
     @property
@@ -178,14 +175,8 @@ class Experiment:
     @property
     def changed(self) -> tuple[str, ...]:
         """The nodes in which it differs from its parent, sorted; in the study of a file, the cells and modules."""
-        parent, plan = self.parent, study_of(self._state).terms.plan
-        if parent is None:
-            return ()
-        if plan is None:
-            return Changeset.between(parent.dag, self.dag).touches
-        return tuple(
-            region_name(plan.file, key) for key in changed_regions(parent.dag.nodes[CELLS], self.dag.nodes[CELLS])
-        )
+        parent = self.parent
+        return () if parent is None else study_of(self._state).terms.subject.changed(parent.dag, self.dag)
 
     @property
     def cells(self) -> dict[int, str]:

@@ -27,7 +27,7 @@ def describe_leak(view: RunView, terms: StudyTerms, score: Measure | None, shipp
 
     `score` is the holdout's, if the run has it. The study of a file hides its labels by itself."""
     holdout = terms.holdout_node
-    if terms.plan is not None or not holdout or not holdout_counts(view.dag, terms.may_change, holdout):
+    if terms.subject.holdout.is_managed or not holdout or not holdout_counts(view.dag, terms.may_change, holdout):
         return ""
     column = _LabelSearch(view, terms, shipping).readable_labels(score)
     if column is None:

@@ -6,21 +6,17 @@ import asyncio
 import time
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
-from functools import partial
 from importlib import import_module
 from typing import Any, ClassVar
 
 from ...agents import Agent, name_of
 from ...core.base import screens
-from ...core.base.encoding import composed
 from ...core.base.errors import AlreadyDecided, DagError, HexdagError, Refused, RunFailed
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS, LOOK, cells_in, files_in
+from ...core.dag.cells import CELLS, cells_in, files_in
 from ...core.dag.changeset import Changeset
-from ...core.dag.code.proposed_text.names import new_packages
 from ...core.dag.dag import Dag
-from ...core.dag.node import NodeRef, names_of
-from ...core.dag.node import name_of as node_name
+from ...core.dag.node import NodeRef
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
@@ -42,13 +38,11 @@ from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
 from ..kernel import public_names
-from ..notebook.live_graph import keep_out_of_live_runs
 from ..proposal import ProposalHandle, submit
 from ..waiting import wait
-from .cell_changes import cell_change, how_to_submit
-from .changes import change_for, look_in
+from .builders import ChangeBuilder, Submission, builder_for
 from .experiment import Experiment, send_to_study
-from .ideas import NodeIdea, function_of, values_of, with_new_nodes
+from .ideas import NodeIdea
 from .short_search import seconds_to_add
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
@@ -312,27 +306,15 @@ class Study:
         Example:
             >>> study.submit(code={"model": boosted}, params={"model": {"depth": 6}}, reason="boosted trees")
         """
-        if self.plan is not None or cells is not None or files is not None:
-            self._check_regions(cells, files, has_nodes=bool(code or params or remove))
-            return self._submit({}, {}, (), base=base, reason=reason, by=by, cells=cells or {}, files=files)
-        baseline = self._baseline_dag
-        ideas = with_new_nodes(_by_node(code, "code"), baseline)
-        keep_out_of_live_runs([function_of(idea) for idea in ideas.values() if not isinstance(idea, str)], baseline)
-        values = _with_values_of(ideas, _by_node(params, "params"))
-        gone = names_of([remove] if isinstance(remove, str) else remove)
-        if not (ideas or values or gone):
-            raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")
-        return self._submit(ideas, values, gone, base=base, reason=reason, by=by)
+        submission = self.builder.check(Submission(code, cells, files, params, remove))
+        return self._submit(submission, base=base, reason=reason, by=by)
 
-    def _check_regions(self, cells: object, files: object, *, has_nodes: bool) -> None:
-        if self.plan is None:
-            raise Refused(
-                "this is the study of a graph, which has no cells or files", rule="unfit-code", fix="give code="
-            )
-        given = [texts for texts in (cells, files) if texts]
-        if has_nodes or not given or not all(isinstance(texts, Mapping) for texts in given):
-            fix = f"give their whole text: {how_to_submit(self._baseline_dag.nodes[CELLS])}"
-            raise Refused(f"this study changes {self.plan.changeable_code}", rule="unfit-code", fix=fix)
+    @property
+    def builder(self) -> ChangeBuilder:
+        """What turns a submission into a change.
+
+        :meta private:"""
+        return builder_for(self._connection, self.terms, self._baseline_dag)
 
     def inspect(
         self,
@@ -371,13 +353,11 @@ class Study:
         """Start what `inspect` waits for.
 
         :meta private:"""
-        if self.plan is not None:
-            return self._submit({LOOK: source or "None"}, {}, (), base=base, reason="", by=by, look=LOOK, cells={})
         try:
-            name = look_in(source, self.experiment(base).dag)
+            submission = self.builder.look(source, self.experiment(base).dag)
         except DagError as error:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
-        return self._submit({name: source}, {}, (), base=base, reason="", by=by, look=name)
+        return self._submit(submission, base=base, reason="", by=by)
 
     def preview_of(self, look: Experiment) -> Preview:
         """Return what a finished look has printed and returned.
@@ -390,46 +370,20 @@ class Study:
         return shown._replace(kind=kind, text=(printed + ("" if shown.kind == "none" else shown.text)).rstrip())
 
     def _submit(
-        self,
-        code: Mapping[str, NodeIdea],
-        params: Mapping[str, Mapping[str, Any]],
-        remove: Iterable[str],
-        *,
-        base: Experiment | str,
-        reason: str,
-        by: Agent | str | None,
-        look: str = "",
-        cells: Mapping[int, str] | None = None,
-        files: Mapping[str, str] | None = None,
+        self, submission: Submission, *, base: Experiment | str, reason: str, by: Agent | str | None
     ) -> Experiment:
         self._catch_up()
         self._reopen_short_search(by)
         state, who, parent = self._started(), name_of(by or self._by), self.experiment(base)
-        if (refused := barred(state, who) or closed(state, bool(look))) is not None:
+        if (refused := barred(state, who) or closed(state, bool(submission.look))) is not None:
             raise refused
-        shipping = self._connection.shipping
-        current_names = partial(self._connection.names.of, self._run) if who == state.owner else dict
         try:
-            if cells is not None:
-                change = cell_change(state, parent.id, cells, files or {}, str(code.get(look, "")))
-            else:
-                change = change_for(
-                    state,
-                    shipping,
-                    by=who,
-                    parent=parent.id,
-                    code=code,
-                    params=params,
-                    remove=remove,
-                    current_names=current_names,
-                    look=bool(look),
-                )
+            change = self.builder.build(state, parent.id, submission, who)
         except DagError as error:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
         except OSError as error:
             raise Refused(f"its code cannot be stored: {error}", rule="disk", fix="free some space") from error
-        self._connection.check_packages(self.id, new_packages(state.dag, change) if code and cells is None else ())
-        id_ = self._command(ms.SubmitExperiment(time.time(), who, change, parent.id, reason, look))
+        id_ = self._command(ms.SubmitExperiment(time.time(), who, change, parent.id, reason, submission.look))
         return Experiment(self._connection, self.id, id_)
 
     # -- the end
@@ -713,27 +667,6 @@ def _table_row(experiment: Experiment) -> dict[str, Any]:
     for node, params in experiment.params.items():
         row |= {f"{node}.{key}": value for key, value in params.items()}
     return row | {f"metrics.{name}" if name in row else name: value for name, value in metrics.items()}
-
-
-def _by_node(given: object, what: str) -> dict[str, Any]:
-    if given is not None and not isinstance(given, Mapping):
-        example = '{"model": "def model(…): …"}' if what == "code" else '{"model": {"depth": 6}}'
-        raise Refused(
-            f"{what} must be a dict keyed by node name, not {type(given).__name__}",
-            rule="unfit-code",
-            fix=f"as {example}",
-        )
-    return {composed(node_name(node)): value for node, value in (given or {}).items()}
-
-
-def _with_values_of(ideas: Mapping[str, NodeIdea], params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the given parameter values by node, above those that the ideas bring along."""
-    values = dict(params)
-    for node, idea in ideas.items():
-        given = params.get(node, {})
-        if (own := values_of(idea)) and isinstance(given, Mapping):  # other values are refused later
-            values[node] = {**own, **given}
-    return values
 
 
 def studies_of(connection: Connection, run_id: str) -> list[Study]:

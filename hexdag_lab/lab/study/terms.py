@@ -15,7 +15,6 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.base.wording import listed
-from ...core.dag.cells import CHECKS
 from ...core.dag.code.lookups import modules_imported
 from ...core.dag.code.own_code import THIS, package_of
 from ...core.dag.code.source.capture import SECRET
@@ -34,7 +33,7 @@ from ...core.machine.studies.withheld import Withheld
 from ...core.runs.metrics import Direction, direction_of, named_direction
 from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
-from ...core.votes.caveat import sentences
+from ...core.votes.caveat import Caveat, CaveatKind, caveats_of
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.study import PAUSES, Basis, StudyTerms, better, study_id
 from ...runtime.publish.run_view import RunView
@@ -122,9 +121,14 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         terms = replace(terms, baseline_seconds=asked.plan.seconds)
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
-    terms = replace(terms, cuts=(*terms.cuts, *_open_modules(withheld, terms)))
-    terms = _with_warnings(connection, view, terms, readable, is_assumed=stated is None)
-    return replace(terms, warnings=(_no_sandbox(obstacle), *terms.warnings)) if obstacle else terms
+    terms = _add_caveats(terms, *caveats_of("exposure", _open_modules(withheld, terms)))
+    if obstacle:
+        terms = _add_caveats(terms, Caveat("note", _no_sandbox(obstacle)))
+    return _with_warnings(connection, view, terms, readable, is_assumed=stated is None)
+
+
+def _add_caveats(terms: StudyTerms, *caveats: Caveat) -> StudyTerms:
+    return replace(terms, caveats=tuple(dict.fromkeys((*terms.caveats, *caveats))))
 
 
 def _unconfined(state: RunState, asked: StudyRequest, obstacle: str) -> StudyRequest:
@@ -160,34 +164,33 @@ def _with_warnings(
     """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
     dag = view.dag
     terms, held_out = with_holdout(view, terms)
-    leaks = sentences(terms.plan.caveats, "leak") if terms.plan else ()
-    terms = replace(terms, leak=leaks[0] if leaks else describe_leak(view, terms, held_out, connection.shipping))
-    lacking = [
-        text
-        for name in sorted(chain(dag, terms.may_change, terms.objective))
-        for text in _lacking(view, terms, name, readable)
-    ]
-    doubts = [*(terms.plan.doubts if terms.plan else ()), *holdout_doubts(dag, terms, held_out), *lacking]
-    doubts = list(dict.fromkeys(doubts))
-    remarks = list(_warnings(connection, view, terms, readable))
-    if (contradiction := overruled(terms)) and contradiction not in doubts:
-        doubts.append(contradiction)
     if held_out is not None:
-        terms = replace(terms, cuts=(*terms.cuts, *weak_spots(terms, held_out)))
+        terms = _add_caveats(terms, *caveats_of("exposure", weak_spots(terms, held_out)))
+    leaks = caveats_of("leak", [describe_leak(view, terms, held_out, connection.shipping)])
+    doubts = [*terms.subject.holdout.caveats, *leaks]
+    if not leaks:
+        doubts += caveats_of("doubt", holdout_doubts(dag, terms, held_out))
+    for name in sorted(chain(dag, terms.may_change, terms.objective)):
+        doubts += caveats_of("doubt", _lacking(view, terms, name, readable))
+    doubts += caveats_of("doubt", [overruled(terms)])
+    notes = [Caveat("pause", PAUSES)] if connection.leads or connection.shares else []
+    notes += caveats_of("note", _notes(connection, view, terms, readable))
     if is_assumed and not (terms.metric and dag.nodes[terms.objective].metric == terms.metric):
-        is_guess = named_direction(terms.metric or terms.objective) is None
-        (doubts if is_guess else remarks).insert(0, _assumed(terms))
-    return replace(terms, doubts=tuple(doubts), warnings=(*doubts, *remarks))
+        if named_direction(terms.metric or terms.objective) is None:  # a mere guess
+            doubts.insert(0, _assumed(terms, "doubt"))
+        else:
+            notes.insert(0, _assumed(terms, "note"))
+    return _add_caveats(terms, *doubts, *notes)
 
 
 def _best_of_node(spec: NodeSpec, metric: str) -> Direction | None:
     return spec.best if spec.metric in (metric, None) else None
 
 
-def _assumed(terms: StudyTerms) -> str:
+def _assumed(terms: StudyTerms, kind: CaveatKind) -> Caveat:
     name, other = terms.metric or terms.objective, "max" if terms.best == "min" else "min"
     way = better(terms.best).capitalize()
-    return f'{way} is assumed to be better, based on the name {name}. If not, pass best="{other}".'
+    return Caveat(kind, f"{way} is assumed to be better, based on the name {name}", f'if not, pass best="{other}"')
 
 
 def check_limits(asked: StudyRequest) -> None:
@@ -259,10 +262,12 @@ def _with_cuts(view: RunView, terms: StudyTerms, readable: Readable | None) -> S
                 f"Not isolated: {judge} gets an object from {got}, so changed code runs where the score is computed. "
                 f"Let a node return the predictions as an array, and let {judge} take only those and the labels."
             )
-    if terms.plan is not None:
-        plain.update(state.dag.dependencies(CHECKS))
+    if checks := terms.subject.holdout.checks:
+        plain.update(state.dag.dependencies(checks))
     leaks = () if readable is None else open_labels(state, terms, readable)
-    return replace(terms, isolated=not cuts, plain=tuple(sorted(plain)), cuts=(*cuts, *leaks))
+    return replace(
+        terms, isolated=not cuts, plain=tuple(sorted(plain)), caveats=caveats_of("exposure", (*cuts, *leaks))
+    )
 
 
 def _readable(terms: StudyTerms) -> Readable | None:
@@ -295,10 +300,8 @@ def _not_plain(view: RunView, name: str) -> str:
     return ""
 
 
-def _warnings(connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None) -> Iterator[str]:
+def _notes(connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None) -> Iterator[str]:
     state = view.state
-    if connection.leads or connection.shares:
-        yield PAUSES
     for name in terms.agents:
         if name not in state.seats:
             yield f"{name} is not a member of this run yet: lab.invite({name!r}), or lab.add_agent(…)."

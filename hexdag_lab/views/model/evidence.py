@@ -9,7 +9,7 @@ from ...core.base.wording import span
 from ...core.machine.explain.checklist import cautions_of, doubts_of, passed_by, score_line
 from ...core.votes.digits import margin_of, rounded, rounded_interval, rounded_pair, rounded_share
 from ...core.votes.evidence import Evidence, Gain, uses_text
-from ...core.votes.study import PAUSES, UNCONFINED, StudyTerms
+from ...core.votes.study import StudyTerms
 from . import wording
 from .figures import MOST_METRICS, plus_minus
 from .review_data import EvidenceData, ScoreChange, SideEffect, StepData, TermsData
@@ -121,10 +121,9 @@ def _step_change(evidence: Evidence, step: Gain) -> str:
 
 def terms_data(terms: StudyTerms, *, ended: bool = False) -> TermsData:
     """Return the lines of a study's terms, with the warnings apart."""
-    doubts = {UNCONFINED, *terms.cuts, *terms.warnings}
-    lines = [line for line in terms.lines() if not (ended and line == PAUSES)]
+    caveats = [str(caveat) for caveat in terms.all_caveats if not (ended and caveat.kind == "pause")]
     return {
         "study": terms.id,
-        "allows": [safe_line(line) for line in lines if line not in doubts],
-        "doubts": [safe_line(line) for line in lines if line in doubts],
+        "allows": [safe_line(line) for line in terms.allowances()],
+        "doubts": [safe_line(line) for line in (*terms.unconfined, *caveats)],
     }

@@ -70,7 +70,7 @@ class CellRequest(TypedDict):
 
     t: Literal["cell"]
     n: int  # the answer is a `DoneMessage` with this number
-    ask: Literal["stop", "search_again", "pull"]
+    ask: Literal["stop", "search_again", "pull", "pull_modules"]
 
 
 class ByeMessage(TypedDict):

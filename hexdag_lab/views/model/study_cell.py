@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS, cells_in
+from ...core.dag.cells import CELLS
+from ...core.dag.regions import changed_regions
 from ...core.machine.state import RunState
 from ...core.machine.studies.finding import warnings_of
 from ...core.machine.studies.requests import proposals_of
@@ -13,6 +14,7 @@ from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState
 from ...lab import Study
 from ...lab.pull.stale_prose import stale_prose
+from ...lab.source_check import has_module_text
 from ...plain_files.search import Search
 from .study_data import CellEdit, PlanData, StudyCellData
 
@@ -41,6 +43,8 @@ def study_cell(search: Search) -> StudyCellData:
         "proposal": "",
         "is_applied": False,
         "edits": [],
+        "modules": [],
+        "are_modules_written": False,
         "prose": [],
     }
     if study is None:
@@ -55,18 +59,17 @@ def study_cell(search: Search) -> StudyCellData:
     data["may_search"] &= proposal.terminal
     data["is_applied"] = proposal.state is ProposalState.APPLIED
     if plan is not None and data["is_applied"]:  # code that is not approved cannot be taken
-        edits = data["edits"] = _edits(study.run.feed.state, proposal, plan)
-        old, new = [edit["old"] for edit in edits], [edit["new"] for edit in edits]
-        data["prose"] = stale_prose(Path(search.path or plan.path), old, new)
+        _add_edits(data, study.run.feed.state, proposal, plan, Path(search.path or plan.path))
     return data
 
 
 def plan_data(plan: FilePlan) -> PlanData:
     """Return a plan as one line, with the rest for a fold."""
+    basis = "in your cross-validation" if plan.is_cross_validated else f"on {plan.test_rows:,} test rows"
     changeable = range(plan.may_change[0], plan.may_change[1] + 1)
     return {
-        "score": f"{metric_name(plan.metric)} {plan.value_text} on {plan.test_rows:,} test rows",
-        "may_change": f"{plan.on_screen(*plan.may_change)} may change",
+        "score": f"{metric_name(plan.metric)} {plan.value_text} {basis}",
+        "may_change": f"{plan.changeable_on_screen} may change",
         "first_line": dict(plan.first_lines).get(plan.may_change[0], ""),
         "cells": [plan.cell_name(number) for number, _ in plan.first_lines if number in changeable],
         "rows": [(heading, safe_line(text)) for heading, text in plan.rows()],
@@ -79,8 +82,16 @@ def metric_name(metric: str) -> str:
     return _SPOKEN_METRICS.get(words, words.capitalize())
 
 
-def _edits(run: RunState, proposal: Proposal, plan: FilePlan) -> list[CellEdit]:
-    old = cells_in(run.versions[proposal.base - 1].dag.nodes[CELLS])
-    new = cells_in(proposal.changeset.nodes[CELLS].new)
-    changed = [number for number in new if new[number] != old[number]]
-    return [{"name": plan.cell_name(number), "old": old[number], "new": new[number]} for number in changed]
+def _add_edits(data: StudyCellData, run: RunState, proposal: Proposal, plan: FilePlan, file: Path) -> None:
+    changed = changed_regions(run.versions[proposal.base - 1].dag.nodes[CELLS], proposal.changeset.nodes[CELLS].new)
+    cells: list[CellEdit] = []
+    modules: list[CellEdit] = []
+    for key, (old, new) in changed.items():
+        if isinstance(key, int):
+            cells.append({"name": plan.cell_name(key), "old": old, "new": new})
+        else:
+            modules.append({"name": key, "old": old, "new": new})
+    data["edits"] = cells
+    data["modules"] = modules
+    data["are_modules_written"] = all(has_module_text(file, edit["name"], edit["new"]) for edit in modules)
+    data["prose"] = stale_prose(file, [old for old, _ in changed.values()], [new for _, new in changed.values()])

@@ -149,7 +149,7 @@ class PlanData(TypedDict):
 
 
 class CellEdit(TypedDict):
-    """An approved change of a cell."""
+    """An approved change of a cell or a module."""
 
     name: str
     old: str
@@ -181,5 +181,7 @@ class StudyCellData(TypedDict):
     proposal: str
     is_applied: bool
     edits: Sequence[CellEdit]
+    modules: Sequence[CellEdit]
+    are_modules_written: bool
     prose: Sequence[str]
     picture: NotRequired[SavedPicture]

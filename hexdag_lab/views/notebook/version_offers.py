@@ -8,11 +8,12 @@ from difflib import unified_diff
 from html import escape
 from typing import TYPE_CHECKING
 
-from ...core.base.safe_text import python_lines, visible
+from ...core.base.safe_text import python_lines, safe_line, visible
 from ...core.base.wording import listed
-from ...core.dag.cells import CELLS, cells_in
+from ...core.dag.cells import CELLS
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code_change import same_node
+from ...core.dag.regions import changed_regions
 from ...core.machine.history import divergence_of, revisions_of
 from ...core.machine.state import RunState
 from ...core.votes.proposal import ProposalState
@@ -93,9 +94,15 @@ def offer_of_cells(proposal: ProposalHandle) -> dict[str, str]:
     Only approved code can be taken."""
     state = proposal.run_state
     change = state.proposals[proposal.id].changeset
-    old = cells_in(state.versions[state.proposals[proposal.id].base - 1].dag.nodes[CELLS])
-    edits = [(old[number], text) for number, text in cells_in(change.nodes[CELLS].new).items() if text != old[number]]
+    old = state.versions[state.proposals[proposal.id].base - 1].dag.nodes[CELLS]
+    changed = changed_regions(old, change.nodes[CELLS].new)
+    edits = list(changed.values())
     lines = [*(proposal.evidence.lines() if proposal.evidence else ()), "", *proposal.diff.splitlines()]
+    if modules := [key for key in changed if isinstance(key, str)]:  # the cells alone would be half of the change
+        how = safe_line(
+            f"After an approval, study.run.pull(FILE) writes this change, which includes {listed(modules)}."
+        )
+        return {"text/plain": "\n".join([*lines, "", how]), "text/html": f"<p>{escape(how)}</p>"}
     if proposal.state is ProposalState.APPLIED:
         offer = _offer_of(f"Proposal {proposal.id} is approved, and has this text for your cells.", edits)
         return {**offer, "text/plain": "\n".join([*lines, "", offer["text/plain"]])}

@@ -36,7 +36,7 @@ def study_cell_pictures(search: Search, *, css_class: str) -> dict[str, str]:
         lines += [line.plain for line in study_lines(run, proposal)]
     if study is not None and study.state is not None:
         parts.append(_table(study.state))
-    for edit in data["edits"]:
+    for edit in (*data["edits"], *data["modules"]):
         heading, text = f"The approved text of {edit['name']}", _text_of(edit)
         parts.append(f"<details><summary>{escape(heading)}</summary><pre>{escape(text)}</pre></details>")
         lines += ["", heading, text]

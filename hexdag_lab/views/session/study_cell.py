@@ -10,6 +10,7 @@ from functools import partial
 
 from ...core.base.errors import HexdagError
 from ...lab import Study
+from ...lab.pull.pull import pull_modules
 from ...plain_files.search import Search
 from ..model.messages import CellRequest, ToServer
 from ..model.study_cell import study_cell
@@ -168,3 +169,6 @@ class StudyCellSession:
             search.start_next()
         elif request["ask"] == "pull" and search.study is not None:
             search.study.run.pull(search.path)
+        elif request["ask"] == "pull_modules" and search.study is not None and search.path is not None:
+            pull_modules(search.study.run.view.state, search.path)
+            self._look_soon()

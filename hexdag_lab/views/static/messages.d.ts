@@ -96,7 +96,7 @@ export interface ExperimentRequest {
 export interface CellRequest {
   t: "cell";
   n: number;
-  ask: "stop" | "search_again" | "pull";
+  ask: "stop" | "search_again" | "pull" | "pull_modules";
 }
 /**
  * A screen is gone, for example because its cell ran again.
@@ -841,6 +841,8 @@ export interface StudyCellData {
   proposal: string;
   is_applied: boolean;
   edits: CellEdit[];
+  modules: CellEdit[];
+  are_modules_written: boolean;
   prose: string[];
   picture?: SavedPicture;
 }
@@ -855,7 +857,7 @@ export interface PlanData {
   rows: [string, string][];
 }
 /**
- * An approved change of a cell.
+ * An approved change of a cell or a module.
  */
 export interface CellEdit {
   name: string;

@@ -15,6 +15,7 @@ from hexdag_lab.agent_tools.tools import call
 from hexdag_lab.cli.main import parser
 from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import failing_place
 from hexdag_lab.core.machine.studies.seeds import only_seeds
@@ -24,6 +25,7 @@ from hexdag_lab.core.votes.file_plan import FilePlan, TableColumn
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.pull.changed_cells import merged_cells
 from hexdag_lab.lab.pull.documents import document_of
+from hexdag_lab.lab.pull.pull import pull_modules
 from hexdag_lab.plain_files.improve import (
     file_request,
     open_file_study,
@@ -33,7 +35,9 @@ from hexdag_lab.plain_files.improve import (
     unfinished_study,
 )
 from hexdag_lab.plain_files.request import with_options
+from hexdag_lab.plain_files.search import Search
 from hexdag_lab.views.model.evidence import evidence_data
+from hexdag_lab.views.model.study_cell import study_cell
 from hexdag_lab.views.render.file_report import file_report
 from hexdag_lab.worker.files.stamps import Disk
 
@@ -173,6 +177,13 @@ def test_a_leak_or_a_check_withholds_the_verdict_and_a_module_is_measured_again(
     evidence = second.propose().evidence
     assert (evidence.verdict, evidence.why) == ("unclear", "The holdout is shorter than a season.")
 
+    second.proposal.vote("dana", "approve")
+    second.run.wait()
+    cell = study_cell(Search.of(second))
+    assert (cell["modules"], cell["are_modules_written"]) == ([{"name": PATH, "old": MODULE, "new": BETTER}], False)
+    pull_modules(second.run.view.state, script)
+    assert study_cell(Search.of(second))["are_modules_written"]
+
 
 def merged(text, history):
     return merged_cells(document_of("a.py", text.encode()), history)[0].decode()
@@ -209,6 +220,12 @@ def test_an_error_is_placed_in_her_module_and_not_in_a_library_of_that_name():
 def test_the_rule_for_seeds_reads_modules(text, is_only_seeds):
     old = graph("Tree()")
     assert only_seeds(old, Changeset.between(old, graph(text))) is is_only_seeds
+
+
+def test_a_secret_is_masked_in_an_indented_block_and_can_keep_its_lines():
+    block = "    token = '''made-up\nfor-this-test'''\n    x = 1"
+    assert masked_code(block) == '    token = "<hidden>"\n    x = 1'
+    assert masked_code(block, keep_lines=True) == '    token = "<hidden>"\n\n    x = 1'
 
 
 def test_agents_get_a_wide_table_in_few_words_with_its_rare_columns():

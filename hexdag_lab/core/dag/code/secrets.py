@@ -58,16 +58,25 @@ def _masked_collection(name: str, original: Any, depth: int) -> Any:
     return original if is_unchanged else type(original)(safe_items)
 
 
-def masked_code(text: str) -> str:
-    """Return Python source with "<hidden>" for each secret: `token = "x"` gives `token = "<hidden>"`."""
+def masked_code(text: str, *, keep_lines: bool = False) -> str:
+    """Return Python source with "<hidden>" for each secret: `token = "x"` gives `token = "<hidden>"`.
+
+    With `keep_lines`, the lines below a secret of several lines keep their numbers."""
     may_have_secret = _SECRET_WORD.search(text) or _SECRET_VALUE.search(text)
     if not may_have_secret:  # saves parsing most texts
         return text
-    tree = tree_or_none(text)
-    if tree is not None:
-        text = with_replaced("\n".join(python_lines(text)), dict.fromkeys(_secret_literals(tree), f'"{HIDDEN}"'))
+    for head in ("", "if True:\n"):  # a block of a script may be indented
+        if (tree := tree_or_none(head + text)) is not None:
+            masks: dict[ast.expr, str] = {literal: _mask_for(literal, keep_lines) for literal in _secret_literals(tree)}
+            text = with_replaced("\n".join(python_lines(head + text)), masks).removeprefix(head)
+            break
     # In comments, f-strings and invalid code, a secret can only be found by its look.
     return _SECRET_VALUE.sub(HIDDEN, text)
+
+
+def _mask_for(literal: ast.Constant, keep_lines: bool) -> str:
+    breaks = (literal.end_lineno or literal.lineno) - literal.lineno if keep_lines else 0
+    return f'"{HIDDEN}"' + "\n" * breaks
 
 
 def _secret_literals(tree: ast.AST) -> set[ast.Constant]:

@@ -124,17 +124,22 @@ def spread_of(terms: StudyTerms, control: Control | None) -> float:
 
 
 def describe_control(study: StudyState) -> str:
+    """Return the finding of a study's control, after its heading."""
+    return f"{study.terms.subject.words.control}: {control_finding(study)}"
+
+
+def control_finding(study: StudyState) -> str:
     """Return what a study's control has found so far, and what to do about it."""
     terms, control = study.terms, study.control
     if control is None and study.ended and not study.proposing:
-        return "Control: the study ended before the unchanged code had run in an experiment."
+        return "the study ended before the unchanged code had run in an experiment."
     if control is None:
-        return "Control: the unchanged code is still running in an experiment. The board will show its finding."
+        return "the unchanged code is still running in an experiment. The board will show its finding."
     if control.outcome == "random":
         return _describe_random(terms, control)
     if control.outcome == "changed":
-        return f"Control: {describe_change(terms, control)} The verdict of this study will be unchecked."
-    text = "Control: the unchanged code gives the run's results again in an experiment."
+        return f"{describe_change(terms, control)} The verdict of this study will be unchecked."
+    text = "the unchanged code gives the run's results again in an experiment."
     if control.denied:
         explanation = sentence(explain_denials(control.denied, terms.sandbox))
         text += f" A denial had no effect, but new code that names the same will be unchecked. {explanation}"
@@ -145,13 +150,13 @@ def describe_change(terms: StudyTerms, control: Control) -> str:
     """Return how the sandbox changes the unchanged code, and the fix."""
     failure, again = control.record.failure, "Open the study again once that is fixed."
     if failure is not None:
-        where = control.record.node if terms.plan is None else terms.changeable
+        where = terms.subject.node_name(control.record.node, otherwise=terms.changeable)
         seen = f"the unchanged code fails in an experiment, in {where}: {str(failure).rstrip('.')}."
         if failure.kind == "TimeoutError":
-            return f"{seen} Open the study again with a timeout= that the baseline fits in."
+            return f"{seen} Open the study again with a timeout= that {terms.subject.words.baseline} fits in."
     else:
         run, sandbox = rounded_pair(terms.baseline.mean, control.scores[0], None)
-        where = control.node if terms.plan is None else "code"
+        where = terms.subject.node_name(control.node, otherwise="code")
         scores = f"{terms.label} is {run} in the run, and {sandbox} there"
         seen = f"the unchanged {where} gives another result in an experiment; {scores}."
     if control.denied:
@@ -166,8 +171,8 @@ def describe_change(terms: StudyTerms, control: Control) -> str:
 def _describe_random(terms: StudyTerms, control: Control) -> str:
     spread = spread_of(terms, control)
     scores = listed([rounded(score, spread) for score in (terms.baseline.mean, *control.scores)])
-    what = control.node if terms.plan is None else "its result"
-    text = f"Control: the code is random, as {what} differs from fit to fit. Unchanged, it scored {scores}"
+    what = terms.subject.node_name(control.node, otherwise="its result")
+    text = f"the code is random, as {what} differs from fit to fit. Unchanged, it scored {scores}"
     text += f", so a score varies by about ±{rounded(spread, spread)}." if spread else "."
     if terms.repeats == 1:
         return f"{text} With repeats=1 the verdict is unchecked: seed the code, or pass repeats=5."

@@ -7,7 +7,6 @@ from dataclasses import replace
 from ...base.errors import NotAllowed, Refused
 from ...base.frozen import FrozenDict
 from ...base.wording import number, span
-from ...dag.cells import CHECKS
 from ...dag.changeset import Handling
 from ...runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
@@ -176,7 +175,7 @@ def finding_for(state: RunState, chosen: ExperimentRecord, fits: Fits, at: float
 def _evaluations(state: RunState, experiment: ExperimentRecord) -> list[Evaluation]:
     """The evaluations of an experiment that have succeeded or were skipped."""
     terms = study_of(state).terms
-    checks = "" if terms.plan is None else CHECKS
+    checks = terms.subject.holdout.checks
     found = {
         one.key: one
         for judge in filter(None, (terms.objective, terms.holdout_node, checks))

@@ -7,7 +7,6 @@ from dataclasses import replace
 from ...base.errors import AlreadyDecided, DagError, NotAllowed, Refused
 from ...base.limits import long_reason
 from ...base.wording import listed
-from ...dag.cells import LOOK
 from ...runs.experiment import STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import Measure
@@ -125,7 +124,7 @@ def _unfit(state: RunState, m: ms.SubmitExperiment) -> Refused | None:
     if parent is None or parent.look:
         fix = 'use "best", "baseline" or the id of an experiment, such as "e1"'
         return Refused(f"there is no experiment {m.parent!r} in this study", rule="unknown-experiment", fix=fix)
-    looks = m.change.added if study.terms.plan is None else (LOOK,)
+    looks = study.terms.subject.look_nodes(m.change)
     if m.change.base != state.dag.digest or (m.look and m.look not in looks):
         return Refused("this change is not based on the study's baseline", rule="stale-base", fix="submit it again")
     try:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from typing import NamedTuple
 
-from ...dag.cells import CHECKS
 from ...runs.experiment import ExperimentRecord
 from ..state import RunState
 from .evolve_studies import study_of
@@ -32,8 +31,9 @@ class FileChecks(NamedTuple):
 
 
 def checks_progress(state: RunState, chosen: ExperimentRecord) -> Progress | None:
-    """Return how far the checks of an experiment have come; None in the study of a graph."""
-    return None if study_of(state).terms.plan is None else progress(state, chosen, CHECKS)
+    """Return how far the checks of an experiment have come; None if its subject has none."""
+    node = study_of(state).terms.subject.holdout.checks
+    return progress(state, chosen, node) if node else None
 
 
 def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
@@ -45,7 +45,7 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
         kind = checks.failed.failure.kind if checks.failed.failure else "an error"  # its text may quote labels
         fix = "Open the study with a longer timeout=." if kind == "TimeoutError" else "Run the changed file yourself."
         return FileChecks(f"The changed file could not be run with other test labels: {kind}. {fix}")
-    result = checks.records[CHECKS].result
+    result = checks.records[checks.target].result
     if result is None or result.codec != "json" or result.inline is None:
         return FileChecks("The checks of the changed file gave no result.")
     answer = json.loads(result.inline)

@@ -32,7 +32,9 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
     assert chosen.score is not None
     verdict, why = _verdict(state, chosen, fits)
     metrics = _metrics(study, chosen)
-    remarks = () if terms.plan is None else (*file_checks(state, chosen).remarks, *terms.plan.doubts)
+    holdout = terms.subject.holdout
+    checks = file_checks(state, chosen)
+    remarks = (*checks.remarks, *map(str, holdout.caveats))
     return Evidence(
         study=terms.id,
         experiment=chosen.id,
@@ -68,9 +70,9 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         much_worse=much_worse_in(study, chosen),
         seconds=_seconds(study, chosen, fits),
         simpler=_simpler(state, chosen),
-        new_columns=file_checks(state, chosen).new_columns,
-        is_ordered=terms.plan is not None and terms.plan.is_ordered,
-        is_cross_validated=terms.plan is not None and terms.plan.is_cross_validated,
+        new_columns=checks.new_columns,
+        is_ordered=holdout.is_ordered,
+        is_cross_validated=holdout.is_cross_validated,
     )
 
 
@@ -95,7 +97,7 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[Hol
     terms = study_of(state).terms
     best = holdout_direction(state.dag, terms, baseline).best
     outlook = ""
-    if terms.plan is not None and fits.change.interval is not None and fits.change.differing:
+    if terms.subject.holdout.is_managed and fits.change.interval is not None and fits.change.differing:
         is_gain = (fits.change.mean > 0) == (best == "max")
         outlook = rows_to_settle(baseline.rows or 0, fits.change.mean, fits.change.interval, is_gain=is_gain)
     if why := few_differences(baseline, fits.change):
@@ -111,7 +113,7 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[Hol
 def _holdout_uses(study: StudyState, chosen: ExperimentRecord) -> int:
     terms = study.terms
     own = len({BASELINE, chosen.id, *(id_ for id_, _ in study.proposed)}) if terms.holdout else 0
-    return own + (0 if terms.plan is None else 2 * terms.plan.earlier_studies)
+    return own + terms.subject.holdout.earlier_uses
 
 
 def _mean(measures: Sequence[Measure]) -> float | None:

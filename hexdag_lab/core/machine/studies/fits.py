@@ -226,7 +226,7 @@ def _failure(state: RunState, fits: list[ExperimentFit]) -> str:
             whose = "the baseline" if experiment.id == BASELINE else experiment.id
             terms = study_of(state).terms
             what = "The holdout" if fit.target == terms.holdout_node else "A fresh fit"
-            where = fit.failed.node if terms.plan is None else terms.changeable
+            where = terms.subject.node_name(fit.failed.node, otherwise=terms.changeable)
             return f"{what} failed for {whose}, in {where}: {fit.failed.failure}"
     return ""
 

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from ...base.frozen import FrozenDict
-from ...base.wording import listed
 from ...dag.conflict import Conflict
 from ...runs.reuse import Made
 from ...runs.run import NodeRecord, NodeState, Outcome
@@ -226,12 +225,7 @@ def handover(state: RunState, proposal: Proposal) -> str:
     if (found := _handover(state, proposal)) is None:
         return ""
     assert proposal.evidence is not None
-    if (plan := terms_of(state, proposal.evidence.study).plan) is not None:
-        return f"After an approval, a pull writes the change into {plan.file}."
-    taken, running = found
-    takes = f"the study's results of {listed(taken)}" if taken else "no result of the study"
-    runs = f"{listed(running)} will run, outside the sandbox" if running else "No node has to run"
-    return f"An approval takes over {takes}. {runs}."
+    return terms_of(state, proposal.evidence.study).subject.describe_approval(*found)
 
 
 def taken_over(state: RunState, proposal: Proposal) -> list[str]:

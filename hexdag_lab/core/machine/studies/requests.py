@@ -99,9 +99,7 @@ def room_to_answer(study: StudyState, at: float) -> StudyExtension:
 
 def how_to_propose(terms: StudyTerms, experiment: str) -> str:
     """Return the call that proposes an experiment; for the study of a file, the command."""
-    if terms.plan is None:
-        return f'study.propose("{experiment}")'
-    return f"`hexdag-lab finish-study {parent_of(terms.id)} {experiment}`"
+    return terms.subject.how_to_propose(parent_of(terms.id), experiment)
 
 
 def cannot_read(state: RunState, terms: StudyTerms) -> str:

@@ -12,6 +12,10 @@ type Props = { update: Update; data: StudyCellData };
 
 const reversed = ({ old, new: text }: CellEdit) => ({ old: text, new: old });
 
+/** Whether the change is written by the editor of this notebook, and not only into files. */
+const needsEditor = (data: StudyCellData) => data.is_here && data.edits.length > 0;
+const moduleNames = (data: StudyCellData) => data.modules.map(({ name }) => name);
+
 /** Returns a function that gives the notebook around an element, if our extension runs there. */
 function useNotebook(element: HTMLElement, isHere: boolean): () => OpenNotebook | undefined {
   const request = useRef<NotebookRequest>({}).current;
@@ -36,12 +40,21 @@ export function useUpdate(bench: CellBench, data: StudyCellData) {
   const notebook = useNotebook(bench.box, data.is_here);
   const [approved, setApproved] = useState("");
   const [pulled, setPulled] = useState({ proposal: "", error: "" });
+  const pull = async (ask: "pull" | "pull_modules") => {
+    const error = await bench.acts({ t: "cell", ask });
+    setPulled({ proposal: data.proposal, error });
+    return !error;
+  };
   const write = async () => {
-    if (!data.is_here) {
-      setPulled({ proposal: data.proposal, error: await bench.acts({ t: "cell", ask: "pull" }) });
-    } else if (notebook()?.replace(data.edits)) {
-      await notebook()?.save();
+    if (!needsEditor(data)) {
+      await pull("pull");
+      return;
     }
+    // All or nothing: the modules are written only if the cells can be, and the cells only after the modules.
+    const open = notebook();
+    if (!open || data.edits.some((edit) => open.stateOf(edit) === "edited")) return;
+    if (data.modules.length > 0 && !(await pull("pull_modules"))) return;
+    if (open.replace(data.edits)) await open.save();
   };
   const undo = async () => {
     if (notebook()?.replace(data.edits.map(reversed))) await notebook()?.save();
@@ -69,11 +82,14 @@ export function UpdateOutcome({ update, data }: Props) {
     </button>
   );
   if (!data.is_applied) return null;
-  if (!data.is_here) {
-    if (update.pulled && !update.pulled.error) return <b class="ok">Approved, and {data.file} is updated.</b>;
+  if (!needsEditor(data)) {
+    const files = data.edits.length > 0 ? [data.file, ...moduleNames(data)] : moduleNames(data);
+    const names = files.join(" and ");
+    const done = `Approved, and ${names} ${files.length > 1 ? "are" : "is"} updated.`;
+    if (update.pulled && !update.pulled.error) return <b class="ok">{done}</b>;
     return (
       <>
-        <b class="ok">Approved.</b> {update.pulled?.error} {button(`Update ${data.file}`, update.write, "primary")}
+        <b class="ok">Approved.</b> {update.pulled?.error} {button(`Update ${names}`, update.write, "primary")}
       </>
     );
   }
@@ -83,6 +99,15 @@ export function UpdateOutcome({ update, data }: Props) {
     return (
       <>
         <b class="warn">Approved, but you have edited {names}.</b> Your edit stays, and nothing is overwritten.
+      </>
+    );
+  }
+  const modules = moduleNames(data).join(" and ");
+  if (update.pulled ? update.pulled.error : !data.are_modules_written) {
+    const label = `Update my cells and ${modules}`;
+    return (
+      <>
+        <b class="ok">Approved.</b> {update.pulled?.error} {button(label, update.write, "primary")}
       </>
     );
   }
@@ -100,18 +125,19 @@ export function UpdateOutcome({ update, data }: Props) {
   return (
     <>
       <b class="ok">Approved, and your cells are updated:</b> {links}. Run the notebook to use the new code.{" "}
-      {button("Undo", update.undo)}
+      {modules ? `Restart the kernel first, since ${modules} changed too.` : button("Undo", update.undo)}
     </>
   );
 }
 
 /** The approved text of each cell that cannot be written, and the prose that is now out of date. */
 export function NewText({ update, data }: Props) {
-  const isWritable = data.is_here ? update.notebook() && update.edited.length === 0 : !update.pulled?.error;
+  const areCellsWritable = !needsEditor(data) || (update.notebook() && update.edited.length === 0);
+  const isWritable = areCellsWritable && !update.pulled?.error;
   return (
     <>
       <Doubts texts={data.prose} />
-      {!isWritable && data.edits.map((edit) => <TextToCopy key={edit.name} edit={edit} />)}
+      {!isWritable && [...data.edits, ...data.modules].map((edit) => <TextToCopy key={edit.name} edit={edit} />)}
     </>
   );
 }

@@ -142,7 +142,7 @@ class Differ:
         file = new.params["file"]
         for key, (old_cell, new_cell) in changed_regions(old, new).items():
             name = key if isinstance(key, str) else f"{file}, {cell_place(file, key)}"
-            masked_by_line = dict(zip(_lines(old_cell), _lines(masked_code(old_cell)), strict=False))
+            masked_by_line = dict(zip(_lines(old_cell), _lines(masked_code(old_cell, keep_lines=True)), strict=False))
             before = _with_lines_replaced(old_cell, masked_by_line)
             after = _with_lines_replaced(new_cell, masked_by_line)
             self.section(name, before, after, whole=False)

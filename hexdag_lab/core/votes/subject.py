@@ -1,0 +1,172 @@
+"""What a study is about: a graph, or an ordinary file. The rules of a study ask its subject, and never which it is."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, Protocol
+
+from ..base.wording import listed
+from ..dag.cells import CELLS, CHECKS, LOOK
+from ..dag.changeset import Changeset
+from ..dag.dag import Dag
+from ..dag.regions import changed_regions, failing_place, region_name
+from .caveat import Caveat
+from .file_plan import FilePlan
+
+TEST_ROWS = "on the test rows"  #: the name of the holdout in the evidence of a notebook or script
+
+
+class HoldoutFacts(NamedTuple):
+    """What a subject knows about its holdout.
+
+    Attributes:
+        checks: The node that checks a proposed change once; "" if there is none.
+        is_managed: Whether the lab deals its rows and hides its labels, and not the owner's nodes.
+        earlier_uses: For how many versions other runs have computed it.
+        is_ordered: Whether it is a later period.
+        is_cross_validated: Whether it is one of the owner's folds.
+        caveats: What weakens its evidence.
+    """
+
+    checks: str = ""
+    is_managed: bool = False
+    earlier_uses: int = 0
+    is_ordered: bool = False
+    is_cross_validated: bool = False
+    caveats: tuple[Caveat, ...] = ()
+
+
+class SubjectWords(NamedTuple):
+    """What the owner calls the parts of her study. `whole` and `control` begin a sentence."""
+
+    whole: str
+    changeable: str
+    score: str
+    holdout: str
+    control: str
+    baseline: str
+
+
+class Subject(Protocol):
+    """Says what may change, names places in the owner's words, and says how a change reaches her."""
+
+    @property
+    def words(self) -> SubjectWords:
+        """The names of its parts."""
+
+    @property
+    def holdout(self) -> HoldoutFacts:
+        """What it knows about its holdout."""
+
+    def describe(self, rights: Sequence[str]) -> list[str]:
+        """Return the lines about the agents' `rights`, together with those on how it is measured."""
+
+    def look_nodes(self, change: Changeset) -> tuple[str, ...]:
+        """Return the nodes that may show data for `Study.inspect`."""
+
+    def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
+        """Return the names of the places in which two experiments differ."""
+
+    def node_name(self, node: str, *, otherwise: str) -> str:
+        """Return a node's name if the owner knows it."""
+
+    def failing_place(self, node: str, trace: str) -> str:
+        """Return where a node has failed; "" if that is not in the owner's code."""
+
+    def how_to_propose(self, run: str, experiment: str) -> str:
+        """Return the call or the command that proposes an experiment."""
+
+    def describe_approval(self, taken: Sequence[str], running: Sequence[str]) -> str:
+        """Say what follows an approval, by which some nodes take over the study's results, and others run."""
+
+
+@dataclass(frozen=True)
+class GraphSubject:
+    """The owner's own graph. `holdout_way` is "lower" or "higher"."""
+
+    may_change: tuple[str, ...]
+    score: str
+    holdout_name: str
+    holdout_way: str
+
+    @property
+    def words(self) -> SubjectWords:
+        return SubjectWords(
+            "The run", listed(self.may_change), self.score, self.holdout_name, "Control", "the baseline"
+        )
+
+    @property
+    def holdout(self) -> HoldoutFacts:
+        return HoldoutFacts()
+
+    def describe(self, rights: Sequence[str]) -> list[str]:
+        if not self.holdout_name:
+            return list(rights)
+        when = f"The holdout {self.holdout_name} is computed when the study has ended"
+        return [*rights, f"{when}; {self.holdout_way} is better there."]
+
+    def look_nodes(self, change: Changeset) -> tuple[str, ...]:
+        return change.added
+
+    def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
+        return Changeset.between(old, new).touches
+
+    def node_name(self, node: str, *, otherwise: str) -> str:
+        return node
+
+    def failing_place(self, node: str, trace: str) -> str:
+        return node
+
+    def how_to_propose(self, run: str, experiment: str) -> str:
+        return f'study.propose("{experiment}")'
+
+    def describe_approval(self, taken: Sequence[str], running: Sequence[str]) -> str:
+        takes = f"the study's results of {listed(taken)}" if taken else "no result of the study"
+        runs = f"{listed(running)} will run, outside the sandbox" if running else "No node has to run"
+        return f"An approval takes over {takes}. {runs}."
+
+
+@dataclass(frozen=True)
+class FileSubject:
+    """A notebook or a script with its modules. The nodes of its run are ours, so their names are never shown."""
+
+    plan: FilePlan
+
+    @property
+    def words(self) -> SubjectWords:
+        return SubjectWords(self.plan.file, self.plan.changeable, self.plan.metric, TEST_ROWS, "Check", "your code")
+
+    @property
+    def holdout(self) -> HoldoutFacts:
+        return HoldoutFacts(
+            checks=CHECKS,
+            is_managed=True,
+            earlier_uses=2 * self.plan.earlier_studies,  # a baseline and a proposal each
+            is_ordered=self.plan.is_ordered,
+            is_cross_validated=self.plan.is_cross_validated,
+            caveats=tuple(caveat for caveat in self.plan.all_caveats if caveat.kind != "note"),
+        )
+
+    def describe(self, rights: Sequence[str]) -> list[str]:
+        return [*(f"{heading}: {text}" for heading, text in self.plan.rows()), *rights]
+
+    def look_nodes(self, change: Changeset) -> tuple[str, ...]:
+        return (LOOK,)
+
+    def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
+        keys = changed_regions(old.nodes[CELLS], new.nodes[CELLS])
+        return tuple(region_name(self.plan.file, key) for key in keys)
+
+    def node_name(self, node: str, *, otherwise: str) -> str:
+        return otherwise
+
+    def failing_place(self, node: str, trace: str) -> str:
+        return failing_place(self.plan.file, trace, self.plan.files)
+
+    def how_to_propose(self, run: str, experiment: str) -> str:
+        return f"`hexdag-lab finish-study {run} {experiment}`"
+
+    def describe_approval(self, taken: Sequence[str], running: Sequence[str]) -> str:
+        modules = " and its modules" if self.plan.files else ""
+        return f"After an approval, a pull writes the change into {self.plan.file}{modules}."

@@ -1,0 +1,137 @@
+"""Turns what somebody submits into a change of a study's baseline. There is a builder for each kind of subject."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, NamedTuple, Protocol
+
+from ...core.base.encoding import composed
+from ...core.base.errors import Refused
+from ...core.dag.cells import CELLS, LOOK
+from ...core.dag.changeset import Changeset
+from ...core.dag.code.proposed_text.names import new_packages
+from ...core.dag.dag import Dag
+from ...core.dag.node import NodeRef, names_of
+from ...core.dag.node import name_of as node_name
+from ...core.machine.state import RunState
+from ...core.votes.file_plan import FilePlan
+from ...core.votes.study import StudyTerms, parent_of
+from ..connection.connection import Connection
+from ..notebook.live_graph import keep_out_of_live_runs
+from .cell_changes import cell_change, how_to_submit
+from .changes import change_for, look_in
+from .ideas import NodeIdea, function_of, values_of, with_new_nodes
+
+
+class Submission(NamedTuple):
+    """The change as `Study.submit` takes it. `look` names the node in `code` that only shows data."""
+
+    code: Mapping[str, NodeIdea] | None = None
+    cells: Mapping[int, str] | None = None
+    files: Mapping[str, str] | None = None
+    params: Mapping[str, Mapping[str, Any]] | None = None
+    remove: Iterable[NodeRef] = ()
+    look: str = ""
+
+
+class ChangeBuilder(Protocol):
+    """Builds the changes of one study."""
+
+    def check(self, given: Submission) -> Submission:
+        """Return a submission in the form that `build` takes. Raises `Refused` if it is empty or of another kind."""
+
+    def look(self, source: str, base: Dag) -> Submission:
+        """Return the submission for the text of `Study.inspect`. Raises `DagError`."""
+
+    def build(self, state: RunState, parent: str, given: Submission, by: str) -> Changeset:
+        """Return the change from the baseline to `parent` with a submission. Raises `DagError` or `Refused`."""
+
+
+def builder_for(connection: Connection, terms: StudyTerms, baseline: Dag) -> ChangeBuilder:
+    """Return the builder for a study's subject."""
+    if terms.plan is None:
+        return _NodeBuilder(connection, baseline)
+    return _RegionBuilder(terms.plan, baseline)
+
+
+@dataclass(frozen=True)
+class _RegionBuilder:
+    plan: FilePlan
+    baseline: Dag
+
+    def check(self, given: Submission) -> Submission:
+        regions: list[object] = [texts for texts in (given.cells, given.files) if texts]
+        has_nodes = given.code or given.params or given.remove
+        if has_nodes or not regions or not all(isinstance(texts, Mapping) for texts in regions):
+            fix = f"give their whole text: {how_to_submit(self.baseline.nodes[CELLS])}"
+            raise Refused(f"this study changes {self.plan.changeable_code}", rule="unfit-code", fix=fix)
+        return given
+
+    def look(self, source: str, base: Dag) -> Submission:
+        return Submission(code={LOOK: source or "None"}, look=LOOK)
+
+    def build(self, state: RunState, parent: str, given: Submission, by: str) -> Changeset:
+        look = str(given.code[LOOK]) if given.code else ""
+        return cell_change(state, self.plan, parent, given.cells or {}, given.files or {}, look)
+
+
+@dataclass(frozen=True)
+class _NodeBuilder:
+    connection: Connection
+    baseline: Dag
+
+    def check(self, given: Submission) -> Submission:
+        if given.cells is not None or given.files is not None:
+            text = "this is the study of a graph, which has no cells or files"
+            raise Refused(text, rule="unfit-code", fix="give code=")
+        ideas = with_new_nodes(_by_node(given.code, "code"), self.baseline)
+        functions = [function_of(idea) for idea in ideas.values() if not isinstance(idea, str)]
+        keep_out_of_live_runs(functions, self.baseline)
+        values = _with_values_of(ideas, _by_node(given.params, "params"))
+        gone = names_of([given.remove] if isinstance(given.remove, str) else given.remove)
+        if not (ideas or values or gone):
+            raise Refused("this experiment changes nothing", rule="no-change", fix="give code=, params= or remove=")
+        return Submission(code=ideas, params=values, remove=gone)
+
+    def look(self, source: str, base: Dag) -> Submission:
+        name = look_in(source, base)
+        return Submission(code={name: source}, look=name)
+
+    def build(self, state: RunState, parent: str, given: Submission, by: str) -> Changeset:
+        owners_names = partial(self.connection.names.of, parent_of(state.run))
+        change = change_for(
+            state,
+            self.connection.shipping,
+            by=by,
+            parent=parent,
+            code=given.code or {},
+            params=given.params or {},
+            remove=names_of(given.remove),
+            current_names=owners_names if by == state.owner else dict,
+            look=bool(given.look),
+        )
+        self.connection.check_packages(state.run, new_packages(state.dag, change) if given.code else ())
+        return change
+
+
+def _by_node(given: object, what: str) -> dict[str, Any]:
+    if given is not None and not isinstance(given, Mapping):
+        example = '{"model": "def model(…): …"}' if what == "code" else '{"model": {"depth": 6}}'
+        raise Refused(
+            f"{what} must be a dict keyed by node name, not {type(given).__name__}",
+            rule="unfit-code",
+            fix=f"as {example}",
+        )
+    return {composed(node_name(node)): value for node, value in (given or {}).items()}
+
+
+def _with_values_of(ideas: Mapping[str, NodeIdea], params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the given parameter values by node, above those that the ideas bring along."""
+    values = dict(params)
+    for node, idea in ideas.items():
+        given = params.get(node, {})
+        if (own := values_of(idea)) and isinstance(given, Mapping):  # other values are refused later
+            values[node] = {**own, **given}
+    return values
