@@ -161,3 +161,13 @@ def test_run_all_shows_the_finished_study_until_a_program_uses_it(tmp_path, monk
     picture, printed = run_all(f"print(study.id, study.open)\nprint(study.cells[4] == {SVC!r}, study.id, study.open)")
     assert printed == "moons~s1 False\nTrue moons-2~s1 True\n"
     assert "The search was running" in picture
+
+
+@slow
+def test_again_that_is_left_in_a_cell_does_not_end_a_search_on_the_same_code(history, tmp_path) -> None:
+    history.append("hx.improve(again=True)")
+    write(tmp_path / "Untitled.ipynb", [*CELLS, history[-1]])
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        study = hx.improve(lab=lab, agents=[], folds=1, again=True)
+        assert hx.improve(lab=lab, agents=[], folds=1, again=True) == study
+        assert study.open

@@ -88,7 +88,7 @@ df = pd.read_sql("select * from t", sqlite3.connect("old.db"))
     assert plan.train_rows == 600
     assert {"rows.csv", str(tmp_path / "data/rows.csv")} <= set(plan.sources.paths)
     assert str(tmp_path / "data/all.csv") not in plan.sources.paths
-    assert ("cannot stop a compiled library" in str(plan)) == ("syscall" in lacking)
+    assert ("cannot stop a compiled library" in dict(plan.rows())["Your files"]) == ("syscall" in lacking)
     assert plan.copy == "files" or not lacking
 
 
