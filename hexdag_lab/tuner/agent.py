@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from math import inf
 from pathlib import Path
 from textwrap import dedent
 from typing import Any
@@ -12,13 +13,13 @@ from typing import Any
 from ..agents import Agent
 from ..core.base.errors import HexdagError
 from ..core.base.wording import listed
-from ..core.dag.cells import CELLS, cells_in, is_notebook
+from ..core.dag.cells import CELLS, cells_in, files_in, is_notebook
 from ..core.dag.code.source.text_nodes import own_params, undecorated
 from ..core.dag.code.syntax import Function, written_defaults
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec, part_of
 from ..core.runs.run import NodeState
-from ..core.votes.file_plan import FilePlan
+from ..core.votes.file_plan import FilePlan, ModelInput
 from ..core.votes.study import StudyTerms
 from ..lab.pull.changed_cells import read_cells
 from ..lab.source_change import source_of
@@ -26,8 +27,9 @@ from ..lab.study.changes import offered_names
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
+from .locating import ScoredModel
 from .reading import TextKey, literal, statements_in
-from .space import DataTraits, SearchSpace, TunedCode
+from .space import Attempted, SearchSpace, TunedCode
 
 # scikit-learn raises plain ValueErrors and TypeErrors for these, so only their words tell them apart.
 _MISSING = re.compile(r"Input X contains NaN")
@@ -37,8 +39,8 @@ _SPARSE = re.compile(r"dense data is required|Cannot center sparse", re.IGNORECA
 class Tuner(Agent):
     """An agent that tries standard models in place of yours, and tunes the best with Optuna. It needs no key.
 
-    It changes the numeric parameters of changeable nodes, and the scikit-learn, LightGBM and XGBoost estimators that
-    changeable code constructs. When another agent has the best experiment, it continues from that code.
+    It changes the numeric parameters of changeable nodes, and the scored estimator of scikit-learn, LightGBM, XGBoost
+    or CatBoost. When another agent has the best experiment, it continues from that code with what it has learned.
 
     Args:
         id: Its name in the study.
@@ -66,21 +68,25 @@ class Tuning:
 
     def warnings(self, dag: Dag, terms: StudyTerms, shipping: Shipping) -> Iterator[str]:
         """Say before a study opens that it has nothing to tune, or why it has few models to try."""
-        return _warnings(_code_of(dag, terms, shipping), terms.plan, terms.may_change)
+        return _warnings(_code_of(dag, dag, terms, shipping), terms.plan, terms.may_change)
 
     def warnings_for_file(self, plan: FilePlan, cells: Mapping[int, str]) -> Iterator[str]:
         """Say the same as soon as a file has its plan."""
-        return _warnings(_code_of_file(plan, dict(cells.items())), plan, ())
+        place = plan.model_place
+        if place is not None and (place.file or place.cell not in cells):
+            return iter(())  # the study has that text, and says it when it opens
+        texts: dict[TextKey, str] = dict(cells.items())
+        return _warnings(_code_of_file(plan, texts, texts), plan, ())
 
     def __call__(self, study: Study) -> dict[str, Any] | None:
-        from .search import Attempted, next_candidate  # Optuna takes a while to load
+        from .search import next_candidate  # Optuna takes a while to load
 
         terms, shipping = study.terms, study.shipping
         own = [experiment for experiment in study.experiments if experiment.by == study.agent]
         errors = [experiment.error or "" for experiment in own]
         for base in (_last_of_others(study), study.baseline):
-            code = _code_of(base.dag, terms, shipping)
-            space = SearchSpace(code, _traits(terms.plan, code, errors))
+            code = _code_of(base.dag, study.baseline.dag, terms, shipping)
+            space = SearchSpace(code, _model_input(terms.plan, code, errors))
             if not space.is_empty:
                 break
         else:
@@ -89,33 +95,53 @@ class Tuning:
                 study.report_error(why)
             return None
 
-        def gain(experiment: Experiment) -> float | None:
-            if experiment.score is None or experiment.discarded:
-                return None
-            return terms.gain(terms.baseline.mean, experiment.score)
-
-        unchanged = space.unchanged()
-        history = [] if unchanged is None else [Attempted(unchanged, gain(base))]
-        for experiment in own:
-            if experiment.record.parent != base.id:
-                continue
-            if candidate := space.candidate_in(*_changeable(experiment.dag, terms, shipping)):
-                error = experiment.error or ""
-                has_failed = experiment.state is NodeState.FAILED or bool(experiment.discarded)
-                is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
-                history.append(Attempted(candidate, gain(experiment), has_failed, is_about_data))
-        chosen = next_candidate(space, history, self.seed)
+        chosen = next_candidate(space, _history(study, own, base, space), self.seed)
         if chosen is None:
             return None
         candidate, reason = chosen
-        if terms.plan is not None:
-            return {"cells": space.texts_for(candidate), "base": base.id, "reason": reason}
-        texts, params = space.texts_for(candidate), space.params_for(candidate)
-        return {"code": texts, "params": params, "base": base.id, "reason": reason}
+        texts = space.texts_for(candidate)
+        if terms.plan is None:
+            return {"code": texts, "params": space.params_for(candidate), "base": base.id, "reason": reason}
+        cells = {key: text for key, text in texts.items() if isinstance(key, int)}
+        files = {key: text for key, text in texts.items() if isinstance(key, str)}
+        return {"cells": cells, "files": files, "base": base.id, "reason": reason}
+
+
+def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: SearchSpace) -> list[Attempted]:
+    """The tuner's experiments as candidates in the code of `base`."""
+    terms = study.terms
+    gains = {
+        experiment.id: terms.gain(terms.baseline.mean, experiment.score)
+        for experiment in (study.baseline, *study.experiments)
+        if experiment.score is not None and not experiment.discarded
+    }
+    # Scores on other features are on another level. They are shifted, so that the best of them equals `base`.
+    levels: dict[str, float] = {}
+    for experiment in own:
+        parent = experiment.record.parent
+        levels[parent] = max(levels.get(parent, -inf), gains.get(parent, -inf), gains.get(experiment.id, -inf))
+
+    unchanged = space.unchanged()
+    history = [] if unchanged is None else [Attempted(unchanged, gains.get(base.id))]
+    for experiment in own:
+        candidate = space.candidate_in(*_changeable(experiment.dag, terms, study.shipping))
+        if candidate is None:
+            continue
+        gain = gains.get(experiment.id)
+        is_earlier = experiment.record.parent != base.id
+        if is_earlier:
+            candidate = space.completed(*candidate)
+        if is_earlier and gain is not None:
+            gain += gains.get(base.id, 0.0) - levels[experiment.record.parent]
+        error = experiment.error or ""
+        has_failed = experiment.state is NodeState.FAILED or bool(experiment.discarded)
+        is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
+        history.append(Attempted(candidate, gain, has_failed, is_about_data, is_earlier))
+    return history
 
 
 def _warnings(code: TunedCode, plan: FilePlan | None, nodes: Sequence[str]) -> Iterator[str]:
-    space = SearchSpace(code, DataTraits())
+    space = SearchSpace(code, ModelInput())
     if needs := space.restrictions():
         yield f"The tuner tries only models with {listed(needs)}, because your code uses that."
     if space.is_empty:
@@ -123,7 +149,7 @@ def _warnings(code: TunedCode, plan: FilePlan | None, nodes: Sequence[str]) -> I
 
 
 def _nothing_to_tune(space: SearchSpace, plan: FilePlan | None, nodes: Sequence[str]) -> str:
-    estimator = "estimator of scikit-learn, LightGBM or XGBoost that it knows"
+    estimator = "estimator of scikit-learn, LightGBM, XGBoost or CatBoost that it knows"
     if space.own and space.is_searched:
         lack = f"your own search already sets the arguments of {space.own}"
     elif plan is not None:
@@ -141,21 +167,21 @@ def _last_of_others(study: Study) -> Experiment:
     return experiment
 
 
-def _traits(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> DataTraits:
+def _model_input(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> ModelInput:
     """What the plan and the code say of the model's input, and what failed experiments have shown."""
-    inputs = [] if plan is None else [description for _, description in plan.gets]
+    data = ModelInput() if plan is None else plan.model_input
     text = "\n".join(code.texts.values())
-    has_gaps = any(description.endswith("has missing values") for description in inputs)
-    is_sparse = "Vectorizer(" in text or any(description.startswith(("csr_", "csc_")) for description in inputs)
-    has_gaps &= not re.search("Imputer|fillna|dropna", text)
-    is_sparse &= not re.search("toarray|todense|TruncatedSVD", text)
-    return DataTraits(has_gaps or any(map(_MISSING.search, errors)), is_sparse or any(map(_SPARSE.search, errors)))
+    is_vectorized = "Vectorizer(" in text and not re.search("toarray|todense|TruncatedSVD", text)
+    has_gaps = data.has_gaps or any(map(_MISSING.search, errors))
+    is_sparse = data.is_sparse or is_vectorized or any(map(_SPARSE.search, errors))
+    return replace(data, has_gaps=has_gaps, is_sparse=is_sparse)
 
 
-def _code_of(dag: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:
+def _code_of(dag: Dag, baseline: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:
     texts, params = _changeable(dag, terms, shipping)
     if terms.plan is not None:
-        return _code_of_file(terms.plan, texts)
+        unchanged, _ = _changeable(baseline, terms, shipping)
+        return _code_of_file(terms.plan, texts, unchanged)
     sources = [source for node in params if (source := dag.nodes[node].source)]
     definitions = [part for source in sources for part in source.definitions]
     modules = {source.module for source in sources}
@@ -166,9 +192,18 @@ def _code_of(dag: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:
     return TunedCode(texts, params, imports, below, metric=terms.label)
 
 
-def _code_of_file(plan: FilePlan, texts: dict[TextKey, str]) -> TunedCode:
+def _code_of_file(plan: FilePlan, texts: Mapping[TextKey, str], unchanged: Mapping[TextKey, str]) -> TunedCode:
     above, below = _cells_around(plan)
-    return TunedCode(texts, {}, above, below, plan.call, plan.metric, plan.train_rows)
+    return TunedCode(texts, {}, above, below, plan.call, plan.metric, plan.train_rows, _scored_model(plan, unchanged))
+
+
+def _scored_model(plan: FilePlan, texts: Mapping[TextKey, str]) -> ScoredModel | None:
+    if not plan.model_class:  # as in a study of 0.3
+        return None
+    place = plan.model_place
+    if place is None:
+        return ScoredModel(plan.model_class, tuple(texts.items()))
+    return ScoredModel(plan.model_class, tuple(texts.items()), place.file or place.cell, place.line)
 
 
 def _changeable(
@@ -178,6 +213,11 @@ def _changeable(
     texts: dict[TextKey, str] = {}
     params: dict[str, dict[str, object]] = {}
     if terms.plan is not None:
+        modules = files_in(dag.nodes[CELLS])
+        place = terms.plan.model_place
+        if place is not None and place.file in modules:  # the other modules may use its model
+            texts[place.file] = modules[place.file]
+        texts.update(modules.items())
         texts.update(cells_in(dag.nodes[CELLS]).items())
         return texts, params
     nodes = [node for node in dag if node in terms.may_change or node not in terms.basis]

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
 KnobValue = int | float | str | None
+Settings = Mapping[str, KnobValue]
 ModelTask = Literal["classifier", "regressor"]
 
 
@@ -39,6 +40,10 @@ class Family(NamedTuple):
 
     Attributes:
         starts: The arguments that a practitioner would try first.
+        large_starts: Those for a large table, if they differ.
+        aliases: The names of each argument that has several. The first wins over the others.
+        takes_targets: Whether it predicts several columns at once.
+        if_new: Arguments that it gets in the place of another model.
         offers: The attributes and keywords that not every estimator has.
         always: Arguments that all its candidates get, unless the owner has set them higher.
     """
@@ -48,16 +53,29 @@ class Family(NamedTuple):
     classifier: str
     regressor: str
     knobs: Mapping[str, Knob]
-    starts: tuple[Mapping[str, KnobValue], ...] = ({},)
+    starts: tuple[Settings, ...] = ({},)
+    large_starts: tuple[Settings, ...] = ()
+    aliases: tuple[str, ...] = ()
+    if_new: Mapping[str, int] = {}
     offers: str = ""
     always: Mapping[str, int] = {}
     needs_scaling: bool = False
     takes_missing: bool = False
     takes_sparse: bool = True
+    takes_categories: bool = False
+    takes_targets: bool = False
 
     def class_for(self, task: ModelTask) -> str:
         """Return the name of its class for a task; empty if it has none."""
         return self.classifier if task == "classifier" else self.regressor
+
+    def spellings(self, argument: str) -> list[str]:
+        """Return all names of an argument."""
+        return next((names for names in map(str.split, self.aliases) if argument in names), [argument])
+
+    def usual_name(self, argument: str) -> str:
+        """Return the name under which the tuner knows an argument."""
+        return next((name for name in self.spellings(argument) if name in self.knobs or self.has(name)), argument)
 
     def has(self, attribute: str) -> bool:
         """Return whether it offers an attribute or a keyword."""
@@ -84,6 +102,8 @@ _FOREST = {
     "max_depth": _written(4, 40, None),
     "min_samples_split": _written(2, 20, 2),
 }
+_SMALL_TREES = {"learning_rate": 0.05, "max_iter": 200, "max_leaf_nodes": 6, "max_features": 0.5}
+_SMALL_LIGHTGBM = {"learning_rate": 0.03, "n_estimators": 300, "num_leaves": 8, "colsample_bytree": 0.6}
 
 BOOSTING = Family(
     "gradient boosting", "sklearn.ensemble", "HistGradientBoostingClassifier", "HistGradientBoostingRegressor",
@@ -91,13 +111,19 @@ BOOSTING = Family(
         "learning_rate": Knob(0.02, 0.2, 0.1), "max_iter": Knob(60, 600, 100), "max_leaf_nodes": Knob(3, 64, 31),
         "min_samples_leaf": Knob(3, 60, 20), "max_features": _share(0.2), "max_depth": _written(2, 16, None),
     },
-    starts=({}, {"learning_rate": 0.05, "max_iter": 200, "max_leaf_nodes": 6, "max_features": 0.5}),
+    starts=({}, _SMALL_TREES),
+    large_starts=(
+        {},
+        {"learning_rate": 0.06, "max_iter": 500, "max_leaf_nodes": 48, "min_samples_leaf": 8, "max_features": 0.5},
+        _SMALL_TREES,
+    ),
     offers="predict_proba decision_function staged_predict random_state class_weight",
-    takes_missing=True, takes_sparse=False,
+    takes_missing=True, takes_sparse=False, takes_categories=True,
 )  # fmt: skip
 FOREST = Family(
     "a random forest", "sklearn.ensemble", "RandomForestClassifier", "RandomForestRegressor", _FOREST,
     offers=f"{_TREES} estimators_ oob_score_ class_weight", always={"n_estimators": 200}, takes_missing=True,
+    takes_targets=True, large_starts=({"max_features": 0.3},),
 )  # fmt: skip
 EXTRA_TREES = FOREST._replace(
     title="extra trees",
@@ -108,9 +134,13 @@ EXTRA_TREES = FOREST._replace(
 CLASSIC_BOOSTING = Family(
     "gradient boosting", "sklearn.ensemble", "GradientBoostingClassifier", "GradientBoostingRegressor",
     {
-        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 600, 100), "max_depth": Knob(2, 7, 3),
-        "subsample": _share(0.5), "min_samples_leaf": Knob(1, 40, 1),
+        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 600, 100), "max_depth": Knob(2, 9, 3),
+        "subsample": _share(0.5), "min_samples_leaf": Knob(1, 40, 1), "max_features": Knob(0.1, 1.0, None),
     },
+    large_starts=(  # it sorts each feature at each split, so a share of them saves most of its time
+        {"learning_rate": 0.06, "n_estimators": 400, "max_depth": 8, "min_samples_leaf": 10, "max_features": 0.3},
+        {"n_estimators": 150, "max_depth": 4, "min_samples_leaf": 10, "max_features": 0.3},
+    ),
     offers=f"{_TREES} decision_function estimators_ staged_predict train_score_",
 )  # fmt: skip
 LOGISTIC = Family(
@@ -119,27 +149,86 @@ LOGISTIC = Family(
 )  # fmt: skip
 RIDGE = Family(
     "ridge regression", "sklearn.linear_model", "", "Ridge", {"alpha": Knob(0.01, 1000.0, 1.0)},
-    offers=_LINEAR, needs_scaling=True,
+    offers=_LINEAR, needs_scaling=True, takes_targets=True,
 )  # fmt: skip
 KERNEL = Family(
     "a support vector machine", "sklearn.svm", "SVC", "SVR",
     {"C": Knob(0.1, 300.0, 1.0), "gamma": Knob(0.001, 1.0, "scale")}, starts=({"C": 3.0},),
     offers="decision_function support_vectors_ support_ class_weight", needs_scaling=True,
 )  # fmt: skip
+LIGHTGBM = Family(
+    "LightGBM", "lightgbm", "LGBMClassifier", "LGBMRegressor",
+    {
+        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 1500, 100), "num_leaves": Knob(3, 96, 31),
+        "min_child_samples": Knob(3, 80, 20), "colsample_bytree": _share(0.3), "max_depth": _written(2, 16, -1),
+    },
+    starts=(_SMALL_LIGHTGBM,),
+    large_starts=(
+        {
+            "learning_rate": 0.05, "n_estimators": 1000, "num_leaves": 48, "min_child_samples": 5,
+            "colsample_bytree": 0.5,
+        },
+        _SMALL_LIGHTGBM,
+    ),
+    aliases=(
+        "num_iterations n_estimators num_iteration n_iter num_tree num_trees num_round num_rounds nrounds "
+        "num_boost_round max_iter",
+        "min_data_in_leaf min_child_samples min_data_per_leaf min_data min_samples_leaf",
+        "feature_fraction colsample_bytree sub_feature",
+        "seed random_state random_seed",
+    ),
+    if_new={"verbose": -1},
+    offers=f"{_TREES} class_weight booster_ best_iteration_ evals_result_ feature_name_",
+    takes_missing=True, takes_categories=True,
+)  # fmt: skip
+XGBOOST = Family(
+    "XGBoost", "xgboost", "XGBClassifier", "XGBRegressor",
+    {
+        "learning_rate": Knob(0.01, 0.3, 0.3), "n_estimators": Knob(60, 800, 100), "max_depth": Knob(2, 9, 6),
+        "min_child_weight": Knob(1, 30, 1), "subsample": _share(0.5), "colsample_bytree": _share(0.3),
+    },
+    starts=({"learning_rate": 0.05, "n_estimators": 300, "max_depth": 4, "subsample": 0.8},),
+    aliases=("learning_rate eta", "random_state seed"),
+    offers=f"{_TREES} get_booster best_iteration evals_result save_model",
+    takes_missing=True, takes_categories=True, takes_targets=True,
+)  # fmt: skip
+CATBOOST = Family(
+    "CatBoost", "catboost", "CatBoostClassifier", "CatBoostRegressor",
+    {
+        "learning_rate": Knob(0.02, 0.3, "auto"), "iterations": Knob(100, 1500, 1000), "depth": Knob(3, 8, 6),
+        "l2_leaf_reg": Knob(1.0, 30.0, 3.0),
+    },
+    starts=({"learning_rate": 0.08, "iterations": 500},),
+    aliases=(
+        "learning_rate eta", "iterations n_estimators num_boost_round num_trees", "depth max_depth",
+        "l2_leaf_reg reg_lambda", "random_seed random_state",
+    ),
+    if_new={"verbose": 0},
+    offers=f"{_TREES} get_feature_importance get_best_iteration best_iteration_ tree_count_ save_model",
+    takes_missing=True, takes_categories=True, takes_targets=True,
+)  # fmt: skip
 
+_SELF_TUNED = RIDGE._replace(knobs={}, offers=f"{_LINEAR} alpha_")
 _LASSO = {"alpha": Knob(0.0001, 100.0, 1.0)}
 FAMILIES = (
-    BOOSTING, FOREST, EXTRA_TREES, CLASSIC_BOOSTING, LOGISTIC, RIDGE, KERNEL,
+    BOOSTING, FOREST, EXTRA_TREES, CLASSIC_BOOSTING, LOGISTIC, RIDGE, KERNEL, LIGHTGBM, XGBOOST, CATBOOST,
+    _SELF_TUNED._replace(title="cross-validated ridge", classifier="RidgeClassifierCV", regressor="RidgeCV"),
+    _SELF_TUNED._replace(title="a cross-validated lasso", regressor="LassoCV", takes_targets=False),
+    _SELF_TUNED._replace(title="a cross-validated elastic net", regressor="ElasticNetCV", takes_targets=False),
+    LOGISTIC._replace(
+        title="cross-validated logistic regression", classifier="LogisticRegressionCV", knobs={"Cs": Knob(5, 30, 10)},
+        offers=f"{LOGISTIC.offers} C_ Cs_",
+    ),
     Family(
         "a decision tree", "sklearn.tree", "DecisionTreeClassifier", "DecisionTreeRegressor",
         {"max_depth": Knob(2, 20, None), "min_samples_leaf": Knob(1, 50, 1)},
-        offers=f"{_TREES} class_weight tree_ get_depth get_n_leaves", takes_missing=True,
+        offers=f"{_TREES} class_weight tree_ get_depth get_n_leaves", takes_missing=True, takes_targets=True,
     ),
     Family(
         "AdaBoost", "sklearn.ensemble", "AdaBoostClassifier", "AdaBoostRegressor",
         {"n_estimators": Knob(30, 500, 50), "learning_rate": Knob(0.02, 1.5, 1.0)}, offers=f"{_TREES} estimators_",
     ),
-    Family("linear regression", "sklearn.linear_model", "", "LinearRegression", {}, offers=_LINEAR),
+    Family("linear regression", "sklearn.linear_model", "", "LinearRegression", {}, offers=_LINEAR, takes_targets=True),
     RIDGE._replace(title="a ridge classifier", classifier="RidgeClassifier", regressor=""),
     RIDGE._replace(title="the lasso", regressor="Lasso", knobs=_LASSO),
     RIDGE._replace(title="an elastic net", regressor="ElasticNet", knobs={**_LASSO, "l1_ratio": _share(0.05, 0.5)}),
@@ -155,7 +244,7 @@ FAMILIES = (
     Family(
         "nearest neighbors", "sklearn.neighbors", "KNeighborsClassifier", "KNeighborsRegressor",
         {"n_neighbors": Knob(1, 50, 5), "weights": _choice("uniform", "distance")},
-        offers="predict_proba kneighbors", needs_scaling=True,
+        offers="predict_proba kneighbors", needs_scaling=True, takes_targets=True,
     ),
     Family(
         "naive Bayes", "sklearn.naive_bayes", "GaussianNB", "", {"var_smoothing": Knob(1e-11, 0.1, 1e-9)},
@@ -175,25 +264,7 @@ FAMILIES = (
     Family(
         "a neural network", "sklearn.neural_network", "MLPClassifier", "MLPRegressor",
         {"alpha": Knob(1e-5, 3.0, 0.0001), "learning_rate_init": Knob(0.0003, 0.03, 0.001)},
-        offers="predict_proba coefs_ loss_curve_ random_state", needs_scaling=True,
-    ),
-    Family(
-        "LightGBM", "lightgbm", "LGBMClassifier", "LGBMRegressor",
-        {
-            "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 800, 100), "num_leaves": Knob(3, 96, 31),
-            "min_child_samples": Knob(3, 80, 20), "colsample_bytree": _share(0.3), "max_depth": _written(2, 16, -1),
-        },
-        starts=({"learning_rate": 0.03, "n_estimators": 300, "num_leaves": 8, "colsample_bytree": 0.6},),
-        offers=f"{_TREES} class_weight booster_ eval_set best_iteration_ evals_result_", takes_missing=True,
-    ),
-    Family(
-        "XGBoost", "xgboost", "XGBClassifier", "XGBRegressor",
-        {
-            "learning_rate": Knob(0.01, 0.3, 0.3), "n_estimators": Knob(60, 800, 100), "max_depth": Knob(2, 9, 6),
-            "min_child_weight": Knob(1, 30, 1), "subsample": _share(0.5), "colsample_bytree": _share(0.3),
-        },
-        starts=({"learning_rate": 0.05, "n_estimators": 300, "max_depth": 4, "subsample": 0.8},),
-        offers=f"{_TREES} get_booster eval_set best_iteration evals_result", takes_missing=True,
+        offers="predict_proba coefs_ loss_curve_ random_state", needs_scaling=True, takes_targets=True,
     ),
 )  # fmt: skip
 
@@ -210,7 +281,7 @@ def metric_knobs(family: Family, task: ModelTask, metric: str) -> dict[str, Knob
     """Return the arguments that suit a model to a metric other than its own loss."""
     if task == "classifier" and family.has("class_weight") and re.search("balanced|recall|f1|fbeta", metric):
         return {"class_weight": _choice(None, "balanced")}
-    if task == "regressor" and family in (BOOSTING, CLASSIC_BOOSTING) and re.search("absolute|mae", metric):
+    if task == "regressor" and family in (BOOSTING, CLASSIC_BOOSTING) and re.search("absolute|mae|[mw]ape", metric):
         return {"loss": _choice("squared_error", "absolute_error")}
     return {}
 

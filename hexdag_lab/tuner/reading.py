@@ -1,29 +1,31 @@
-"""Finds the estimators that some code constructs, and what the code does with them. The code is only read."""
+"""Finds the estimators that some code constructs. The code is only read."""
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
 from ..core.dag.cells import statements_of
-from ..core.dag.code.syntax import Function, ImportStatement, attribute_chain, name_nodes, root_of
-from .families import ATTRIBUTES, BY_CLASS, Family, ModelTask
+from ..core.dag.code.syntax import ImportStatement, attribute_chain, lines_of, root_of
+from .families import BY_CLASS, Family, ModelTask
 
 TextKey = int | str
-"""The number of a cell, or the name of a node."""
+"""The number of a cell, the path of a module, or the name of a node."""
 
-_PACKAGES = ("sklearn", "lightgbm", "xgboost")
-_TAKES_A_TREE = ("plot_tree", "export_graphviz", "export_text")
+_PACKAGES = ("sklearn", "lightgbm", "xgboost", "catboost")
+_INSIDE_MAGIC = re.compile(r"get_ipython\(|^\s*%(timeit|prun)")  #: such a line has other columns than its syntax tree
 
 
 class EstimatorCall(NamedTuple):
     """A call that constructs a known estimator.
 
     Attributes:
-        arguments: Its keywords, with those of a `**dict` that is written out in the same text.
-        is_opaque: It also gets arguments whose names are not known.
+        label: The functions, variables and keys under which it stands, as ("main", "models", "'forest'").
+        arguments: Its keywords by their usual names, with those of a `**dict` that is written out in the same text.
+        unpacked: What else it gets with `**`.
         is_step: It is an argument of `make_pipeline`.
     """
 
@@ -32,8 +34,19 @@ class EstimatorCall(NamedTuple):
     family: Family
     task: ModelTask
     arguments: Mapping[str, ast.expr]
-    is_opaque: bool
+    unpacked: ast.expr | None
+    label: tuple[str, ...]
     is_step: bool
+
+    @property
+    def name(self) -> str:
+        """The name of its class."""
+        return self.family.class_for(self.task)
+
+    @property
+    def is_opaque(self) -> bool:
+        """Whether it gets arguments that can be neither read nor overridden."""
+        return bool(self.node.args) or sum(keyword.arg is None for keyword in self.node.keywords) > 1
 
 
 @lru_cache(maxsize=1024)
@@ -67,20 +80,44 @@ def estimator_calls(texts: Mapping[TextKey, str], imports: Mapping[str, str]) ->
     for place, text in texts.items():
         imports = {**imports, **imported_names(nodes_in(text))}
         for statement in statements_in(text):
-            calls += _calls_below(statement, place, text, imports, is_step=False)
+            for node, label, is_step in _constructors(statement, imports, (), is_step=False):
+                if _INSIDE_MAGIC.search(lines_of(text)[node.lineno - 1]):
+                    continue
+                family, task = BY_CLASS[_class_name(node.func, imports)]
+                written, unpacked = _arguments(node, text, texts.values())
+                arguments = _by_usual_name(written, family)
+                calls.append(EstimatorCall(place, node, family, task, arguments, unpacked, label, is_step))
     return calls
 
 
-def _calls_below(
-    node: ast.AST, place: TextKey, text: str, imports: Mapping[str, str], *, is_step: bool
-) -> Iterator[EstimatorCall]:
+def _constructors(
+    node: ast.AST, imports: Mapping[str, str], label: tuple[str, ...], *, is_step: bool
+) -> Iterator[tuple[ast.Call, tuple[str, ...], bool]]:
     name = _class_name(node.func, imports) if isinstance(node, ast.Call) else ""
     if isinstance(node, ast.Call) and name in BY_CLASS:
-        arguments, is_opaque = _arguments(node, text)
-        yield EstimatorCall(place, node, *BY_CLASS[name], arguments, is_opaque, is_step)
+        yield node, label, is_step
         return
     for child in ast.iter_child_nodes(node):
-        yield from _calls_below(child, place, text, imports, is_step=name == "make_pipeline")
+        yield from _constructors(child, imports, label + _label_of(child, node), is_step=name == "make_pipeline")
+
+
+def _label_of(child: ast.AST, parent: ast.AST) -> tuple[str, ...]:
+    match parent:
+        case ast.FunctionDef(name=name) | ast.ClassDef(name=name):
+            return (name,)
+        case ast.Assign([target, *_]) | ast.AnnAssign(target) | ast.Tuple([ast.Constant() as target, *_]):
+            return (ast.unparse(target),)
+        case ast.Dict(keys, values):
+            return tuple(ast.unparse(key) for key, value in zip(keys, values, strict=True) if key and value is child)
+    return ()
+
+
+def called_name(call: ast.Call) -> str:
+    """Return the last name of what is called: "fit" for `model.fit(…)`."""
+    match call.func:
+        case ast.Name(id=name) | ast.Attribute(attr=name):
+            return name
+    return ""
 
 
 def _class_name(function: ast.expr, imports: Mapping[str, str]) -> str:
@@ -93,16 +130,49 @@ def _class_name(function: ast.expr, imports: Mapping[str, str]) -> str:
     return path[-1] if path[0] in _PACKAGES else ""
 
 
-def _arguments(call: ast.Call, text: str) -> tuple[dict[str, ast.expr], bool]:
-    arguments, is_opaque = {}, bool(call.args)
+def _arguments(call: ast.Call, text: str, texts: Iterable[str]) -> tuple[dict[str, ast.expr], ast.expr | None]:
+    arguments = {}
+    unpacked = None
     for keyword in call.keywords:
+        value = keyword.value
         if keyword.arg is not None:
-            arguments[keyword.arg] = keyword.value
-        elif (items := _written_dict(keyword.value, text)) is not None:
+            arguments[keyword.arg] = value
+        elif (items := _written_dict(value, text)) is not None and not _is_shared(value, texts):
             arguments |= items
         else:
-            is_opaque = True
-    return arguments, is_opaque
+            unpacked = value
+            arguments |= _last_items(value)
+    return arguments, unpacked
+
+
+def _by_usual_name(arguments: Mapping[str, ast.expr], family: Family) -> dict[str, ast.expr]:
+    """Of two names for one argument, the one that the library obeys is kept."""
+    names = sorted(arguments, key=lambda name: -family.spellings(name).index(name))
+    return {family.usual_name(name): arguments[name] for name in names}
+
+
+def _last_items(value: ast.expr) -> dict[str, ast.expr]:
+    """The items that surely hold in `{**params, "depth": 3}`."""
+    items: dict[str, ast.expr] = {}
+    if isinstance(value, ast.Dict):
+        for key, item in zip(value.keys, value.values, strict=True):
+            if isinstance(name := literal(key), str):
+                items[name] = item
+            else:
+                items.clear()
+    return items
+
+
+def _is_shared(variable: ast.expr, texts: Iterable[str]) -> bool:
+    """Whether a dict of arguments also goes to another model, or may have other items by the time of the call."""
+    name = ast.unparse(variable)
+    for node in (node for text in texts for node in nodes_in(text)):
+        match node:
+            case ast.keyword(None, ast.Name(other) as value) if other == name and value is not variable:
+                return True
+            case ast.Attribute(ast.Name(other), "update") | ast.AugAssign(ast.Name(other)) if other == name:
+                return True
+    return False
 
 
 def _written_dict(name: ast.expr, text: str) -> dict[str, ast.expr] | None:
@@ -124,7 +194,7 @@ def grid_keys(texts: Iterable[str], above: Iterable[str]) -> set[str]:
         match node:
             case ast.Dict(keys=keys):
                 words += [key.value for key in keys if isinstance(key, ast.Constant)]
-            case ast.Call(func=ast.Name(id="dict"), keywords=keywords):
+            case ast.Call(func=ast.Name(id="dict") | ast.Attribute(attr="set_params"), keywords=keywords):
                 words += [keyword.arg for keyword in keywords]
             case ast.Subscript(slice=ast.Constant(value=key), ctx=ast.Store()):
                 words.append(key)
@@ -137,66 +207,3 @@ def literal(expression: ast.expr | None) -> object:
         return ... if expression is None else ast.literal_eval(expression)
     except (ValueError, TypeError):
         return ...
-
-
-def feeding(statements: Sequence[ast.stmt], score: str) -> list[ast.stmt]:
-    """Return the statements whose results reach a metric's call, which is given as text."""
-    calls = [statement.value for statement in statements_in(score) if isinstance(statement, ast.Expr)]
-    spelled = ast.unparse(calls[0]) if calls else score
-    ends = [index for index, statement in enumerate(statements) if spelled in ast.unparse(statement)]
-    if not ends:
-        return list(statements)
-    last = statements[ends[-1]]
-    reached, wanted = [last], _loaded(last)
-    for statement in reversed(statements[: ends[-1]]):
-        if wanted & (_stored(statement) | _receivers(statement)):
-            reached.append(statement)
-            if isinstance(statement, ast.Assign):
-                wanted -= _stored(statement)
-            wanted |= _loaded(statement)
-    return reached
-
-
-def attributes_used(call: ast.Call, statements: Iterable[ast.stmt]) -> frozenset[str]:
-    """Return what some statements need from the estimator of a call, of all that not every estimator offers."""
-    holders, used = set[str](), set[str]()
-    for statement in statements:
-        nodes = list(ast.walk(statement))
-        if call in nodes or holders & (_loaded(statement) | _parameters(statement)):
-            holders |= _stored(statement)
-        elif isinstance(statement, ast.Assign):
-            holders -= _stored(statement)
-        for node in nodes:
-            if isinstance(node, ast.Attribute):
-                is_held = root_of(node.value, through_calls=True) in holders
-                if is_held or node.attr == "predict_proba":  # a helper may ask for probabilities under any name
-                    used.add(node.attr)
-            elif isinstance(node, ast.Call) and holders & _loaded(node):
-                used.update(keyword.arg or "" for keyword in node.keywords)
-                if ast.unparse(node.func).endswith(_TAKES_A_TREE):
-                    used.add("tree_")
-    return ATTRIBUTES & used
-
-
-def _loaded(node: ast.AST) -> set[str]:
-    return {name.id for name in name_nodes(node) if isinstance(name.ctx, ast.Load)}
-
-
-def _stored(statement: ast.stmt) -> set[str]:
-    names = {name.id for name in name_nodes(statement) if isinstance(name.ctx, ast.Store)}
-    return names | {statement.name} if isinstance(statement, Function | ast.ClassDef) else names
-
-
-def _parameters(statement: ast.stmt) -> set[str]:
-    return {node.arg for node in ast.walk(statement) if isinstance(node, ast.arg)}
-
-
-def _receivers(statement: ast.stmt) -> set[str]:
-    """The names that a statement may change in place, as in `models.append(…)` and `models[name] = …`."""
-    names = set()
-    for node in ast.walk(statement):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Call):
-            names.add(root_of(node.value.func))
-        elif isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Store):
-            names.add(root_of(node))
-    return names

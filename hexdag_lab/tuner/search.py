@@ -7,13 +7,12 @@ import re
 import zlib
 from collections.abc import Mapping, Sequence
 from math import inf, sqrt
-from typing import NamedTuple
 
 import optuna
 from optuna.distributions import BaseDistribution, CategoricalDistribution, FloatDistribution, IntDistribution
 
 from .families import BY_CLASS, Knob, KnobValue
-from .space import Candidate, KnobKey, SearchSpace
+from .space import Attempted, Candidate, KnobKey, SearchSpace
 from .writing import spelled
 
 OPEN_ROUNDS = 4  #: rounds in which each of the three best models is tuned, before the best gets most turns
@@ -26,20 +25,6 @@ _STUDY_NAME = "hexdag-lab-tuner"
 logging.getLogger("optuna.storages._in_memory").addFilter(lambda record: _STUDY_NAME not in record.getMessage())
 
 
-class Attempted(NamedTuple):
-    """A candidate that was submitted.
-
-    Attributes:
-        gain: Over the baseline, so that higher is better. None while it runs, and if it has failed.
-        deserves_retry: It has failed because of the data, which the tuner has since learned about.
-    """
-
-    candidate: Candidate
-    gain: float | None = None
-    has_failed: bool = False
-    deserves_retry: bool = False
-
-
 def next_candidate(space: SearchSpace, history: Sequence[Attempted], seed: int) -> tuple[Candidate, str] | None:
     """Return what to try next, and the reason. The same history and seed give the same answer."""
     by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}
@@ -47,8 +32,9 @@ def next_candidate(space: SearchSpace, history: Sequence[Attempted], seed: int) 
         is_retry = len(attempts) == 1 and attempts[0].deserves_retry
         if attempts and all(past.has_failed for past in attempts) and not is_retry:
             continue
-        for start in space.starts(model):
-            if is_retry or all(past.candidate != start for past in attempts):
+        tried = [past.candidate for past in attempts if not past.is_earlier]
+        for start in _openings(space, model, attempts):
+            if is_retry or start not in tried:
                 return start, _first_reason(space, start, is_retry=is_retry)
     for model in _in_turn(space, by_model):
         candidate = _suggested(model, space.knobs(model), by_model[model], f"{seed} {len(history)}")
@@ -57,10 +43,23 @@ def next_candidate(space: SearchSpace, history: Sequence[Attempted], seed: int) 
     return None
 
 
+def _openings(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> list[Candidate]:
+    """What a model gets before any is tuned. New features may favor another kind, so each comes again."""
+    starts = space.starts(model)
+    earlier = [past for past in attempts if past.is_earlier and past.gain is not None]
+    if not earlier or not model:
+        return starts
+    best = max(earlier, key=lambda past: past.gain or 0.0).candidate
+    tried = [past.candidate for past in earlier]
+    # The last start is the most cautious one, which new features do not help more than the others.
+    again = [start for start in starts if start not in tried or start != starts[-1]]
+    return [best, *again]
+
+
 def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]]) -> list[str]:
     """The models that are worth tuning, beginning with the one whose turn it is."""
     models = [model for model, attempts in by_model.items() if space.knobs(model) and not _is_hopeless(attempts)]
-    models.sort(key=lambda model: -max(_gains(by_model[model]), default=-inf))
+    models.sort(key=lambda model: -_best_gain(by_model[model]))
     if len(models) < 2:
         return models
     turn = sum(max(0, len(attempts) - len(space.starts(model))) for model, attempts in by_model.items())
@@ -71,6 +70,12 @@ def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]]) ->
     # A model with one setting is soon at its best, and then waits for the others.
     ordered = [first, *(model for model in models if model != first)]
     return sorted(ordered, key=lambda model: len(by_model[model]) // (8 * len(space.knobs(model))))
+
+
+def _best_gain(attempts: Sequence[Attempted]) -> float:
+    """What was measured on this code, or else the estimate."""
+    measured = _gains([past for past in attempts if not past.is_earlier])
+    return max(measured or _gains(attempts), default=-inf)
 
 
 def _gains(attempts: Sequence[Attempted]) -> list[float]:
@@ -99,7 +104,7 @@ def _suggested(model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Att
             search.sampler = optuna.samplers.RandomSampler(seed=number)
         drawn = search.ask(ranges).params
         candidate = Candidate(model, {setting: knob.rounded(drawn[str(setting)]) for setting, knob in knobs.items()})
-        if all(past.candidate != candidate for past in attempts):
+        if all(past.candidate != candidate or past.is_earlier for past in attempts):
             return candidate
     return None
 
@@ -115,7 +120,7 @@ def _distribution(knob: Knob) -> BaseDistribution:
 def _within(knob: Knob, value: KnobValue) -> KnobValue:
     """The value in a range that is most like one outside it, such as None for no limit or "sqrt"."""
     if knob.choices:
-        return value if value in knob.choices else knob.default
+        return value if value in knob.choices else knob.choices[0]
     if isinstance(value, str):
         value = sqrt(abs(knob.low * knob.high))
     nearest = knob.high if value is None else min(max(value, knob.low), knob.high)

@@ -5,25 +5,19 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterable, Mapping
+from functools import cached_property
 from typing import NamedTuple
 
 from ..core.dag.code.syntax import name_nodes
+from ..core.votes.file_plan import ModelInput
 from . import families, writing
 from .families import KEPT_ARGUMENTS, Family, Knob, KnobValue
-from .reading import (
-    EstimatorCall,
-    TextKey,
-    attributes_used,
-    estimator_calls,
-    feeding,
-    grid_keys,
-    imported_names,
-    literal,
-    nodes_in,
-    statements_in,
-)
+from .lineup import Lineup
+from .locating import ScoredModel, remembered_calls, scored_calls
+from .reading import EstimatorCall, TextKey, grid_keys, imported_names, literal, nodes_in, statements_in
+from .usage import usage_of
 
-MOST_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too long
+UNKNOWN = "auto"  #: the value of an argument that depends on the task, or comes with `**params`; it is never written
 _MODULES = {
     "make_pipeline": "sklearn.pipeline",
     "SimpleImputer": "sklearn.impute",
@@ -43,6 +37,7 @@ class TunedCode(NamedTuple):
         below: Code that gets its results.
         score: The call of the metric, if that is among the texts.
         rows: The number of training rows; 0 if it is not known.
+        model: What the first run of a file has shown of its model.
     """
 
     texts: Mapping[TextKey, str]
@@ -52,13 +47,7 @@ class TunedCode(NamedTuple):
     score: str = ""
     metric: str = ""
     rows: int = 0
-
-
-class DataTraits(NamedTuple):
-    """What is known of the model's input."""
-
-    has_missing: bool = False
-    is_sparse: bool = False
+    model: ScoredModel | None = None
 
 
 class Candidate(NamedTuple):
@@ -68,32 +57,53 @@ class Candidate(NamedTuple):
     values: Mapping[KnobKey, KnobValue]
 
 
+class Attempted(NamedTuple):
+    """A candidate that was submitted.
+
+    Attributes:
+        gain: Over the baseline, so that higher is better. None while it runs, and if it has failed.
+        deserves_retry: It has failed because of the data, which the tuner has since learned about.
+        is_earlier: It was tried on other code, as before the features changed. Its gain is an estimate for this code.
+    """
+
+    candidate: Candidate
+    gain: float | None = None
+    has_failed: bool = False
+    deserves_retry: bool = False
+    is_earlier: bool = False
+
+
 class SearchSpace:
     """The models and settings that can be tried in some code.
 
-    The last estimator that reaches the score is the model, and others can take its place. Earlier ones are only tuned.
+    Others can take the place of the scored model. Estimators whose results it gets are only tuned.
     """
 
-    def __init__(self, code: TunedCode, data: DataTraits) -> None:
-        self._code, self._data = code, data
+    def __init__(self, code: TunedCode, data: ModelInput) -> None:
+        self._code = code
         self._imports = imported_names(node for text in code.above for node in statements_in(text))
-        self._calls = estimator_calls(code.texts, self._imports)
-        statements = [statement for text in code.texts.values() for statement in statements_in(text)]
-        scored = feeding(statements, code.score) if code.score else statements
-        reached = {node for statement in scored for node in ast.walk(statement)}
-        self._tuned = [index for index, call in enumerate(self._calls) if call.node in reached]
-        self.is_searched = any("SearchCV(" in text for text in code.texts.values())
-        self._searched = grid_keys(code.texts.values(), code.above) if self.is_searched else set()
-        self._is_scaled = any(re.search(r"(Scaler|Tfidf\w+)\(", text) for text in (*code.above, *code.texts.values()))
-        self.own, self._needs = "", frozenset[str]()
-        if self._tuned:
-            later = [statement for text in code.below for statement in statements_in(text)]
-            self.own = self._model.family.class_for(self._model.task)
-            self._needs = attributes_used(self._model.node, [*statements, *later])
+        self._calls = self._calls_in(code.texts)
+        self._keys = grid_keys(code.texts.values(), code.above)
+        self._lineup = self._make_lineup(data) if self._calls else None
+        self.own = self._model.name if self._calls else ""
+        self.is_searched = self._lineup is not None and self._lineup.usage.is_searched
+
+    def _calls_in(self, texts: Mapping[TextKey, str]) -> list[EstimatorCall]:
+        return scored_calls(texts, self._imports, self._code.score, self._code.model)
+
+    def _make_lineup(self, data: ModelInput) -> Lineup:
+        code, model = self._code, self._model
+        texts = [*code.above, *code.texts.values()]
+        usage = usage_of(model, [statement for text in (*texts, *code.below) for statement in statements_in(text)])
+        hers = model.family
+        if code.model is not None and code.model.name in families.BY_CLASS:
+            hers = families.BY_CLASS[code.model.name][0]
+        is_scaled = any(re.search(r"(Scaler|Tfidf\w+)\(", text) for text in texts)
+        return Lineup(model.family, hers, model.task, usage, data, code.rows, is_scaled)
 
     @property
     def _model(self) -> EstimatorCall:
-        return self._calls[self._tuned[-1]]
+        return self._calls[-1]
 
     @property
     def is_empty(self) -> bool:
@@ -102,44 +112,18 @@ class SearchSpace:
 
     def models(self) -> list[str]:
         """Return the classes that suit the task, the data and the code around them, the most promising first."""
-        if not self.own or self.is_searched:
-            return [self.own]
-        task = self._model.task
-        boosting = families.BOOSTING if self._fits(families.BOOSTING) else families.CLASSIC_BOOSTING
-        standard = [boosting, families.FOREST, families.LOGISTIC, families.RIDGE, families.EXTRA_TREES]
-        if task == "classifier" and self._code.rows <= MOST_KERNEL_ROWS:
-            standard.append(families.KERNEL)
-        names = [family.class_for(task) for family in standard if self._fits(family)]
-        return list(dict.fromkeys([*filter(None, names), self.own]))
+        return self._lineup.models() if self._lineup else [""]
 
     def restrictions(self) -> list[str]:
         """Return what the code needs from its model, apart from what a pipeline passes on."""
-        return sorted(self._needs - {"predict_proba", "decision_function"})
-
-    def _fits(self, family: Family) -> bool:
-        if self._data.is_sparse and not family.takes_sparse:
-            return False
-        if self._lacks_imputer(family) and not self._allows_pipeline:
-            return False
-        return all(map(family.has, self._needs))
-
-    def _lacks_imputer(self, family: Family) -> bool:
-        return self._data.has_missing and self._model.family.takes_missing and not family.takes_missing
-
-    @property
-    def _allows_pipeline(self) -> bool:
-        return not (self.is_searched or self.restrictions())
+        return self._lineup.restrictions() if self._lineup else []
 
     def steps(self, model: str) -> list[str]:
         """Return the preprocessing that a model needs besides the owner's."""
-        if not model or not self._allows_pipeline:
-            return []
-        family, steps = families.BY_CLASS[model][0], []
-        if self._lacks_imputer(family):
-            steps.append('SimpleImputer(strategy="median")')
-        if family.needs_scaling and not self._is_scaled and not self._data.is_sparse:
-            steps.append("StandardScaler()")
-        return steps
+        return self._lineup.steps(families.BY_CLASS[model][0]) if self._lineup else []
+
+    def _is_in_grid(self, family: Family, argument: str) -> bool:
+        return self.is_searched and not self._keys.isdisjoint(family.spellings(argument))
 
     def _is_replaced(self, model: str) -> bool:
         return bool(model) and (model != self.own or self._model.is_opaque)
@@ -154,8 +138,7 @@ class SearchSpace:
                 knob = families.knob_around(name, value)
                 if knob is not None and not (self._is_replaced(model) and (node, name) in self._model_params()):
                     knobs[node, name] = knob
-        for index in self._tuned:
-            call = self._calls[index]
+        for index, call in enumerate(self._calls):
             if call is self._model and self._is_replaced(model):
                 offered = self._knobs_of(families.BY_CLASS[model][0], call).items()
                 knobs |= {(index, name): knob for name, knob in offered if not knob.only_if_written}
@@ -172,9 +155,13 @@ class SearchSpace:
         call, knobs = self._calls[index], dict[KnobKey, Knob]()
         for name, knob in self._knobs_of(call.family, call).items():
             written = call.arguments.get(name)
-            if name in self._searched or (written is None and knob.only_if_written):
+            if self._is_in_grid(call.family, name):
                 continue
-            if isinstance(written, ast.Name) and (call.place, written.id) in params and not knob.choices:
+            if written is None and call.unpacked is not None:
+                knobs[index, name] = knob._replace(default=UNKNOWN)
+            elif written is None and knob.only_if_written:
+                continue
+            elif isinstance(written, ast.Name) and (call.place, written.id) in params and not knob.choices:
                 default = params[call.place, written.id].default
                 if isinstance(default, int) == isinstance(knob.low, int):
                     knobs[call.place, written.id] = knob._replace(default=default)
@@ -195,10 +182,10 @@ class SearchSpace:
         self, texts: Mapping[TextKey, str], params: Mapping[str, Mapping[str, object]]
     ) -> Candidate | None:
         """Return the candidate that a version of the code is; None if it has other estimators."""
-        calls = estimator_calls(texts, self._imports)
+        calls = remembered_calls(tuple(texts.items()), tuple(self._imports.items()), self._code.score, self._code.model)
         if len(calls) != len(self._calls):
             return None
-        model = calls[self._tuned[-1]].family.class_for(self._model.task) if self.own else ""
+        model = calls[-1].name if self.own else ""
         values = {}
         for (where, name), knob in self.knobs(model).items():
             if isinstance(where, int):
@@ -212,25 +199,31 @@ class SearchSpace:
         """Return the candidate that the code already is; None if all candidates of its model differ in more."""
         if self.steps(self.own) or self._is_replaced(self.own):
             return None
-        return self.candidate_in(self._code.texts, self._code.params)
+        return self._present
 
     def starts(self, model: str) -> list[Candidate]:
         """Return what to try first with a model."""
-        present = self.candidate_in(self._code.texts, self._code.params)
-        assert present is not None
-        if not model:
+        if self._lineup is None:
             return []
-        knobs, index = self.knobs(model), self._tuned[-1]
-        hers = {setting: present.values.get(setting, knob.default) for setting, knob in knobs.items()}
-        defaults = {setting: knob.default for setting, knob in knobs.items() if setting[0] == index}
-        candidates = []
-        for start in families.BY_CLASS[model][0].starts:
-            values = {(index, name): value for name, value in start.items() if (index, name) in knobs}
-            candidate = hers | defaults | values
-            if not self._is_replaced(model):  # a default that depends on the task cannot be written
-                candidate |= {setting: hers[setting] for setting, value in defaults.items() if value == "auto"}
-            candidates.append(Candidate(model, candidate))
-        return candidates
+        family = families.BY_CLASS[model][0]
+        defaults = {name: knob.default for name, knob in family.knobs.items()}
+        index = len(self._calls) - 1
+        starts = ({**defaults, **start} for start in self._lineup.starts(family))
+        return [self.completed(model, {(index, name): value for name, value in start.items()}) for start in starts]
+
+    def completed(self, model: str, values: Mapping[KnobKey, KnobValue]) -> Candidate:
+        """Return the candidate with those of some values that can be written here. The others stay as they are."""
+        present = dict(self._present.values)
+        if self._is_replaced(model):
+            present = {key: value for key, value in present.items() if key[0] != len(self._calls) - 1}
+        known = present | {key: value for key, value in values.items() if value != UNKNOWN}
+        return Candidate(model, {key: known.get(key, knob.default) for key, knob in self.knobs(model).items()})
+
+    @cached_property
+    def _present(self) -> Candidate:
+        candidate = self.candidate_in(self._code.texts, self._code.params)
+        assert candidate is not None
+        return candidate
 
     # -- code
 
@@ -246,7 +239,7 @@ class SearchSpace:
         """Return the texts that a candidate changes."""
         texts = {}
         for place, text in self._code.texts.items():
-            indices = [index for index in self._tuned if self._calls[index].place == place]
+            indices = [index for index, call in enumerate(self._calls) if call.place == place]
             new = writing.edited(text, [edit for index in indices for edit in self._edits(index, candidate)])
             if self.own and place == self._model.place:
                 new = self._tidied(new, candidate.model)
@@ -258,7 +251,7 @@ class SearchSpace:
         """Break up long lines: first the pipeline around an estimator, then its own arguments."""
         for index in indices:
             for _ in range(3):
-                calls = estimator_calls({**self._code.texts, place: text}, self._imports)
+                calls = self._calls_in({**self._code.texts, place: text})
                 if ast.dump(calls[index].node) != ast.dump(self._calls[index].node):
                     text = writing.wrapped(text, calls[index])
         return text
@@ -274,14 +267,24 @@ class SearchSpace:
             if where == index and value != (literal(written[name]) if name in written else knobs[where, name].default):
                 arguments[name] = writing.spelled(value)
         steps = self.steps(candidate.model) if is_model else []
-        if is_replaced or (arguments and not call.is_opaque):
+        if call.unpacked is not None and not is_replaced:
+            arguments = {self._winning_name(call, name): code for name, code in arguments.items()}
+        elif is_replaced or arguments:
             arguments = self._with_usual(arguments, family, written, call)
         if is_replaced:
+            arguments |= {name: writing.spelled(value) for name, value in family.if_new.items()}
             name = ast.unparse(call.node.func) if candidate.model == self.own else candidate.model
             edits = [writing.with_class(text, call, name, arguments)]
         else:
             edits = writing.with_arguments(text, call, arguments)
         return [*edits, *writing.after_steps(text, call, steps)] if steps else edits
+
+    def _winning_name(self, call: EstimatorCall, argument: str) -> str:
+        """The name that overrides an argument in `**params`: the one that her dicts have, or else the strongest."""
+        if argument in call.arguments:
+            return argument
+        spellings = call.family.spellings(argument)
+        return next((name for name in spellings if name in self._keys), spellings[0])
 
     def _with_usual(
         self, arguments: Mapping[str, str], family: Family, written: Mapping[str, ast.expr], call: EstimatorCall
@@ -290,7 +293,7 @@ class SearchSpace:
         usual = {}
         for name, least in family.always.items():
             hers = literal(written[name]) if name in written else 0
-            if isinstance(hers, int) and hers < least and name not in self._searched:
+            if isinstance(hers, int) and hers < least and not self._is_in_grid(family, name):
                 usual[name] = str(least)
         usual |= arguments
         for name in KEPT_ARGUMENTS:
@@ -309,7 +312,7 @@ class SearchSpace:
             modules["make_pipeline"] = _MODULES["make_pipeline"]
         if model != self.own:
             modules[model] = families.BY_CLASS[model][0].module
-        known = self._imports | imported_names(self._statements_before(call))
+        known = self._imports_before(call)
         line = call.node.lineno
         for name, module in sorted(modules.items(), key=lambda item: item[::-1]):
             if known.get(name) != f"{module}.{name}":
@@ -319,15 +322,18 @@ class SearchSpace:
             return text
         for node, name in sorted(self._model_params()):
             text = writing.without_parameter(text, str(node), name)
-        others = [*self._code.below, *(other for place, other in self._code.texts.items() if place != call.place)]
+        others = [other for place, other in self._code.texts.items() if place != call.place]
+        others += [*self._code.above, *self._code.below]
         used = {node.id for other in others for node in nodes_in(other) if isinstance(node, ast.Name)}
         return writing.without_import(text, ast.unparse(call.node.func), used)
 
-    def _statements_before(self, call: EstimatorCall) -> Iterable[ast.stmt]:
-        """Cells share their imports, and the texts of nodes do not."""
-        for place, text in self._code.texts.items():
-            if place == call.place:
-                yield from (statement for statement in statements_in(text) if statement.lineno < call.node.lineno)
-                return
-            if isinstance(place, int):
-                yield from statements_in(text)
+    def _imports_before(self, call: EstimatorCall) -> dict[str, str]:
+        """Cells share their imports. Modules and the texts of nodes do not."""
+        texts = self._code.texts
+        own = imported_names(part for part in statements_in(texts[call.place]) if part.lineno < call.node.lineno)
+        if isinstance(call.place, str):
+            is_node = call.place in self._code.params
+            return self._imports | own if is_node else own
+        cells = (text for place, text in texts.items() if isinstance(place, int) and place < call.place)
+        earlier = imported_names(part for text in cells for part in statements_in(text) if not part.col_offset)
+        return self._imports | earlier | own

@@ -8,7 +8,7 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from ..core.dag.code.source import import_block
-from ..core.dag.code.syntax import Function, lines_of, name_nodes
+from ..core.dag.code.syntax import Function, first_line, has_no_effect, lines_of, name_nodes
 from .families import KnobValue
 from .reading import EstimatorCall, nodes_in, statements_in
 
@@ -57,9 +57,12 @@ def spelled(value: KnobValue) -> str:
 def with_arguments(text: str, call: EstimatorCall, arguments: Mapping[str, str]) -> list[TextEdit]:
     """Return the edits that set some arguments of a call. Those that it has stay where they are."""
     edits = [TextEdit(*span(text, old), arguments[name]) for name, old in call.arguments.items() if name in arguments]
-    added = [f"{name}={code}" for name, code in arguments.items() if name not in call.arguments]
-    if not added:
+    new = {name: code for name, code in arguments.items() if name not in call.arguments}
+    if not new:
         return edits
+    if call.unpacked is not None:
+        return [*edits, *_overriding(text, call.unpacked, new)]
+    added = [f"{name}={code}" for name, code in new.items()]
     if not call.node.keywords:
         end = span(text, call.node)[1] - 1
         return [TextEdit(end, end, ", ".join(added))]
@@ -68,6 +71,18 @@ def with_arguments(text: str, call: EstimatorCall, arguments: Mapping[str, str])
     before = text[text.rfind("\n", 0, last_start) + 1 : last_start]
     separator = ", " if before.strip() else f",\n{before}"
     return [*edits, TextEdit(last_end, last_end, "".join(separator + argument for argument in added))]
+
+
+def _overriding(text: str, unpacked: ast.expr, arguments: Mapping[str, str]) -> list[TextEdit]:
+    """A keyword beside `**params` fails if the dict has it too, so this writes `**{**params, "depth": 3}`."""
+    items = "".join(f', "{name}": {code}' for name, code in arguments.items())
+    if isinstance(unpacked, ast.Dict) and unpacked.keys and unpacked.keys[-1]:
+        _, end = span(text, unpacked.values[-1])
+        return [TextEdit(end, end, items)]
+    start, end = span(text, unpacked)
+    if isinstance(unpacked, ast.BoolOp | ast.IfExp):
+        return [TextEdit(start, start, "{**("), TextEdit(end, end, ")" + items + "}")]
+    return [TextEdit(start, start, "{**"), TextEdit(end, end, items + "}")]
 
 
 def with_class(text: str, call: EstimatorCall, name: str, arguments: Mapping[str, str]) -> TextEdit:
@@ -139,14 +154,20 @@ def without_parameter(text: str, function: str, name: str) -> str:
 def with_import(text: str, module: str, name: str, before_line: int) -> str:
     """Return a text that imports a name: with the imports above a line if it has any, or else at its start."""
     statements, line = statements_in(text), f"from {module} import {name}"
-    if blocks := import_block.import_blocks([part for part in statements if part.lineno < before_line]):
+    user = next(part for part in reversed(statements) if first_line(part) <= before_line)
+    # Lines of a script may begin inside a function and go on below it, where its imports are not seen.
+    in_scope = [part for part in statements if part.col_offset <= user.col_offset and not has_no_effect(part)] or [user]
+    if blocks := import_block.import_blocks([part for part in in_scope if part.lineno < before_line]):
         block = max(blocks, key=lambda block: (module in map(import_block.module_in, block), len(block)))
         return import_block.with_import(text, block, line)
     lines = lines_of(text)
     start = next(index for index, old in enumerate(lines) if old.strip() and not old.lstrip().startswith("%%"))
     start += lines[start].startswith(("# %%", "#%%", "#!"))
-    margin = _margin(lines[statements[0].lineno - 1], 0)
-    lines.insert(start, f"{margin}{line}\n" + "\n" * (1 + isinstance(statements[0], Function)))
+    first = min(in_scope[0], user, key=first_line)
+    if first is not statements[0]:
+        start = first_line(first) - 1
+    margin = _margin(lines[first.lineno - 1], 0)
+    lines.insert(start, f"{margin}{line}\n" + "\n" * (1 + isinstance(first, Function)))
     return "".join(lines)
 
 

@@ -5,8 +5,9 @@ from importlib import import_module
 
 import pytest
 
+from hexdag_lab.core.votes.file_plan import ModelInput
 from hexdag_lab.tuner.families import BY_CLASS, knob_around
-from hexdag_lab.tuner.space import Candidate, DataTraits, SearchSpace, TunedCode
+from hexdag_lab.tuner.space import Candidate, SearchSpace, TunedCode
 
 TREE = """from sklearn.tree import DecisionTreeClassifier
 tree = DecisionTreeClassifier()  # größer?
@@ -21,7 +22,7 @@ FOREST, BOOSTING = "RandomForestClassifier", "HistGradientBoostingClassifier"
 
 
 def space_of(text, data=None, **around):
-    return SearchSpace(TunedCode({7: text}, **around), data or DataTraits())
+    return SearchSpace(TunedCode({7: text}, **around), data or ModelInput())
 
 
 def started(space, model, index=0):
@@ -51,7 +52,7 @@ def test_an_import_stays_while_a_later_cell_needs_it_and_one_that_she_has_is_not
 
 
 def test_a_model_gets_the_scaling_and_the_imputer_that_it_needs():
-    text = started(space_of(TREE, DataTraits(has_missing=True)), "LogisticRegression")
+    text = started(space_of(TREE, ModelInput(has_gaps=True)), "LogisticRegression")
     assert text.startswith(
         "from sklearn.impute import SimpleImputer\n"
         "from sklearn.linear_model import LogisticRegression\n"
@@ -64,13 +65,13 @@ def test_a_model_gets_the_scaling_and_the_imputer_that_it_needs():
 
 
 def test_sparse_input_gets_only_models_and_steps_that_take_it():
-    space = space_of(TREE, DataTraits(is_sparse=True))
+    space = space_of(TREE, ModelInput(is_sparse=True))
     assert BOOSTING not in space.models()
     assert "Scaler" not in started(space, "LogisticRegression")
 
 
 def test_her_pipeline_and_her_weights_stay_and_a_parameter_without_a_use_goes():
-    space = SearchSpace(TunedCode({"predict": NODE}, NODE_PARAMS), DataTraits())
+    space = SearchSpace(TunedCode({"predict": NODE}, NODE_PARAMS), ModelInput())
     assert started(space, FOREST) == (
         "from sklearn.ensemble import RandomForestClassifier\n\n\n"
         "def predict(features, known, clip: float = 5.0, seed: int = 1):\n"
@@ -93,7 +94,7 @@ def test_a_long_pipeline_gets_a_line_for_each_step():
 
 
 def test_an_argument_that_is_a_parameter_is_tuned_as_a_parameter_and_a_seed_is_not():
-    space = SearchSpace(TunedCode({"predict": NODE}, NODE_PARAMS), DataTraits())
+    space = SearchSpace(TunedCode({"predict": NODE}, NODE_PARAMS), ModelInput())
     assert set(space.knobs("LogisticRegression")) == {("predict", "C"), ("predict", "clip")}
     candidate = Candidate("LogisticRegression", {("predict", "C"): 0.3, ("predict", "clip"): 5.0})
     assert (space.texts_for(candidate), space.params_for(candidate)) == ({}, {"predict": {"C": 0.3}})

@@ -3,10 +3,11 @@
 from collections import Counter
 from math import log
 
+from hexdag_lab.core.votes.file_plan import ModelInput
 from hexdag_lab.tuner.search import Attempted, next_candidate
-from hexdag_lab.tuner.space import DataTraits, SearchSpace, TunedCode
+from hexdag_lab.tuner.space import SearchSpace, TunedCode
 
-TREE = SearchSpace(TunedCode({1: "model = DecisionTreeClassifier()"}), DataTraits())
+TREE = SearchSpace(TunedCode({1: "model = DecisionTreeClassifier()"}), ModelInput())
 BOOSTING = "HistGradientBoostingClassifier"
 
 
@@ -56,6 +57,6 @@ def test_a_model_that_fails_is_left_and_one_that_failed_on_the_data_gets_one_mor
 
 
 def test_it_ends_when_it_has_tried_all_values():
-    space = SearchSpace(TunedCode({}, {"fit": {"degree": 2}}), DataTraits())
+    space = SearchSpace(TunedCode({}, {"fit": {"degree": 2}}), ModelInput())
     degrees = [past.candidate.values["fit", "degree"] for past in searched(space, lambda candidate: (0.0,), 50)[0]]
     assert 7 <= len(degrees) == len(set(degrees)) <= 9

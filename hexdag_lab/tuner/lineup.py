@@ -1,0 +1,89 @@
+"""`Lineup`: the kinds of model that can take the data and keep the code around them working."""
+
+from __future__ import annotations
+
+from importlib.util import find_spec
+from typing import NamedTuple
+
+from ..core.votes.file_plan import ModelInput
+from . import families
+from .families import Family, ModelTask, Settings
+from .usage import ModelUsage
+
+MAX_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too long
+MIN_LARGE_ROWS = 3_000  #: from which many deep trees pay, and a fit's time counts
+
+
+class Lineup(NamedTuple):
+    """What decides which models are tried.
+
+    Attributes:
+        present: The family of the model in this version of the code.
+        hers: That in the unchanged code. What it cannot take itself, her pipeline has dealt with.
+        rows: The number of training rows; 0 if it is not known.
+    """
+
+    present: Family
+    hers: Family
+    task: ModelTask
+    usage: ModelUsage
+    data: ModelInput
+    rows: int
+    is_scaled: bool
+
+    def models(self) -> list[str]:
+        """Return the names of the classes, the most promising first."""
+        boosting = families.BOOSTING if self._suits(families.BOOSTING) else families.CLASSIC_BOOSTING
+        others = [families.FOREST, families.LOGISTIC, families.RIDGE, families.EXTRA_TREES]
+        if self.task == "classifier" and self.rows <= MAX_KERNEL_ROWS and (self.is_scaled or self._allows_pipeline):
+            others.append(families.KERNEL)
+        standard = [boosting, *others]
+        if self.rows >= MIN_LARGE_ROWS and find_spec("lightgbm"):  # on a small table it is not worth a new import
+            standard = [families.LIGHTGBM, *others, boosting]
+        suited = filter(self._suits, [*standard, self.hers])
+        names = (family.class_for(self.task) for family in (*suited, self.present))
+        return list(dict.fromkeys(filter(None, names)))
+
+    def starts(self, family: Family) -> tuple[Settings, ...]:
+        """Return the arguments to try first with a family."""
+        if self.rows >= MIN_LARGE_ROWS and family.large_starts:
+            return family.large_starts
+        return family.starts
+
+    def steps(self, family: Family) -> list[str]:
+        """Return the preprocessing that a family needs besides the owner's."""
+        if not self._allows_pipeline:
+            return []
+        steps = []
+        if self._lacks_imputer(family):
+            steps.append('SimpleImputer(strategy="median")')
+        if family.needs_scaling and not self.is_scaled and not self.data.is_sparse:
+            steps.append("StandardScaler()")
+        return steps
+
+    def restrictions(self) -> list[str]:
+        """Return what the code needs from its model, apart from what a pipeline passes on."""
+        return sorted(self.usage.needs - {"predict_proba", "decision_function"})
+
+    def _suits(self, family: Family) -> bool:
+        if self.usage.is_searched:
+            return False
+        if self.data.is_sparse and not family.takes_sparse:
+            return False
+        if self.data.has_categories and self.hers.takes_categories and not family.takes_categories:
+            return False
+        if self.data.has_categories and self.hers is families.CATBOOST:  # it alone takes columns of text
+            return False
+        if self.data.targets > 1 and self.hers.takes_targets and not family.takes_targets:
+            return False
+        if self._lacks_imputer(family) and not self._allows_pipeline:
+            return False
+        return all(map(family.has, self.usage.needs))
+
+    def _lacks_imputer(self, family: Family) -> bool:
+        return self.data.has_gaps and self.present.takes_missing and not family.takes_missing
+
+    @property
+    def _allows_pipeline(self) -> bool:
+        has_weights = self.data.has_weights or self.usage.has_weights  # a pipeline's `fit` refuses `sample_weight`
+        return not (self.usage.is_searched or has_weights or self.restrictions())

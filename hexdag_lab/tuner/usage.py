@@ -1,0 +1,103 @@
+"""Finds what some code does with its model, which a model in its place must allow too."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ..core.dag.code.syntax import Function, name_nodes, root_of
+from .families import ATTRIBUTES
+from .reading import EstimatorCall, called_name
+
+_TAKES_A_TREE = ("plot_tree", "export_graphviz", "export_text")
+_SETS_ARGUMENTS = re.compile(r".*SearchCV|set_params|validation_curve")
+_COMMON_TO_FIT = re.compile(r"X|y|.*sample_weight")
+
+
+class ModelUsage(NamedTuple):
+    """What the code asks of its model.
+
+    Attributes:
+        needs: The attributes and keywords that not every estimator has.
+        is_searched: Whether the code sets the model's arguments by name, as a grid search does.
+        has_weights: Whether it passes weights to `fit`.
+    """
+
+    needs: frozenset[str] = frozenset()
+    is_searched: bool = False
+    has_weights: bool = False
+
+
+def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage:
+    """Return what some statements ask of the estimator that one of them constructs."""
+    nodes = [node for statement in statements for node in ast.walk(statement)]
+    uses = list(_uses(model.node, statements))
+    calls = [node for node in uses if isinstance(node, ast.Call)]
+    called = set(map(called_name, calls))
+    fit_keywords = {word.arg for call in calls if called_name(call) == "fit" for word in call.keywords if word.arg}
+
+    needs = {node.attr for node in uses if isinstance(node, ast.Attribute)} & ATTRIBUTES
+    needs |= {keyword for keyword in fit_keywords if not _COMMON_TO_FIT.fullmatch(keyword)}
+    needs |= model.arguments.keys() & {"cat_features", "text_features"}
+    if not called.isdisjoint(_TAKES_A_TREE):
+        needs.add("tree_")
+    words = set(map(_word, nodes))
+    if model.task == "classifier" and words & {"predict_proba", "neg_log_loss", "neg_brier_score", "soft"}:
+        needs.add("predict_proba")  # a helper or a scorer may ask for probabilities under any name
+    step = model.name.lower()
+    if model.is_step and any(word.partition("__")[0] == step for word in words):
+        needs.add(f"the step name {step}")
+    return ModelUsage(
+        frozenset(needs),
+        is_searched=any(map(_SETS_ARGUMENTS.fullmatch, called)),
+        has_weights=any(keyword.endswith("sample_weight") for keyword in fit_keywords),
+    )
+
+
+def _uses(model: ast.Call, statements: Sequence[ast.stmt]) -> Iterator[ast.AST]:
+    """Yield the attributes and calls that may concern a model, also in the functions that it is passed to."""
+    functions = {statement.name: statement for statement in statements if isinstance(statement, Function)}
+    holders: set[str] = set()
+    for statement in statements:
+        if _mentions(statement, model, holders):
+            holders |= _stored(statement)
+        elif isinstance(statement, ast.Assign):
+            holders -= {target.id for target in statement.targets if isinstance(target, ast.Name)}
+        for node in ast.walk(statement):
+            if isinstance(node, ast.Attribute | ast.Call) and _mentions(node, model, holders):
+                yield node
+                if isinstance(node, ast.Call) and called_name(node) in functions:
+                    yield from ast.walk(functions[called_name(node)])
+
+
+def _mentions(code: ast.AST, model: ast.Call, holders: set[str]) -> bool:
+    for node in ast.walk(code):
+        match node:
+            case ast.Name(name, ast.Load()) | ast.arg(name) | ast.Call(ast.Attribute(attr=name)) if name in holders:
+                return True
+            case _ if node is model:
+                return True
+    return False
+
+
+def _stored(statement: ast.stmt) -> set[str]:
+    """The names under which a statement may keep a value, also as in `models[name] = …` and `models.append(…)`."""
+    names = {name.id for name in name_nodes(statement) if isinstance(name.ctx, ast.Store)}
+    if isinstance(statement, Function | ast.ClassDef):
+        names.add(statement.name)
+    for node in ast.walk(statement):
+        match node:
+            case ast.Attribute(ctx=ast.Store()) | ast.Attribute(attr="append"):
+                names.add(root_of(node))
+            case ast.Assign([ast.Subscript() as item], value) if ".predict" not in ast.unparse(value):
+                names.add(root_of(item))
+    return names
+
+
+def _word(node: ast.AST) -> str:
+    match node:
+        case ast.Attribute(attr=word) | ast.Constant(str(word)) | ast.keyword(str(word)):
+            return word
+    return ""

@@ -1,0 +1,149 @@
+"""The tuner changes the model that is scored, wherever it is made, and tries only what can take its place."""
+
+import pytest
+
+from hexdag_lab.core.votes.file_plan import ModelInput
+from hexdag_lab.tuner.locating import ScoredModel
+from hexdag_lab.tuner.search import next_candidate
+from hexdag_lab.tuner.space import Attempted, SearchSpace, TunedCode
+
+FOREST, BOOSTING = "RandomForestRegressor", "HistGradientBoostingRegressor"
+MODELS = 'models = {\n    "a": Ridge(alpha=1),\n    "b": Ridge(alpha=2),\n    "c": SVR(),\n}\n'
+MODULE = f"from sklearn.ensemble import {FOREST}\n\n\ndef make(params):\n    return {FOREST}(n_jobs=1, **params)\n"
+
+
+def space_of(texts, name="Ridge", line=1, *, now=None, data=None, **around):
+    """The model is in the first text."""
+    model = ScoredModel(name, tuple(texts.items()), next(iter(texts)), line)
+    return SearchSpace(TunedCode(now or texts, model=model, **around), data or ModelInput())
+
+
+def written(space, model="", **values):
+    return space.texts_for(space.completed(model or space.own, {(0, name): value for name, value in values.items()}))
+
+
+@pytest.mark.parametrize(
+    "now",
+    [
+        MODELS,
+        "x = 1\nfiller = Ridge(alpha=3)\n" + MODELS,
+        MODELS.replace("{", '{\n    "new": Ridge(),'),
+        MODELS.replace("Ridge(alpha=2)", "make_pipeline(PCA(), Lasso(alpha=2))"),
+    ],
+)
+def test_one_of_several_models_is_followed_through_the_edits_of_others(now):
+    space = space_of({5: MODELS}, line=3, now={5: now}, above=("StandardScaler()",))
+    assert written(space, alpha=9) == {5: now.replace("alpha=2", "alpha=9")}
+
+
+def test_no_other_model_is_tuned_in_place_of_an_unknown_one():
+    unknown = {5: MODELS.replace("Ridge(alpha=2)", "Net()")}
+    assert space_of({5: MODELS}, line=3, now=unknown).is_empty
+    assert space_of(unknown, "Net", 3).is_empty
+
+
+def test_the_model_that_another_agent_scores_in_place_of_hers_is_tuned():
+    now = {5: "a = Ridge()\nb = SVR()\np = b.predict(T)\nmae(t, p)"}
+    assert space_of({5: "a = Ridge()\np = a.predict(T)\nmae(t, p)"}, now=now, score="mae(t, p)").own == "SVR"
+
+
+def test_the_members_of_an_ensemble_are_tuned():
+    space = space_of({5: "a = Ridge()\nb = SVR()\nm = VotingRegressor([('a', a), ('c', Lasso())])"}, "VotingRegressor")
+    assert set(space.knobs(space.own)) == {(0, "alpha"), (1, "alpha")}
+
+
+def test_a_module_gets_its_own_import_and_keeps_what_the_script_uses():
+    texts = {"src/model.py": MODULE, 3: "fitted = src.model.make({})"}
+    space = space_of(texts, FOREST, 5, above=(f"from sklearn.ensemble import {BOOSTING}",))
+    new = MODULE.replace(FOREST, BOOSTING).replace("n_jobs=1, **params", "random_state=0")
+    assert written(space, BOOSTING) == {"src/model.py": new}
+    assert space_of(texts, FOREST, 5, below=("fitted.feature_importances_",)).restrictions() == ["feature_importances_"]
+
+
+@pytest.mark.parametrize("start", ['"""Models."""\n', "    import os\n    return os\n"])
+def test_an_import_stands_below_a_docstring_and_outside_another_function(start):
+    text = written(space_of({5: start + "cross_val_score(Ridge(), X, y)\n"}), BOOSTING)[5]
+    assert text.startswith(f"{start}from sklearn.ensemble import {BOOSTING}\n")
+
+
+@pytest.mark.parametrize("params", ["params", "(params or {})", "{**params, 'max_depth': 2}"])
+def test_unpacked_arguments_stay_unless_they_are_tuned(params):
+    space = space_of({"model.py": MODULE.replace("**params", "**" + params)}, FOREST, 5)
+    candidate = space.completed(FOREST, {(0, "max_depth"): None, (0, "min_samples_leaf"): 1})
+    texts, names = space.texts_for(candidate), {}
+    exec(texts["model.py"], names)
+    model = names["make"]({"max_depth": 6, "min_samples_leaf": 9, "criterion": "poisson", "random_state": 4})
+    assert (model.max_depth, model.min_samples_leaf, model.criterion, model.random_state) == (None, 1, "poisson", 4)
+    assert space.candidate_in(texts, {}) == candidate
+
+
+def test_arguments_that_another_model_shares_are_not_edited():
+    space = space_of({5: "p = {'alpha': 1}\na = Ridge(**p)", 6: "b = Lasso(**p)"}, above=("StandardScaler()",))
+    assert written(space, alpha=9) == {5: "p = {'alpha': 1}\na = Ridge(**{**p, \"alpha\": 9})"}
+
+
+@pytest.mark.parametrize(
+    ("call", "knob"),
+    [
+        ("LGBMRegressor(num_iterations=7, n_estimators=5, seed=1)", "n_estimators"),
+        ("LGBMRegressor(min_data_in_leaf=7, seed=1)", "min_child_samples"),
+        ("XGBRegressor(eta=7, seed=1)", "learning_rate"),
+        ("CatBoostClassifier(max_depth=7, random_seed=1)", "depth"),
+    ],
+)
+def test_an_argument_is_tuned_under_the_name_that_she_wrote(call, knob):
+    assert written(space_of({5: call}, call.partition("(")[0]), **{knob: 8}) == {5: call.replace("7", "8")}
+
+
+@pytest.mark.parametrize("name", ["CatBoostClassifier", "RidgeCV", "LassoCV", "LogisticRegressionCV"])
+def test_common_models_get_rivals(name):
+    assert len(space_of({5: f"{name}()"}, name).models()) > 4
+
+
+@pytest.mark.parametrize(
+    ("name", "data", "models"),
+    [
+        ("Ridge", ModelInput(targets=2), {FOREST, "ExtraTreesRegressor"}),
+        ("LGBMRegressor", ModelInput(has_categories=True), {BOOSTING}),
+        ("CatBoostRegressor", ModelInput(has_categories=True), set()),
+        (FOREST, ModelInput(has_gaps=True, has_weights=True), {BOOSTING, "ExtraTreesRegressor"}),
+    ],
+)
+def test_the_data_decides_what_is_tried(name, data, models):
+    assert set(space_of({5: f"{name}()"}, name, data=data).models()) == {name, *models}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "def tune(model):\n    return GridSearchCV(model, grid)\ntune(Ridge())",
+        "m = make_pipeline(Ridge())\nm.fit(X, y, ridge__sample_weight=w)",
+        "m = Ridge()\nm.set_params(solver='svd')",
+        "Ridge().fit(X, y, verbose=False)",
+    ],
+)
+def test_code_that_only_her_class_allows_keeps_that_class(text):
+    assert space_of({5: text}).models() == ["Ridge"]
+
+
+def test_a_search_for_another_model_does_not_hold_hers():
+    assert BOOSTING in space_of({5: "a = Ridge()\nb = GridSearchCV(SVR(), grid)"}).models()
+
+
+@pytest.mark.parametrize(("has_lightgbm", "first"), [(False, "GradientBoostingRegressor"), (True, "LGBMRegressor")])
+def test_a_large_table_starts_with_boosting_that_has_importances(monkeypatch, has_lightgbm, first):
+    monkeypatch.setattr("hexdag_lab.tuner.lineup.find_spec", lambda name: has_lightgbm)
+    space = space_of({5: f"m = {FOREST}()"}, FOREST, below=("m.feature_importances_",), rows=6000)
+    candidate, _ = next_candidate(space, [], 0)
+    assert candidate.model == first
+    assert candidate.values[0, "n_estimators"] >= 400
+
+
+def test_after_new_features_each_kind_comes_again_with_its_best_settings():
+    space = space_of({5: "m = Ridge()"})
+    starts = [start for model in space.models() for start in space.starts(model)]
+    tuned = [space.completed(model, {(0, "min_samples_leaf"): 7, (0, "alpha"): 7}) for model in space.models()]
+    history = [Attempted(candidate, float(candidate in tuned), is_earlier=True) for candidate in starts + tuned]
+    for expected in [tuned[0], starts[0], *tuned[1:]]:
+        assert next_candidate(space, history, 0)[0] == expected
+        history.append(Attempted(expected, 2.0))
