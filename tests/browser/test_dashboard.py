@@ -86,7 +86,7 @@ def test_a_visitor_without_a_token_gets_no_buttons_and_sees_also_an_orphaned_run
     lab.kill()
     page.reload()
     tab(page, "Runs")
-    page.get_by_text("orphaned").first.wait_for(timeout=30_000)
+    page.get_by_text("its program has ended").first.wait_for(timeout=30_000)
     tab(page, "Run")
     page.get_by_role("application").wait_for()
 

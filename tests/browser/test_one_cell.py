@@ -15,7 +15,7 @@ from playwright.sync_api import expect
 from tests.plain_files.samples import notebook_text, write_rows
 from tests.runtime.kit import until
 
-from .conftest import JupyterLab, Pages, starting
+from .conftest import PHONE, JupyterLab, Pages, Start, starting
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 WHEEL = Path(__file__).parents[2] / "extensions" / "wheel"
@@ -29,8 +29,13 @@ MODEL = "from sklearn.linear_model import LogisticRegression\nmodel = LogisticRe
 SCORE = 'print(f"accuracy {model.score(X_test, y_test):.3f}")'
 CELLS = ["# A circle", LOAD, "# The model\nA logistic regression is a start.", MODEL, SCORE]
 NEIGHBOURS = MODEL.replace("linear_model", "neighbors").replace("LogisticRegression", "KNeighborsClassifier")
-#: the words of the machinery, which the cell keeps behind its folds
-JARGON = re.compile(r"holdout|baseline|objective|lineage|control\b", re.IGNORECASE)
+#: the words of the machinery, which she does not need
+JARGON = re.compile(r"\b(holdout|baseline|objective|lineage|control|orphaned|nodes?|policy|trust)\b", re.IGNORECASE)
+#: a cell that gets to the review with one experiment
+ONE_EXPERIMENT = f"""import hexdag_lab as hx
+study = hx.improve(lab=hx.Lab(pool="inline"), agents=[], folds=1)
+study.submit(cells={{4: {NEIGHBOURS!r}}}, reason="<img src=x onerror=alert(1)> round").wait()
+study.propose();"""
 
 
 @pytest.fixture(scope="module")
@@ -41,13 +46,25 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
         yield JupyterLab(start, home, tmp_path_factory.getbasetemp(), JUPYTER_PATH=extension, OMP_NUM_THREADS="1")
 
 
+def write_notebook(folder: Path, cells: list[str]) -> Path:
+    folder.mkdir(exist_ok=True)
+    write_rows(folder)
+    path = folder / "circle.ipynb"
+    path.write_text(notebook_text(cells, "python3").replace('"language": "python3"', '"language": "python"'))
+    return path
+
+
+def screenshot(page: Any, name: str) -> None:
+    """`HEXDAG_SCREENSHOTS=FOLDER` keeps a picture of each step."""
+    if folder := os.environ.get("HEXDAG_SCREENSHOTS"):
+        page.screenshot(path=Path(folder, f"{name}.png"))
+
+
 class Notebook:
     """A notebook's file, and its tab."""
 
-    def __init__(self, server: JupyterLab, pages: Pages, path: Path, cells: list[str]) -> None:
+    def __init__(self, server: JupyterLab, pages: Pages, path: Path) -> None:
         self.path = path
-        write_rows(path.parent)
-        path.write_text(notebook_text(cells, "python3").replace('"language": "python3"', '"language": "python"'))
         address = f"{server.address}/lab/tree/{path.parent.name}/{path.name}?reset&token=tok"
         self.page = pages.open(address, permissions=["clipboard-read", "clipboard-write"])
         self.page.set_default_timeout(PATIENCE)
@@ -88,30 +105,50 @@ class Notebook:
 
         until(press, 60)
 
-    def screenshot(self, name: str) -> None:
-        """`HEXDAG_SCREENSHOTS=FOLDER` keeps a picture of each step."""
-        if folder := os.environ.get("HEXDAG_SCREENSHOTS"):
-            self.page.screenshot(path=Path(folder, f"{name}.png"))
+    def restart(self, item: str) -> None:
+        self.menu("Kernel", item)
+        self.page.get_by_role("button", name="Confirm Kernel Restart").click()
 
 
 @pytest.fixture
 def opened(server: JupyterLab, pages: Pages, tmp_path: Path) -> Iterator[Any]:
-    yield lambda cells: Notebook(server, pages, tmp_path / "circle.ipynb", cells)
+    yield lambda cells: Notebook(server, pages, write_notebook(tmp_path, cells))
     server.end_kernels()
 
 
-def test_she_presses_improve_watches_approves_and_runs_all(opened: Any, pages: Pages) -> None:
+def get_a_review(book: Notebook, pages: Pages) -> None:
+    """She asks Marie, who approves on her phone."""
+    book.button("Request a review").click()
+    book.page.keyboard.type("marie\n")
+    phone = pages.open(book.view.locator(".address").inner_text(), **PHONE)
+    approve = phone.get_by_role("button", name="Approve", exact=True)
+    expect(approve).to_be_in_viewport(ratio=1, timeout=PATIENCE)
+    expect(phone.locator(".evidence .pill")).to_be_in_viewport(ratio=1)
+    phone.get_by_label("Reason").fill("a circle needs a curve")
+    approve.tap()
+    phone.get_by_text("You have approved it. Waits for").wait_for()
+    screenshot(phone, "2 phone")
+    assert not JARGON.search(phone.get_by_role("main").inner_text())
+    phone.close()
+    book.view.locator(".vote", has_text="a circle needs a curve").wait_for()
+    screenshot(book.page, "2 reviewed")
+
+
+def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(opened: Any, pages: Pages) -> None:
     book = opened(CELLS)
     page, view = book.page, book.view
     page.get_by_role("button", name="Improve this notebook").click()
     view.get_by_text(re.compile(r"Accuracy 0\.\d+ on 160 test rows")).wait_for()
     expect(view.locator(".plan summary")).to_contain_text("cells [4] to [5] may change from sklearn")
     view.get_by_text("Searching for up to 3 min").wait_for()
-    view.locator(".tried .is-best", has_text="tuner").wait_for()
+    view.locator(".tried .is-best", has_text="best").wait_for()
     view.locator(".tried tbody tr").nth(4).wait_for()
     expect(view.get_by_role("img", name=re.compile("best validation score"))).to_be_visible()
+    screenshot(book.page, "1 search")
+    book.button("All experiments in detail").click()
+    view.locator(".experiment", has_text="circle.ipynb, cell [4]").scroll_into_view_if_needed()
+    screenshot(book.page, "1 details")
     assert not JARGON.search(view.inner_text())
-    book.screenshot("1 search")
 
     page.keyboard.press("Control+s")
     until(lambda: book.saved()[-1]["outputs"])
@@ -119,7 +156,10 @@ def test_she_presses_improve_watches_approves_and_runs_all(opened: Any, pages: P
     book.button("Review the best now").click()
     approve = book.button("Approve and update my cells")
     approve.scroll_into_view_if_needed()
-    book.screenshot("2 review")
+    screenshot(book.page, "2 review")
+    expect(view).to_contain_text("circle.ipynb, cell [4]")
+    get_a_review(book, pages)
+    assert not JARGON.search(view.inner_text())
     assert book.saved_text(3) == MODEL
     approve.click()
     view.get_by_text("your cells are updated").wait_for()
@@ -130,42 +170,46 @@ def test_she_presses_improve_watches_approves_and_runs_all(opened: Any, pages: P
     picture = "".join(book.saved()[-1]["outputs"][0]["data"]["text/html"])
     assert "better" in picture.lower()
     assert "OPEN" not in picture
-    book.screenshot("3 approved")
+    screenshot(book.page, "3 approved")
+
+    book.button("Copy as Markdown").click()
+    view.get_by_text("Paste it into your pull request").wait_for()
+    markdown = page.evaluate("navigator.clipboard.readText()")
+    print(markdown)
+    for part in ("Verdict: better", "```diff", "cell [4]", "-model = LogisticRegression()", "a circle needs a curve"):
+        assert part in markdown
+    test_score = view.locator(".evidence .change strong").inner_text()
 
     book.button("Undo").click()
     until(lambda: book.saved_text(3) == MODEL)
     book.button("Update my cells").click()
     until(lambda: book.saved_text(3) == approved)
 
-    book.menu("Kernel", "Restart Kernel and Run All Cells…")
-    page.get_by_role("button", name="Confirm Kernel Restart").click()
+    book.restart("Restart Kernel and Run All Cells…")
     printed = page.locator(".jp-OutputArea pre", has_text=re.compile(r"^accuracy 0")).inner_text()
+    assert printed.split() == ["accuracy", test_score]
     book.button("Search again").scroll_into_view_if_needed()
     expect(view).to_contain_text("your cells are updated")
-    book.screenshot("4 run all")
+    screenshot(book.page, "4 run all")
     book.button("Search again").click()
     view.get_by_text(f"{printed.strip().capitalize()} on 160 test rows").wait_for()
     book.button("Stop").click()
     view.get_by_text("stopped it").wait_for()
     assert view.get_by_text("failed").count() == 0
-    book.screenshot("5 stopped")
+    screenshot(book.page, "5 stopped")
     assert pages.foreign() == []
     assert pages.errors == []
 
 
 def test_her_edit_during_the_review_stays_and_a_reason_is_text(opened: Any) -> None:
-    own = (
-        'import hexdag_lab as hx\nstudy = hx.improve(lab=hx.Lab(pool="inline"), agents=[], folds=1)\n'
-        f'study.submit(cells={{4: {NEIGHBOURS!r}}}, reason="<img src=x onerror=alert(1)> round").wait()\n'
-        "study.propose();"
-    )
-    book = opened([*CELLS, own])
+    book = opened([*CELLS, ONE_EXPERIMENT])
     book.append(1, "  # not saved yet")
     book.menu("Run", "Run All Cells")
     approve = book.button("Approve and update my cells")
     approve.wait_for()
     assert book.saved_text(1).endswith("# not saved yet")
     expect(book.view).to_contain_text("<img src=x onerror=alert(1)> round")
+    expect(book.view).to_contain_text("circle.ipynb, cell [2]")  # the fourth from the top
     assert book.page.locator("img[src=x]").count() == 0
 
     book.append(3, "  # mine")
@@ -175,7 +219,53 @@ def test_her_edit_during_the_review_stays_and_a_reason_is_text(opened: Any) -> N
     book.button("Copy").click()
     book.button("Copied").wait_for()
     assert book.page.evaluate("navigator.clipboard.readText()") == NEIGHBOURS
-    book.screenshot("6 edited")
+    screenshot(book.page, "6 edited")
+
+
+def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cells(
+    opened: Any, server: JupyterLab, pages: Pages
+) -> None:
+    book = opened([*CELLS, 'import hexdag_lab as hx\nhx.improve(lab=hx.Lab(pool="inline"), folds=1, seconds=600)'])
+    improve = book.page.get_by_role("button", name="Improve this notebook")
+    improve.click()
+    book.button("Review the best now").wait_for()
+    book.restart("Restart Kernel…")
+    book.page.locator(".study-cell:not([inert])").wait_for(state="detached")
+    screenshot(book.page, "7 restarted")
+    improve.click()
+    book.button("Review the best now").click()
+    book.button("Approve and update my cells").wait_for()
+    book.save_until(lambda: "Verdict" in str(book.saved()[-1]["outputs"]))
+    assert "circle/s1" in str(book.saved()[-1]["outputs"])
+
+    second = Notebook(server, pages, book.path)
+    second.button("Approve and update my cells").wait_for()
+    book.button("Approve and update my cells").click()
+    until(lambda: book.saved_text(3) != MODEL, 60)
+    approved = book.saved_text(3)
+    second.view.get_by_text("Approved").first.scroll_into_view_if_needed()
+    screenshot(second.page, "8 second tab")
+    second.view.get_by_text("your cells are updated").wait_for()
+    second.append(1, "  # mine")
+    second.save_until(lambda: book.saved_text(1).endswith("# mine"))
+    assert book.saved_text(3) == approved
+
+
+def test_without_our_extension_she_gets_the_text_to_copy(start: Start, pages: Pages, tmp_path: Path) -> None:
+    settings = tmp_path / "config" / "labconfig"
+    settings.mkdir(parents=True)
+    (settings / "page_config.json").write_text(json.dumps({"disabledExtensions": {"hexdag-lab": True}}))
+    server = JupyterLab(start, tmp_path, tmp_path)
+    book = Notebook(server, pages, write_notebook(tmp_path / "work", [*CELLS, ONE_EXPERIMENT]))
+    assert book.page.get_by_role("button", name="Improve this notebook").count() == 0
+    book.menu("Run", "Run All Cells")
+    book.button("Approve and update my cells").click()
+    book.view.get_by_text("Copy the new text below").wait_for()
+    book.button("Copy").click()
+    book.button("Copied").wait_for()
+    screenshot(book.page, "9 no extension")
+    assert book.page.evaluate("navigator.clipboard.readText()") == NEIGHBOURS
+    assert book.saved_text(3) == MODEL
 
 
 def test_a_pull_into_the_open_notebook_survives_her_next_save(opened: Any) -> None:

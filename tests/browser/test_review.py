@@ -162,7 +162,7 @@ def test_on_a_phone_no_number_of_a_study_wraps_or_overflows(served: tuple[hx.Lab
         study.submit(**slope(value), base="baseline").wait(30)
     p = study.propose("e3")
     page = pages.open("about:blank", **PHONE)
-    for place, words in ((f"Review&proposal={p.id}", "Worse"), (f"Studies&study={study.id}", "Control agrees")):
+    for place, words in ((f"Review&proposal={p.id}", "Worse"), (f"Studies&study={study.id}", "Reproducible")):
         page.goto(f"{address}&page={place}")
         page.get_by_text(words).first.wait_for(timeout=30_000)
         for width in (390, 360):

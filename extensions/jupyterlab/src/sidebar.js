@@ -80,7 +80,7 @@ function cards(lab, acts, style) {
 
 function runView(run) {
   const waits = run.open ? ` · ${run.open} open` : '';
-  const orphaned = !run.led && (run.status === 'RUNNING' || run.status === 'PAUSED') ? ' · orphaned' : '';
+  const orphaned = !run.led && (run.status === 'RUNNING' || run.status === 'PAUSED') ? ' · its program has ended' : '';
   const shape = el('span.hexdag-shape', { ariaHidden: 'true' }, SHAPES[run.status] ?? '');
   const text = `${run.id} v${run.version} ${run.done}/${run.nodes} ${run.status.toLowerCase()}${waits}${orphaned}`;
   return el(`li.hexdag-${run.status.toLowerCase()}`, {}, shape, ` ${text}`);

@@ -14,6 +14,8 @@ from ...core.machine.proposals.signatures import origin
 from ...core.machine.state import RunState
 from ...core.votes.proposal import Proposal
 from ...lab.pull.preview import file_stamp, reviewed_diff
+from ...lab.pull.screen_names import with_screen_names
+from ...lab.source_check import plan_of
 from .review_data import DiffData
 
 LONG = 2000  #: characters; a page gets a longer diff only once
@@ -59,10 +61,10 @@ def review(state: RunState, proposal: Proposal) -> Review:
     found: Review = _once(
         (origin(state), proposal.id, proposal.changeset.digest, moment),
         lambda: Review(
-            shown(reviewed_diff(state, proposal)),
+            shown(with_screen_names(reviewed_diff(state, proposal), plan_of(state))),
             new_code(state, proposal),
             objective_note(state, proposal),
-            shown(revision_diff(state, proposal)),
+            shown(with_screen_names(revision_diff(state, proposal), plan_of(state))),
         ),
     )
     return found

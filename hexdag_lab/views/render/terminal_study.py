@@ -11,6 +11,7 @@ from rich.text import Text
 
 from ...core.base.safe_text import safe, safe_line
 from ...core.base.wording import span
+from ...core.machine.explain.checklist import lines_of
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.intervening import why_excluded
@@ -126,7 +127,8 @@ def line(study: Study, one: Experiment) -> Text:
     if texts["score"] and (spread := best_figures(state)["spread"]):
         text += f" {spread}"
     if gain is not None:
-        text += f", {'gains' if gain >= 0 else 'loses'} {_gain(gain, texts, signed=False)} against {record.parent}"
+        parent = "your code" if record.parent == BASELINE and state.terms.plan else record.parent
+        text += f", {'gains' if gain >= 0 else 'loses'} {_gain(gain, texts, signed=False)} against {parent}"
     for metric in texts["metrics"][:MOST_COLUMNS]:
         text += f", {metric['name']} {metric['text']}"
         text += " (much worse)" if metric["is_much_worse"] else ""
@@ -185,7 +187,9 @@ def summary(study: Study, status: str) -> Group:
         size = f"{simplest.lines} changed lines instead of {study.best.lines}, in {span(simplest.seconds, digits=2)}"
         lines.append(f"simplest within the noise of the best: {simplest.id}, {size}")
     if proposal is not None and proposal.evidence is not None:
-        lines += [f"proposal {proposal.id} is {proposal.state}", *proposal.evidence.lines(steps=False)]
+        evidence = proposal.evidence
+        lines.append(f"proposal {proposal.id} is {proposal.state}")
+        lines += lines_of(evidence) if evidence.is_of_file else evidence.lines(steps=False)
     else:
         lines += study.terms.weaknesses
         lines += [] if state is None else [describe_control(state)]

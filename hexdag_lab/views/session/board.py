@@ -11,8 +11,10 @@ from ...core.base.errors import HexdagError
 from ...core.machine.state import RunState
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
+from ...core.votes.file_plan import FilePlan
 from ...core.votes.study import parent_of
 from ...lab import Experiment, Study
+from ...lab.pull.screen_names import with_screen_names
 from ..model import board
 from ..model.messages import BoardMessage, DoMessage, ToPage, ToServer
 from ..model.shown_diff import shown
@@ -132,18 +134,19 @@ class BoardSession:
         printed = self._study.feed.log.seq if id_ in study.queue else 0
         if record is None or record.look or self._detailed == (record, against_baseline, printed):
             return None
-        details = _experiment_data(self._study.experiment(id_), BASELINE if against_baseline else record.parent)
+        against = BASELINE if against_baseline else record.parent
+        details = _experiment_data(self._study.experiment(id_), against, study.terms.plan)
         self._detailed = record, against_baseline, printed
         return details
 
 
-def _experiment_data(experiment: Experiment, against: str) -> ExperimentData:
+def _experiment_data(experiment: Experiment, against: str, plan: FilePlan | None = None) -> ExperimentData:
     return {
         "id": experiment.id,
         "against": against,
         "reason": board.long_text(experiment.reason),
         "error": board.long_text(experiment.error or ""),
         "traceback": board.long_text(experiment.traceback),
-        "diff": shown(experiment.diff_against(against)).as_data(),
+        "diff": shown(with_screen_names(experiment.diff_against(against), plan)).as_data(),
         "outputs": board.outputs(experiment.displays()),
     }

@@ -15,7 +15,7 @@ const PAGE_OF = { proposal: "Decide", question: "Decide", study: "Studies", outd
 /** @param {{ status: ListedRun["status"], word: string, orphaned?: boolean }} props */
 export function Status({ status, word, orphaned = false }) {
   return html`<span class=${`chip ${orphaned ? "paused" : status.toLowerCase()}`}>
-    <${Icon} name=${orphaned ? "orphaned" : status} size=${12} /> ${word}${orphaned && " (orphaned)"}
+    <${Icon} name=${orphaned ? "orphaned" : status} size=${12} /> ${word}${orphaned && " (its program has ended)"}
   </span>`;
 }
 

@@ -50,7 +50,7 @@ const STATUS = {
   waiting: ["Waits for its vote", "warn"],
   refused: ["Not opened", ""],
   open: ["Running", "running"],
-  proposing: ["Checking the holdout", "running"],
+  proposing: ["Measuring the test score", "running"],
   ended: ["Ended", ""],
 };
 
@@ -244,7 +244,7 @@ function Limits({
         <div>
           <p class="dim">
             {head.objective}
-            {head.is_validation && " (validation)"} · {scored ? `best of ${scored.toLocaleString("en")}` : "baseline"}
+            {head.is_validation && " (validation)"} · {scored ? `best of ${scored.toLocaleString("en")}` : "your code"}
           </p>
           {head.figures && <Best of={head.figures} />}
         </div>

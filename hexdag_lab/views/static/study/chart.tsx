@@ -90,7 +90,7 @@ function drawn(entries: Entry[], direction: "min" | "max", spread: number, width
       <path class="record" d={`${recordOf(points, direction)}H${width - RIGHT}`} />
       {layers(scored, "dot")}
       <text class="tick-label" x={LEFT - 6} y={TRUNK + 4}>
-        Lineage
+        Built on
       </text>
       <path class="branches" d={edgesOf(points, BRANCH)} />
       <path class="record" d={edgesOf(points, TRUNK)} />

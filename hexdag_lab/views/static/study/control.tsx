@@ -5,18 +5,18 @@ import { Badge, Prose } from "../review/controls.tsx";
 import { Outputs, WentWrong } from "./experiment.tsx";
 
 const OUTCOMES = {
-  running: ["Control is running", "running"],
-  stopped: ["No control", ""],
-  faithful: ["Control agrees", ""],
+  running: ["Checking your code", "running"],
+  stopped: ["Not checked", ""],
+  faithful: ["Reproducible", ""],
   random: ["Random code", "warn"],
-  changed: ["Control disagrees", "bad"],
+  changed: ["Not reproducible", "bad"],
 } as const;
 
 export function Control({ of, details }: { of: ControlData; details: ExperimentData | undefined }) {
   const [word, tone] = OUTCOMES[of.outcome];
-  const finding = of.text.replace(/^Control: (.)/, (_, first: string) => first.toUpperCase());
+  const finding = of.text.replace(/^\w+: (.)/, (_, first: string) => first.toUpperCase());
   return (
-    <div class="control" role="group" aria-label="Control">
+    <div class="control" role="group" aria-label="Check of the unchanged code">
       <p>
         <Badge tone={tone}>{word}</Badge>{" "}
         <span class={of.outcome === "changed" ? "" : "dim"}>

@@ -23,22 +23,24 @@ type Props = {
 
 const MOST_LINKED = 8;
 
+const nameOf = (id: string) => (id === "baseline" ? "your code" : id);
+
 export function Experiment({ entry, entries, details, head, tab, turn, select, children }: Props) {
-  const link = (id: string) => <Link act={() => select(id)}>{id}</Link>;
+  const link = (id: string) => <Link act={() => select(id)}>{nameOf(id)}</Link>;
   const next = entries.filter(({ parent }) => parent === entry.id);
-  const tabs: [Tab, string][] = [["parent", `Diff against ${entry.parent}`]];
-  if (entry.parent !== "baseline") tabs.push(["baseline", "Against baseline"]);
+  const tabs: [Tab, string][] = [["parent", `Diff against ${nameOf(entry.parent)}`]];
+  if (entry.parent !== "baseline") tabs.push(["baseline", "Against your code"]);
   tabs.push(["output", "Output"]);
   const reason = details?.reason ?? entry.reason;
   return (
     <section class="panel experiment" aria-label={`Experiment ${entry.id}`}>
       <div class="title-row">
-        <h3>{entry.number ? `Experiment ${entry.id}` : "Baseline"}</h3>
+        <h3>{entry.number ? `Experiment ${entry.id}` : "Your code"}</h3>
         <OutcomeMark of={entry.outcome} pill />
         {children}
       </div>
       <p class="dim">
-        {entry.parent ? [`By ${entry.by}, built on `, link(entry.parent), ". "] : "The run as the study found it. "}
+        {entry.parent ? [`By ${entry.by}, built on `, link(entry.parent), ". "] : "As it was before the first experiment. "}
         {entry.same_as && ["The same as ", link(entry.same_as), ", so it used no experiment. "]}
         {next.length > 0 && [
           "Led to ",
@@ -98,12 +100,12 @@ function Figures({ entry, entries, head }: Pick<Props, "entry" | "entries" | "he
   const tone = figures.is_clear ? toneOf(entry.change ?? 0, head.direction) : "";
   const items: Item[] = [
     {
-      label: "Score",
+      label: head.is_validation ? "Validation score" : "Score",
       text: parent ? figures.score : (head.figures?.before ?? ""),
       note: head.figures?.spread,
     },
     {
-      label: `Against ${parent}`,
+      label: `Against ${nameOf(parent)}`,
       text: figures.change,
       tone,
       note: figures.noise,
@@ -142,7 +144,7 @@ function Details({ of, tab, running }: { of: ExperimentData; tab: Tab; running: 
     return of.diff.source?.length || of.diff.unseen.length ? (
       <Diff of={of.diff} />
     ) : (
-      <p class="dim">Its code and parameters are those of {of.against}.</p>
+      <p class="dim">Its code and parameters are those of {nameOf(of.against)}.</p>
     );
   }
   return <Outputs of={of} running={running} />;

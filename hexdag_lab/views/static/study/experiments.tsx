@@ -104,7 +104,7 @@ function metricColumn(name: string): Column<Entry> {
       const metric = metricOf(entry);
       if (!metric?.is_much_worse) return <Figure text={metric?.text ?? ""} tone="dim" />;
       return (
-        <b title="Much worse than the baseline's">
+        <b title="Much worse than with your code">
           <Figure text={metric.text} tone="bad" />
         </b>
       );
