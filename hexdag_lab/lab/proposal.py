@@ -34,8 +34,10 @@ from .connection.connection import Connection, Waits
 from .file_check import checked_state
 from .kernel import public_names
 from .pull.preview import reviewed_diff
+from .pull.screen_names import with_screen_names
 from .run_index import unknown_id
 from .source_change import stored_functions
+from .source_check import plan_of
 from .trial import TrialHandle
 from .waiting import awaited, needed, wait
 
@@ -158,6 +160,7 @@ class ProposalHandle(ProposalView):
         state = self.run_state
         proposal = state.proposals[self._id]
         diff = reviewed_diff(state, proposal, earlier=stored_functions(self._connection.shipping))
+        diff = with_screen_names(diff, plan_of(state))
         lines = diff.text.removesuffix("\n").split("\n") if diff.text else []
         return pull_request(state, proposal, lines, diff.unseen, self._viewer).around(lines)
 

@@ -150,7 +150,7 @@ def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(open
     screenshot(book.page, "1 details")
     assert not JARGON.search(view.inner_text())
 
-    page.keyboard.press("Control+s")
+    page.keyboard.press("Control+s")  # while the focus is in our view
     until(lambda: book.saved()[-1]["outputs"])
     page.goto(page.url.replace("reset", ""))  # a reload loses neither the view nor its picture
     book.button("Review the best now").click()
@@ -175,7 +175,6 @@ def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(open
     book.button("Copy as Markdown").click()
     view.get_by_text("Paste it into your pull request").wait_for()
     markdown = page.evaluate("navigator.clipboard.readText()")
-    print(markdown)
     for part in ("Verdict: better", "```diff", "cell [4]", "-model = LogisticRegression()", "a circle needs a curve"):
         assert part in markdown
     test_score = view.locator(".evidence .change strong").inner_text()
@@ -230,7 +229,7 @@ def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cel
     improve.click()
     book.button("Review the best now").wait_for()
     book.restart("Restart Kernel…")
-    book.page.locator(".study-cell:not([inert])").wait_for(state="detached")
+    book.page.get_by_text("Nothing is lost: run the cell again").wait_for()
     screenshot(book.page, "7 restarted")
     improve.click()
     book.button("Review the best now").click()

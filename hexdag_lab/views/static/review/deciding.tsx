@@ -121,7 +121,7 @@ export function Buttons({ card, deciding }: Props) {
     <>
       <input
         class="reason"
-        placeholder={card.evidence ? "your reason, if you like" : `reason (goes to ${card.by})`}
+        placeholder={card.evidence ? "reason (optional)" : `reason (goes to ${card.by})`}
         aria-label="Reason"
         value={deciding.reason}
         onInput={(event) => deciding.setReason(event.currentTarget.value)}

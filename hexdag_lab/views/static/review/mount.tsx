@@ -10,6 +10,7 @@ import { Card, type CardProps } from "./card.tsx";
 import { Diff } from "./diff.tsx";
 import { type Asked, Question } from "./question.tsx";
 import { CARD_STYLE, DIFF_STYLE } from "./styles.ts";
+import { suppressShortcuts } from "./shortcuts.ts";
 import { followTheme } from "./theme.ts";
 
 export type Mounted<Data> = { update(data: Data): void; dispose(): void };
@@ -19,10 +20,10 @@ export type Decisions = { cards: CardData[]; questions?: Asked[] };
 export function mount<Data>(el: ParentNode, style: string, draw: (data: Data) => ComponentChild): Mounted<Data> {
   const host = document.createElement("div");
   const box = Object.assign(document.createElement("div"), { className: "hx-root" });
-  host.dataset.lmSuppressShortcuts = "true"; // else JupyterLab takes keys that are typed here for its own
   host
     .attachShadow({ mode: "open" })
     .append(Object.assign(document.createElement("style"), { textContent: style }), box);
+  suppressShortcuts(host);
   el.append(host);
   const stopFollowing = followTheme(host, box);
   return {

@@ -22,6 +22,7 @@ import { Pane } from "../run/pane.tsx";
 import { Studies } from "../study/studies.tsx";
 import { STYLES } from "../styles.js";
 import { duration } from "./format.js";
+import { suppressShortcuts } from "../review/shortcuts.ts";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
 
 const PAGES = ["Decide", "Run", "Studies", "Runs", "Compare", "Agents", "Workers", "Drafts"]; // each has an icon in pages/icons.js
@@ -224,7 +225,7 @@ function pressed(event, root, bench) {
 // `View` replaces the run of a cell, see widgets/views.js.
 export function render({ model, el, View = /** @type {unknown} */ (undefined) }) {
   const root = el.shadowRoot ?? el.attachShadow({ mode: "open" });
-  el.dataset.lmSuppressShortcuts = "true"; // else JupyterLab takes keys that are typed here for its own
+  suppressShortcuts(el);
   const box = Object.assign(document.createElement("div"), { className: "wb" }), bench = new Bench(model, box);
   // VS Code puts a white background below all widgets, whatever its theme. This style is outside of the shadow root.
   el.classList.add("hexdag-workbench");
