@@ -58,7 +58,7 @@ def test_a_colleague_gets_an_address_and_each_button_answers_on_his_first_screen
         expect(phone.get_by_label("Reason")).to_have_value("")
         assert [ballot.reason for ballot in proposal.tally.ballots] == [reason]
 
-    expect(hers.locator(".vote")).to_contain_text("approves")
+    expect(hers.locator(".votes .vote")).to_contain_text("approves")
     button(hers, "Copy as Markdown").click()
     hers.get_by_text("Copied.").wait_for()
     assert (hers.evaluate("navigator.clipboard.readText()"), pages.errors) == (proposal.to_markdown(), [])

@@ -130,7 +130,7 @@ def get_a_review(book: Notebook, pages: Pages) -> None:
     screenshot(phone, "2 phone")
     assert not JARGON.search(phone.get_by_role("main").inner_text())
     phone.close()
-    book.view.locator(".vote", has_text="a circle needs a curve").wait_for()
+    book.view.locator("footer .vote", has_text="a circle needs a curve").wait_for()
     screenshot(book.page, "2 reviewed")
 
 

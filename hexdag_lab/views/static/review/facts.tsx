@@ -136,7 +136,7 @@ export function Votes({ card }: Props) {
   );
 }
 
-function Vote({ of, isWeighed }: { of: BallotData; isWeighed: boolean }) {
+export function Vote({ of, isWeighed }: { of: BallotData; isWeighed: boolean }) {
   const { voter, person, choice, trust, reason, limits } = of;
   const [words, tone] = CHOICES[choice] ?? [choice, "dim"];
   const Icon = person ? User : Bot;

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { CardData, ReviewData } from "../messages.d.ts";
 import type { CardActs } from "../pages/actions.d.ts";
 import { Link, Said } from "./controls.tsx";
+import { Vote } from "./facts.tsx";
 import { useAction } from "./hooks.ts";
 
 type Props = { card: CardData; data: ReviewData; acts: CardActs };
@@ -49,6 +50,7 @@ function RequestReview({ card, acts }: Omit<Props, "data">) {
     setCopied(false);
   };
   const address = said && !failed && !busy ? absolute(said) : "";
+  const answer = card.ballots.find(({ voter }) => voter === reviewer);
   return (
     <form class="shared" onSubmit={(event) => void request(event)}>
       <input
@@ -74,6 +76,7 @@ function RequestReview({ card, acts }: Omit<Props, "data">) {
           </button>
         </>
       )}
+      {answer && <Vote of={answer} isWeighed={false} />}
     </form>
   );
 }
