@@ -219,7 +219,7 @@ def test_the_proposal_for_a_notebook_shows_her_cell_and_is_pulled_after_one_clic
     page = pages.open(f"{address}&page=Review&run={study.run.id}&proposal={proposal.id}")
     expect(page.locator(".diff-line.added").last).to_contain_text("KNeighborsClassifier()", timeout=30_000)
     shown = page.locator(".review").inner_text()
-    assert "cell 6" in shown
+    assert "cell [6]" in shown
     assert not [word for word in ("plain_files", "NodeSpec", "test_predictions") if word in shown]
     page.get_by_role("button", name="Approve").click()
     page.get_by_text("Applied by dana as v2").wait_for()
