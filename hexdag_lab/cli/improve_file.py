@@ -200,7 +200,9 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     if proposal is None:
         say_nothing_is_proposed(study, request.file.name, console)
         if _is_unbeaten(study):
-            console.print("No experiment beat your model. Search longer with --seconds, or add an agent with --with.")
+            console.print(
+                "No experiment beat your model clearly. Search longer with --seconds, or add an agent with --with."
+            )
         return 1 if study.state is None else 0
     person = options.by or lab.owner.id
     seen = print_evidence(study, proposal, console, person)

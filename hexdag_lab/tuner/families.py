@@ -177,7 +177,7 @@ LIGHTGBM = Family(
         "feature_fraction colsample_bytree sub_feature",
         "seed random_state random_seed",
     ),
-    if_new={"verbose": -1},
+    if_new={"n_jobs": 0, "verbose": -1},  # 0 obeys OpenMP's limit; by default, each experiment would take all cores
     offers=f"{_TREES} class_weight booster_ best_iteration_ evals_result_ feature_name_",
     takes_missing=True, takes_categories=True,
 )  # fmt: skip

@@ -97,6 +97,23 @@ def test_it_continues_from_the_better_code_of_another(lab, run):
     assert (study.experiments[1].parent, study.experiments[1].changed) == (idea, ("predict",))
 
 
+def test_it_takes_its_best_settings_along_to_new_features(run):
+    study = run.improve(
+        "loss", may_change=["features", "predict"], agents=[hx.Agent("ann", role="executor")], sandbox=False
+    )
+    tuning = hx.Tuner().experiment
+    first = tuning(study)["code"]["predict"]
+    tuned = first.replace("random_state", "max_iter=70, random_state")
+    assert tuned != first
+    study.submit(code={"predict": tuned}).wait()
+    truth = "10 * np.sin(np.pi * x[0] * x[1]) + 20 * (x[2] - 0.5) ** 2 + 10 * x[3] + 5 * x[4]"
+    text = f"def features(inputs):\n    x = inputs.T\n    return np.c_[{truth}]\n"
+    idea = study.submit(code={"features": text}, params={"predict": {"depth": 5}}, base="baseline", by="ann").wait()
+    again = tuning(study)
+    assert again["base"] == idea
+    assert "max_iter=70" in again["code"]["predict"]
+
+
 def test_it_says_at_once_that_there_is_nothing_to_tune(run, capsys):
     study = run.improve("loss", may_change=["features"], agents=[hx.Tuner()])
     assert "The tuner finds nothing to tune: there is no numeric parameter in features" in capsys.readouterr().out

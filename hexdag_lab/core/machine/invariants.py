@@ -194,7 +194,9 @@ def _experiments(study: StudyState) -> Iterator[str]:
             yield f"{one.id} is {one.state}, and its score is {one.score}"
         if (one.failure is not None) != (one.state is NodeState.FAILED):
             yield f"{one.id} is {one.state}, and its failure is {one.failure}"
-        if one.score is not None and one.id not in study.excluded and study.terms.gain(top or 0.0, one.score) > 0:
+        if one.score is None or one.id in study.excluded:
+            continue
+        if study.terms.gain(top or 0.0, one.score) > one.handicap:
             yield f"{one.id} is better than the best, {study.best}"
 
 

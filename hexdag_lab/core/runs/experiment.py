@@ -61,6 +61,7 @@ class ExperimentRecord:
     metrics  the objective's other numbers;  noise  the standard error of its gain over the rows
     same_as  the earlier experiment that it repeats;  lines  how many it changes in the baseline, if that is known
     discarded  why somebody has struck it out
+    replaces_model  a built-in agent has put another kind of model in the place of the owner's
     """
 
     id: str
@@ -82,6 +83,12 @@ class ExperimentRecord:
     same_as: str = ""
     lines: int | None = None
     discarded: str = ""
+    replaces_model: bool = False
+
+    @property
+    def handicap(self) -> float:
+        """By how much it must beat the owner's kind of model: one standard error, so that luck does not replace it."""
+        return (self.noise or 0.0) if self.replaces_model else 0.0
 
     @property
     def is_cut_short(self) -> bool:

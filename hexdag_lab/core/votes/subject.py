@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
@@ -68,6 +69,9 @@ class Subject(Protocol):
     def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
         """Return the names of the places in which two experiments differ."""
 
+    def replaces_model(self, old: Dag, new: Dag) -> bool:
+        """Return whether a change takes out the owner's kind of model, as far as that is known."""
+
     def node_name(self, node: str, *, otherwise: str) -> str:
         """Return a node's name if the owner knows it."""
 
@@ -111,6 +115,9 @@ class GraphSubject:
 
     def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
         return Changeset.between(old, new).touches
+
+    def replaces_model(self, old: Dag, new: Dag) -> bool:
+        return False
 
     def node_name(self, node: str, *, otherwise: str) -> str:
         return node
@@ -157,6 +164,13 @@ class FileSubject:
     def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
         keys = changed_regions(old.nodes[CELLS], new.nodes[CELLS])
         return tuple(region_name(self.plan.file, key) for key in keys)
+
+    def replaces_model(self, old: Dag, new: Dag) -> bool:
+        texts = changed_regions(old.nodes[CELLS], new.nodes[CELLS]).values()
+        return any(self._mentions_of_model(after) < self._mentions_of_model(before) for before, after in texts)
+
+    def _mentions_of_model(self, text: str) -> int:
+        return re.findall(r"\w+", text).count(self.plan.model_class)
 
     def node_name(self, node: str, *, otherwise: str) -> str:
         return otherwise

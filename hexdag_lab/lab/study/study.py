@@ -183,7 +183,9 @@ class Study:
 
     @property
     def best(self) -> Experiment:
-        """The experiment with the best score so far; the baseline until one beats it."""
+        """The experiment with the best score so far; the baseline until one beats it.
+
+        To replace a file's kind of model, the tuner must gain more than its experiment's `noise`."""
         return self.experiment("best")
 
     @property

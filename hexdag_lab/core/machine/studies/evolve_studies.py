@@ -108,7 +108,8 @@ def _leads(study: StudyState, record: ExperimentRecord) -> bool:
     top = study.experiments[study.best].score
     if record.score is None or top is None or record.id in study.excluded:
         return False
-    return study.terms.gain(top, record.score) > 0
+    margin = 0.0 if study.experiments[study.best].replaces_model else record.handicap
+    return study.terms.gain(top, record.score) > margin
 
 
 def excluded_with(study: StudyState, id_: str) -> frozenset[str]:

@@ -71,11 +71,24 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     id_ = f"look{study.looks + 1}" if m.look else f"e{study.tried + 1}"
     lines = None if m.look else changed_lines(state, m.change)
     new = ExperimentRecord(id_, m.by, m.change, m.parent, m.reason, step.at, m.look, same_as=same_as, lines=lines)
+    new = replace(new, replaces_model=_replaces_model(state, m))
     step.emit(ev.ExperimentSubmitted, experiment=new, proof=m.proof)
     _answer_from_record(step, new)
     if same_as and (why := _repeats_itself(step.state, m.by)):
         step.emit(ev.ExperimenterFinished, agent=m.by, why=why)
     return step.reply(id_)
+
+
+def _replaces_model(state: RunState, m: ms.SubmitExperiment) -> bool:
+    """A person or a language model may have reasons for another kind of model. A built-in agent has only the score."""
+    seat = state.seats.get(m.by)
+    if m.look or seat is None or not seat.no_foreign_code:
+        return False
+    study = study_of(state)
+    parent = study.experiments[m.parent]
+    if parent.replaces_model:
+        return True
+    return study.terms.subject.replaces_model(state.dag.apply(parent.change), state.dag.apply(m.change))
 
 
 def _original(state: RunState, m: ms.SubmitExperiment) -> str:

@@ -1,0 +1,49 @@
+"""A gain within the noise does not replace the owner's kind of model."""
+
+from dataclasses import replace
+
+import pytest
+
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.subject import FileSubject, GraphSubject
+from tests.core.machine.study_diary import StudyDiary, kept
+from tests.lab.study.test_regions_of_files import PLAN, graph
+
+
+class NoisyDiary(StudyDiary):
+    """Each gain over the baseline has a standard error of 0.1."""
+
+    def _report(self, task):
+        report = super()._report(task)
+        if report.measure is None:
+            return report
+        return replace(report, measure=replace(report.measure, noise=0.1, against=kept("loss", 1.0).sha256))
+
+
+@pytest.mark.parametrize(
+    ("by", "is_replaced", "losses", "best"),
+    [
+        ("tuner", True, [0.95], "baseline"),
+        ("tuner", True, [0.95, 0.85, 0.84], "e3"),
+        ("tuner", False, [0.95], "e1"),
+        ("dana", True, [0.95], "e1"),
+    ],
+)
+def test_another_kind_of_the_tuner_must_lead_by_a_standard_error(monkeypatch, by, is_replaced, losses, best):
+    monkeypatch.setattr(GraphSubject, "replaces_model", lambda *_: is_replaced)
+    tuner = Seat("tuner", Role.EXECUTOR, experiments="here", no_foreign_code=True)
+    diary = NoisyDiary(lambda params: params.get("loss", 1.0), seats=(tuner,), agents=("tuner",)).work()
+    for loss in losses:
+        diary.submit(by, loss=loss).work()
+    assert diary.study.best == best
+    diary.crash()
+    assert diary.study.best == best
+
+
+@pytest.mark.parametrize(
+    ("model", "text", "is_replaced"),
+    [("SVR", "SVR(C=3)", False), ("SVR", "LinearSVR()", True), ("", "Ridge()", False)],
+)
+def test_a_file_knows_its_model_by_the_class_that_its_plan_names(model, text, is_replaced):
+    subject = FileSubject(replace(PLAN, model_class=model))
+    assert subject.replaces_model(graph("SVR()"), graph(text)) is is_replaced
