@@ -131,7 +131,7 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
             console.print(Text(f"idle, because no agent can work: {idle}", "yellow"), soft_wrap=True)
         left = f"{len(running)} running, {duration(state.deadline - time.time())} left"
         if state.proposing:
-            left = "checking the holdout"
+            left = "measuring the test score"
         elif state.ended:
             left = "ended"
         text = f"{left} · {terminal_study.scores(study)}"
