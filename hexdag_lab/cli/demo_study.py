@@ -112,7 +112,7 @@ def _opened(
         _step(console, f"1. The plan, as from: hexdag-lab improve {file}")
         request = file_request(file, None, None)
         first = run_file(request, limits.sandbox)
-        warned = print_plan(first.plan, request, [agent])
+        warned = print_plan(first.plan, first.texts, [agent])
         prepared = prepare_folds(first)
         run = start_file_run(lab, prepared, options.run_id)
     except BaseException:

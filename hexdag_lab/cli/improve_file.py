@@ -40,7 +40,7 @@ from ..plain_files.improve import (
     take_over_from_last,
     unfinished_study,
 )
-from ..plain_files.preparation import PreparedFile
+from ..plain_files.prepared_file import PreparedFile
 from ..plain_files.request import FileRequest, with_options
 from ..tuner.agent import Tuning
 from ..views.render import terminal, terminal_study
@@ -82,8 +82,8 @@ def improve_file(
                 connection_of(lab).must_be_led("start a study")  # before the file runs
             elif options.store == DEFAULT_STORE and not (options.check or options.detach):
                 stack.enter_context(lock_working_directory())
-            first = run_file(request, limits.sandbox, in_place=options.in_place)
-            warned = print_plan(first.plan, request, default_agents() if options.agents is None else options.agents)
+            first = stack.enter_context(run_file(request, limits.sandbox, in_place=options.in_place))
+            warned = print_plan(first.plan, first.texts, default_agents() if options.agents is None else options.agents)
             print(format_rows(("Limits", _limits_in_words(options))), flush=True)
             if options.check or not (options.yes or _agrees_to_start()):
                 return 0, {"plan": first.plan.to_dict()}
@@ -131,7 +131,7 @@ def _has_lab(store: str) -> bool:
     return True
 
 
-def print_plan(plan: FilePlan, request: FileRequest, agents: Sequence[Agent | str]) -> list[Caveat]:
+def print_plan(plan: FilePlan, cells: dict[int, str], agents: Sequence[Agent | str]) -> list[Caveat]:
     """Print a plan with its agents, and what is known against them. Return all its warnings."""
     print(safe(f"{plan}\n{'Agents':<12}{listed([name_of(agent) for agent in agents]) or 'none'}"), flush=True)
     remarks: list[str] = []
@@ -139,7 +139,7 @@ def print_plan(plan: FilePlan, request: FileRequest, agents: Sequence[Agent | st
         if isinstance(function, CommandExperiments):
             remarks.append(function.remark)
         elif isinstance(function, Tuning):
-            remarks += function.warnings_for_file(plan, request.file.between(*plan.may_change))
+            remarks += function.warnings_for_file(plan, cells)
     for remark in remarks:
         print(format_rows(("Warning", safe_line(remark))), flush=True)
     return [*plan.caveats, *caveats_of("note", remarks)]

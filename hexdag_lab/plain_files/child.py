@@ -37,17 +37,31 @@ class CellProgress(NamedTuple):
     now: str
 
 
+class FailedCell(Exception):
+    """The refusal of a cell that fails, and the number of bytes that were printed up to that failure."""
+
+    def __init__(self, refused: Refused, printed: int) -> None:
+        super().__init__(refused, printed)
+        self.refused = refused
+        self.printed = printed
+
+
 class CellProcess:
     """A running child. `cell_process` starts one."""
 
     def __init__(self, process: subprocess.Popen[bytes], output: Path) -> None:
         self._process, self._output, self._now = process, output, "its first cell"
 
-    def output(self) -> str:
-        """Return the end of what the cells and their programs have printed."""
+    def output(self, end: int | None = None) -> str:
+        """Return the end of what the cells and their programs have printed, or of its first `end` bytes."""
         with self._output.open("rb") as file:
-            file.seek(max(0, file.seek(0, os.SEEK_END) - MAX_OUTPUT_BYTES))
-            return file.read().decode(errors="replace")
+            end = file.seek(0, os.SEEK_END) if end is None else end
+            start = file.seek(max(0, end - MAX_OUTPUT_BYTES))
+            return file.read(end - start).decode(errors="replace")
+
+    def _quote_output(self, refused: Refused, end: int | None) -> None:
+        if lines := self.output(end)[-4000:].splitlines()[-LAST_LINES:]:
+            refused.add_note(safe("\n".join(["The last lines of its output:", *lines])))
 
     def receive(self, report: Callable[[CellProgress], None] = lambda progress: None) -> Any:
         """Return its next result. Raises `Refused` if it refuses, or dies."""
@@ -58,10 +72,11 @@ class CellProcess:
             except (EOFError, pickle.UnpicklingError):
                 text = f"the process that runs the cells ended with code {self._process.wait()} in {self._now}"
                 message = Refused(text, rule="cell-fails", fix="check that the file runs, and that the memory suffices")
+                self._quote_output(message, None)
+            if isinstance(message, FailedCell):
+                self._quote_output(message.refused, message.printed)
+                raise message.refused
             if isinstance(message, Refused):
-                lines = self.output()[-4000:].splitlines()[-LAST_LINES:]
-                if lines and message.rule == "cell-fails":
-                    message.add_note(safe("\n".join(["The last lines of its output:", *lines])))
                 raise message
             if not isinstance(message, CellProgress):
                 return message
@@ -128,7 +143,7 @@ def main() -> None:
         work, arguments = pickle.load(requests)  # only now, because NumPy starts threads at its import
         threading.Thread(target=_end_with_parent, args=(requests,), daemon=True).start()
         work(send, surroundings, *arguments)
-    except Refused as refused:
+    except (Refused, FailedCell) as refused:
         send(refused)
     except BaseException:
         traceback.print_exc()

@@ -1,222 +1,262 @@
-"""Chooses the score of a plain run and the cells that may change, or says why the file does not fit."""
+"""Finds the scores of a first run that are on held-out rows, and chooses the one that a study improves."""
 
 from __future__ import annotations
 
 import ast
-import re
-from collections.abc import Iterator
+from collections.abc import Iterable
+from statistics import mean
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from ..core.base.errors import Refused
-from ..core.base.wording import listed
 from ..core.dag.cells import is_notebook, place
-from ..core.dag.code.syntax import ImportStatement, lines_of
 from ..core.votes.file_plan import FoundScore
-from .labels import Array, LabelPlace, are_equal, codes_of, column_of, places_of
-from .other_splits import AS_NODES, by_time, unsupported_split
-from .plain_run import PlainRun, SeenScore
-from .source import bound_by
+from .labels import Array, are_alike, are_equal
+from .plain_run import PlainRun
+from .scorers import LibraryScorer, OwnScorer, Scorer, freeze_function, with_direction
+from .splitters import SPLITTERS, Splitter
+from .splitters.splitter import ScoredLabels
+from .trace import SeenScore
+from .unfit import AS_NODES, in_objective, why_no_score
 from .units import names_metric
-from .watching import TEST, TRAIN, SplitCall
-
-_SPLIT = "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)"
-_METRIC = "accuracy_score(y_test, model.predict(X_test))"
-
-
-class LabelSource(NamedTuple):
-    """Where labels are in a split: its index among the run's splits, the side, and the arrays or columns."""
-
-    split: int
-    side: int
-    places: list[LabelPlace]
-
-    def labels(self, call: SplitCall, side: int | None = None) -> Array:
-        """Return the labels of a side, by default of its own."""
-        array, column = self.places[0]
-        return column_of(call.sides[self.side if side is None else side][array], column)
-
-    def all_labels(self, call: SplitCall) -> Array:
-        """Return the labels of both sides, in the order that they had before the split."""
-        both = np.concatenate([self.labels(call, TRAIN), self.labels(call, TEST)])
-        return both[np.concatenate(call.rows).argsort()]
 
 
 class ScoreCandidate(NamedTuple):
-    """A call of a metric on held-out labels.
+    """A metric on held-out labels. `calls` has one call, or one for each turn of her loop over folds."""
 
-    Attributes:
-        position: Which of its first two arguments has the labels.
-        lineage: The split that gave them, and each earlier split that gave the rows of the one before.
-    """
-
-    seen: SeenScore
+    calls: list[SeenScore]
     position: int
-    lineage: list[LabelSource]
+    splitter: Splitter
+    scorer: Scorer
+    is_repeated: bool
 
     @property
-    def folded(self) -> LabelSource:
-        """The split whose training rows train the model: the first, if its test rows were split again."""
-        held_out = self.lineage[0]
-        for source in self.lineage[1:]:
-            if source.side == TEST:
-                held_out = source
-        return held_out
+    def seen(self) -> SeenScore:
+        """The last call."""
+        return self.calls[-1]
+
+    @property
+    def value(self) -> float:
+        """The number that her file computes."""
+        return mean(score.call.score for score in self.calls)
+
+    @property
+    def labels(self) -> Array:
+        """What the last call got as labels."""
+        return self.seen.call.arguments[self.position]
 
     @property
     def predictions(self) -> Array:
-        """What was scored."""
+        """What the last call got as predictions."""
         return self.seen.call.arguments[1 - self.position]
 
+    def has_same_predictions(self, other: ScoreCandidate) -> bool:
+        """Return whether two scores are of the same predictions. Those of a cross-validation are not known."""
+        is_known = self.seen.validation is None and other.seen.validation is None
+        return is_known and are_equal(self.predictions, other.predictions) and are_equal(self.labels, other.labels)
 
-class CellRange(NamedTuple):
-    """The statements of a study, by index.
+
+class ScoreChoice:
+    """The scores of a run.
 
     Attributes:
-        start: The first that runs in an experiment.
-        changeable_end: The one after the last that may change.
-        end: The one after the last that runs in an experiment.
-        texts: The cells that may change.
-        fixed: The code of the first of them that stands before `start`.
+        candidates: Those that a study can improve, in their order.
     """
 
-    start: int
-    changeable_end: int
-    end: int
-    texts: dict[int, str]
-    fixed: str
+    def __init__(self, run: PlainRun, modules: Iterable[str]) -> None:
+        self._run = run
+        self._modules = list(modules)
+        self._refusals: list[tuple[SeenScore, Refused]] = []
+        self._splitters: dict[object, Splitter | None] = {}
+        candidates = []
+        for calls in self._by_place():
+            try:
+                candidates.append(self._candidate(calls))
+            except Refused as refused:
+                self._refusals.append((calls[-1], refused))
+        self.candidates = _without_wrappers([candidate for candidate in candidates if candidate is not None])
+
+    def _by_place(self) -> list[list[SeenScore]]:
+        places: dict[object, list[SeenScore]] = {}
+        reads_best_score = "best_score_" in self._run.file.text() or bool(self._modules)
+        for score in self._run.trace.scores:
+            call = score.call
+            if reads_best_score or not call.text.endswith("best_score_"):
+                key = score.moment.statement, score.sites, score.route.names, call.metric, call.keywords_text, call.text
+                places[key] = [*places.pop(key, []), score]
+        return list(places.values())
+
+    def _candidate(self, calls: list[SeenScore]) -> ScoreCandidate | None:
+        last = calls[-1]
+        of_last_turn = [score for score in calls if score.route == last.route]
+        matches = []
+        for position in (0, 1):
+            scored = ScoredLabels(of_last_turn, position)
+            if (splitter := self._splitter(scored)) is not None:
+                matches.append((position, splitter))
+                # Perfect predictions look like labels too, so labels that are exactly hers come first.
+                if splitter.is_cross_validation or are_equal(splitter.labels[splitter.holdout.scored], scored.labels):
+                    matches.reverse()
+                    break
+        if not matches or not np.isfinite(last.call.value):
+            return None
+        if last.framework:
+            raise in_objective(last)
+        position, splitter = matches[0]
+        scorer = self._scorer(last, position)
+        return ScoreCandidate(of_last_turn[-splitter.repeats :], position, splitter, scorer, of_last_turn != calls)
+
+    def _splitter(self, scored: ScoredLabels) -> Splitter | None:
+        trace = self._run.trace
+        last = scored.scores[-1]
+        events = [
+            sum(one.moment.clock < last.moment.clock for one in kind) for kind in (trace.divisions, trace.results)
+        ]
+        key = scored.labels.tobytes(), len(scored.scores), last.predicted_rows, last.validation is None, *events
+        if self._splitters.get(key) is None:
+            self._splitters[key] = next(filter(None, (kind.find(trace, scored) for kind in SPLITTERS)), None)
+        return self._splitters[key]
+
+    def _scorer(self, score: SeenScore, position: int) -> Scorer:
+        call = score.call
+        if call.own is None:
+            keywords = {name: _plain(value) for name, value in call.keywords.items()}
+            for name, value in keywords.items():
+                if name == "sample_weight" or not _is_plain(value):
+                    text = f"the score has {name}=, which a study cannot carry over to folds"
+                    raise Refused(text, rule="no-score", fix=f"choose a score without it, or {AS_NODES}")
+            return LibraryScorer(call.metric, keywords, position, call.units)
+        try:
+            frozen = freeze_function(call.own, self._modules)
+        except Exception as error:  # her objects
+            fix = "let it use only the labels and the predictions"
+            raise Refused(f"{call.metric} cannot be pickled ({error})", rule="unpicklable", fix=fix) from None
+        if score.validation is not None:  # her scorer says the direction
+            return OwnScorer(call.metric, "min" if call.is_negated else "max", frozen, position)
+        scorer = OwnScorer(call.metric, "min", frozen, position)
+        return with_direction(scorer, call.arguments[position], call.arguments[1 - position], call.value)
+
+    def choose(self, cell: int | None, metric: str) -> ScoreCandidate:
+        """Return the default, or the last score in a cell and of a metric. Raises `Refused` if none fits."""
+        matching = [one for one in self.candidates if self._matches(one.seen, cell, metric)]
+        if not matching and cell is not None and not is_notebook(self._run.file.name):
+            matching = self._in_script_cell(cell, metric)
+        if not matching:
+            raise self._no_score(cell, metric)
+        if cell is None and not metric:
+            chosen = self._default()
+        else:
+            chosen = min(
+                reversed(matching), key=lambda one: (one.splitter.is_cross_validation, one.seen.call.is_implied)
+            )
+        if chosen.is_repeated:  # a loop that draws a learning curve ends with the model that was scored before
+            same = (one for one in matching if one.scorer.name == chosen.scorer.name)
+            chosen = next((one for one in same if one.has_same_predictions(chosen)), chosen)
+        return chosen
+
+    def _default(self) -> ScoreCandidate:
+        """The model that the file goes on to use, else the best, by the first metric that it gets."""
+        models = self._run.trace.models
+        sizes = {len(score.call.arguments[0]) for score in self._run.trace.scores} | models.fitted_rows
+        uses = {model: models.use_of(model, sizes) for model in {one.seen.model for one in self.candidates}}
+
+        def rank(candidate: ScoreCandidate) -> tuple[int, bool, bool]:
+            return uses[candidate.seen.model], not candidate.splitter.is_cross_validation, not candidate.is_repeated
+
+        top = max(map(rank, self.candidates))
+        rivals = [one for one in self.candidates if rank(one) == top]
+        rivals = [one for one in rivals if _have_same_rows(one, rivals[-1])]
+        rivals.sort(key=lambda one: one.seen.call.is_implied)
+        scorer = rivals[0].scorer
+        comparable = [one for one in rivals if one.scorer.name == scorer.name]
+        best = (min if scorer.best == "min" else max)(comparable, key=lambda one: one.value)
+        return next(one for one in rivals if one is best or _have_same_model(one, best))
+
+    def _matches(self, score: SeenScore, number: int | None, metric: str) -> bool:
+        if not names_metric(metric, score.call.label):
+            return False
+        statements = [self._run.statements[score.moment.statement]]
+        if score.call.text.endswith("best_score_"):
+            later = self._run.statements[score.moment.statement :]
+            statements += [statement for statement in later if "best_score_" in ast.unparse(statement.node)][:1]
+        if number is None or is_notebook(self._run.file.name):
+            return number in (None, *(statement.cell for statement in statements))
+        spans = [(statement.first, statement.last) for statement in statements]
+        own = [(site.line, site.end[0]) for site in score.sites if site.file == self._run.file.name]
+        if any(self.number_of(other.seen) == number for other in self.candidates):
+            return self.number_of(score) == number
+        return any(first <= number <= last for first, last in (*spans, *own))
+
+    def _in_script_cell(self, line: int, metric: str) -> list[ScoreCandidate]:
+        for candidate in self.candidates:
+            statement = self._run.statements[candidate.seen.moment.statement]
+            if statement.cell - 1 <= line <= statement.last and names_metric(metric, candidate.scorer.name):
+                return [candidate]
+        return []
+
+    def number_of(self, score: SeenScore) -> int:
+        """Return the cell of a score. In a script, the first line that tells it from other scores of its metric."""
+        statement = self._run.statements[score.moment.statement]
+        if is_notebook(self._run.file.name):
+            return statement.cell
+        others = [one.seen for one in self.candidates if one.seen.moment.statement == score.moment.statement]
+        others = [other for other in others if other.sites != score.sites and other.call.metric == score.call.metric]
+        for site in score.sites if others else ():
+            if site.file == self._run.file.name and not any(site in other.sites for other in others):
+                return site.line
+        return statement.first
+
+    def describe(self, candidate: ScoreCandidate) -> FoundScore:
+        """Return a score as a plan lists it."""
+        seen = candidate.seen
+        text = seen.call.text if len(candidate.calls) == 1 else f"the mean of {seen.call.text}"
+        if seen.route.names:
+            text += f" for {', '.join(seen.route.names)[:60]}"
+        return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text)
+
+    def _no_score(self, cell: int | None, metric: str) -> Exception:
+        run = self._run
+        failures = run.failures()
+        if failures and (not self.candidates or run.file.number(run.statements[failures[0]]) <= (cell or 0)):
+            return run.failed_cell(failures[0])
+        for score, refused in reversed(self._refusals):
+            if self._matches(score, cell, metric):
+                text = f"in {run.where(score.moment.statement)}, {refused.message}"
+                return Refused(text, rule=refused.rule, fix=refused.fix)
+        if not self.candidates:
+            return why_no_score(run)
+        asked = (metric or "score") + ("" if cell is None else f" in {place(run.file.name, cell)}")
+        choices = dict.fromkeys(f"{score.cell}:{score.metric}" for score in map(self.describe, self.candidates))
+        text = f"{run.file.name} has no {asked} that gets test labels"
+        return Refused(text, rule="no-score", fix=f"choose from {', '.join(choices)}")
 
 
-def candidates_in(run: PlainRun) -> list[ScoreCandidate]:
-    """Return the scores on held-out labels: of each metric in a cell, the last."""
-    last: dict[object, ScoreCandidate] = {}
-    for seen in run.scores:
-        if (candidate := _candidate(run, seen)) is not None:
-            cell, labels = run.statements[seen.statement].cell, candidate.lineage[0]
-            key = cell, seen.call.metric, repr(seen.call.keywords), labels.split, labels.side
-            last.pop(key, None)
-            last[key] = candidate
-    return list(last.values())
+def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
+    """Her function replaces the metrics within it, unless it only returns one of scikit-learn's."""
+    dropped = set()
+    for outer in (one for one in candidates if one.seen.call.own and one.seen.validation is None):
+        sites = outer.seen.sites
+        inner = [one for one in candidates if one.seen.sites[: len(sites)] == sites != one.seen.sites]
+        plain = [one for one in inner if not one.seen.call.is_implied and not one.seen.call.own]
+        if any(np.isclose(one.value, outer.value) for one in plain):
+            dropped.add(outer.seen)
+        else:
+            dropped.update(one.seen for one in inner)
+    return [one for one in candidates if one.seen not in dropped]
 
 
-def _candidate(run: PlainRun, seen: SeenScore) -> ScoreCandidate | None:
-    """Labels that are exactly those of a split come first, because perfect predictions look like labels too."""
-    candidates = []
-    for position, labels in enumerate(seen.call.arguments):
-        lineage = list(_lineage(run, labels, seen.splits))
-        if any(source.side == TEST for source in lineage):
-            candidates.append(ScoreCandidate(seen, position, lineage))
-    for candidate in candidates:
-        source = candidate.lineage[0]
-        if are_equal(source.labels(run.splits[source.split].call), seen.call.arguments[candidate.position]):
-            return candidate
-    return candidates[0] if candidates else None
+def _have_same_rows(one: ScoreCandidate, other: ScoreCandidate) -> bool:
+    if one.splitter.is_cross_validation:
+        return are_alike(one.splitter.labels, other.splitter.labels)
+    return are_alike(one.labels, other.labels)
 
 
-def _lineage(run: PlainRun, labels: Array, splits: int) -> Iterator[LabelSource]:
-    for index in reversed(range(splits)):
-        call = run.splits[index].call
-        for side in (TEST, TRAIN):
-            if len(call.rows[side]) == len(labels) and (places := places_of(call.sides[side], labels)):
-                source = LabelSource(index, side, places)
-                yield source
-                labels = source.all_labels(call)
-                break
+def _have_same_model(one: ScoreCandidate, other: ScoreCandidate) -> bool:
+    return one.scorer.name != other.scorer.name and one.has_same_predictions(other)
 
 
-def found_score(run: PlainRun, candidate: ScoreCandidate) -> FoundScore:
-    """Return a score as a plan lists it."""
-    call = candidate.seen.call
-    return FoundScore(run.file.number(run.statements[candidate.seen.statement]), call.label, call.score, call.text)
-
-
-def chosen_score(run: PlainRun, candidates: list[ScoreCandidate], cell: int | None, metric: str) -> ScoreCandidate:
-    """Return the last score, or the last in a cell and of a metric. Raises `Refused` if none fits a study."""
-    matching = [one for one in candidates if names_metric(metric, one.seen.call.label)]
-    if cell is not None:
-        matching = _in_cell(run, matching, cell)
-    if not matching:
-        raise _no_score(run, candidates, cell, metric)
-    chosen = matching[-1]
-    if chosen.seen.is_repeated:  # a loop that draws a learning curve ends with the model that was scored before
-        same = (one for one in matching if one.seen.call.metric == chosen.seen.call.metric)
-        chosen = next(one for one in same if are_equal(one.predictions, chosen.predictions))
-    run.excuse_side_branches(chosen.seen.statement)
-    if failures := run.failures(chosen.seen.statement):
-        raise run.refusal(failures[0])
-    _check_fits(run, chosen)
-    return chosen
-
-
-def _in_cell(run: PlainRun, candidates: list[ScoreCandidate], number: int) -> list[ScoreCandidate]:
-    if is_notebook(run.file.name):
-        return [one for one in candidates if run.statements[one.seen.statement].cell == number]
-    statements = [(one, run.statements[one.seen.statement]) for one in candidates]
-    on_line = [one for one, statement in statements if statement.first <= number <= statement.last]
-    return on_line or [one for one, statement in statements if statement.cell - 1 <= number <= statement.last][:1]
-
-
-def _no_score(run: PlainRun, candidates: list[ScoreCandidate], cell: int | None, metric: str) -> Refused:
-    name = run.file.name
-    failures = run.failures()
-    if failures and (not candidates or run.file.number(run.statements[failures[0]]) <= (cell or 0)):
-        return run.refusal(failures[0])
-    if candidates:
-        asked = (metric or "score") + ("" if cell is None else f" in {place(name, cell)}")
-        choices = dict.fromkeys(f"{score.cell}:{score.metric}" for score in (found_score(run, c) for c in candidates))
-        return Refused(
-            f"{name} has no {asked} that gets test labels", rule="no-score", fix=f"choose from {', '.join(choices)}"
-        )
-    return _only_one_label(run) or unsupported_split(run) or _no_metric(run)
-
-
-def _only_one_label(run: PlainRun) -> Refused | None:
-    """Labels that are all the same cannot be recognised among the parts of a split."""
-    for seen in run.scores:
-        labels = seen.call.arguments[0]
-        is_test = any(len(split.call.rows[TEST]) == len(labels) for split in run.splits[: seen.splits])
-        if is_test and not codes_of(labels).any():
-            rows = "only one test row" if len(labels) == 1 else f"{len(labels):,} test rows with the same label"
-            text = f"{run.file.place(run.statements[seen.statement])} of {run.file.name} scores {rows}"
-            fix = "check that the data is complete, and give train_test_split a larger test_size or stratify=y"
-            return Refused(f"{text}, which cannot tell models apart", rule="no-score", fix=fix)
-    return None
-
-
-def _no_metric(run: PlainRun) -> Refused:
-    name = run.file.name
-    others = sorted(used for used in run.used if not used.startswith(("load_", "fetch_", "make_")))
-    seen = [f"{run.file.place(run.statements[one.statement])} calls {one.call.text}" for one in run.scores[-1:]]
-    seen += [f"it uses {listed(others)}"] if others else []
-    if not run.splits:
-        text = f"{name} never calls train_test_split, so it has no test rows that a study can hold out"
-        fix = f"{AS_NODES}. Or, only if no two rows share a customer, a patient or the like and time plays no part, "
-        fix += f"add `{_SPLIT}`, fit on the training rows, and score with `{_METRIC}`"
-    else:
-        where = run.file.place(run.statements[run.splits[-1].statement])
-        text = f"{name} splits its rows in {where}, but calls no metric of scikit-learn on the test labels"
-        fix = f"add a line such as `{_METRIC}` or `model.score(X_test, y_test)`. For a metric of your own, {AS_NODES}"
-    return Refused(text + (f" (only this: {'; '.join(seen)})" if seen else ""), rule="no-score", fix=fix)
-
-
-def _check_fits(run: PlainRun, chosen: ScoreCandidate) -> None:
-    where = run.file.place(run.statements[chosen.seen.statement])
-    for source in chosen.lineage:
-        split = run.splits[source.split]
-        if not split.call.options.get("shuffle", True):
-            raise by_time(f"{run.file.place(run.statements[split.statement])} of {run.file.name}", "shuffle=False")
-    if run.splits[chosen.lineage[0].split].statement == chosen.seen.statement:
-        text = f"one statement in {where} makes both the split and the score, so no model stands between them"
-        raise Refused(text, rule="no-cut", fix="move the split out of that function or loop, and pass its results in")
-    for name, value in chosen.seen.call.keywords.items():
-        if name == "sample_weight" or not _is_plain(plain_keyword(value)):
-            text = f"the score in {where} has {name}=, which a study cannot carry over to folds"
-            raise Refused(text, rule="no-score", fix=f"choose a score without it, or {AS_NODES}")
-
-
-def plain_keyword(value: Any) -> Any:
-    """Return a metric's keyword without NumPy's types."""
+def _plain(value: Any) -> Any:
     return value.tolist() if hasattr(value, "tolist") else value
 
 
@@ -224,81 +264,3 @@ def _is_plain(value: Any) -> bool:
     if isinstance(value, list | tuple):
         return all(map(_is_plain, value))
     return value is None or isinstance(value, str | int) or (isinstance(value, float) and bool(np.isfinite(value)))
-
-
-def chosen_cells(run: PlainRun, score: ScoreCandidate, asked: tuple[int, int] | None) -> CellRange:
-    """Return the cells that may change: those asked for, or from the model's creation down to the score."""
-    statements, at = run.statements, score.seen.statement
-    earliest = run.splits[score.lineage[0].split].statement + 1
-    end = at + 1
-    while end < len(statements) and statements[end].cell == statements[at].cell:
-        end += 1
-    if asked is None:
-        start, changeable_end = _model_creation(run, earliest, at), end
-        while start > earliest and _belongs_to_next(run, start - 1):
-            start -= 1
-    else:
-        start, changeable_end = _asked_statements(run, asked, earliest, end)
-    if failures := run.failures(end):
-        raise run.refusal(failures[0])
-    return CellRange(start, changeable_end, end, *_texts(run, start, changeable_end))
-
-
-def _model_creation(run: PlainRun, earliest: int, score: int) -> int:
-    """Follow the names that the score reads upwards, to the statement that makes its model, or else that trains it."""
-    wanted, models = set(run.facts[score].reads), set[str]().union(*(facts.models for facts in run.facts[:score]))
-    creation, training = None, score if run.facts[score].trains else None
-    parts: set[str] = set()
-    for index in reversed(range(earliest, score)):
-        node, facts = run.statements[index].node, run.facts[index]
-        bound = bound_by(node)
-        if facts.trains and training is None and (bound & wanted or facts.reads & wanted & models):
-            training = index
-        if facts.models & wanted or (isinstance(node, ast.ClassDef | ast.FunctionDef) and bound & parts):
-            creation = index
-            parts |= facts.reads
-        if bound & wanted and not isinstance(node, ImportStatement):
-            wanted = wanted - bound | facts.reads
-    return next((index for index in (creation, training) if index is not None), earliest)
-
-
-def _belongs_to_next(run: PlainRun, index: int) -> bool:
-    """Whether a statement is in the cell of the next one, or is an import or a setting right above it in a script."""
-    statement, following = run.statements[index : index + 2]
-    if is_notebook(run.file.name) or statement.cell != statement.first:
-        return statement.cell == following.cell
-    is_setting = isinstance(statement.node, ast.Assign) and not run.facts[index].reads
-    is_used = bool(bound_by(statement.node) & run.facts[index + 1].reads)
-    return statement.cell == following.cell or isinstance(statement.node, ImportStatement) or (is_setting and is_used)
-
-
-def _asked_statements(run: PlainRun, asked: tuple[int, int], earliest: int, end: int) -> tuple[int, int]:
-    file, (first, last) = run.file, asked
-    inside = [index for index, statement in enumerate(run.statements) if first <= file.number(statement) <= last]
-    low, high = file.number(run.statements[earliest]), file.number(run.statements[end - 1])
-    if is_notebook(file.name):
-        inside = [index for index in inside if index >= earliest or run.statements[index].cell < low]
-    if not inside or inside[0] < earliest or inside[-1] >= end:
-        why = "has no code" if not inside else "is not all between the split and the score"
-        fix = f"choose from {place(file.name, low, high)}"
-        raise Refused(f"{place(file.name, first, last)} of {file.name} {why}", rule="may-change", fix=fix)
-    return inside[0], inside[-1] + 1
-
-
-def _texts(run: PlainRun, start: int, end: int) -> tuple[dict[int, str], str]:
-    """Return the text of some statements by cell, and the code that the first cell has before them."""
-    file, statements = run.file, run.statements[start:end]
-    if is_notebook(file.name):
-        before = [ast.unparse(one.node) for one in run.statements[:start] if one.cell == statements[0].cell]
-        return {one.cell: file.texts[one.cell] for one in statements}, "\n".join(before)
-    lines, first, last = lines_of(file.texts[1]), statements[0].first, statements[-1].last
-    others = (*run.statements[:start], *run.statements[end:])
-    is_shared = any(first <= one.last and one.first <= last for one in others)
-    if is_shared or len({one.node.col_offset for one in statements if _begins_line(lines, one.node)}) > 1:
-        text = f"{place(file.name, first, last)} of {file.name} cannot change without other code"
-        raise Refused(text, rule="no-cut", fix="put the model and the score on lines of their own, in one block")
-    return {first: re.sub(r"\r\n?", "\n", "".join(lines[first - 1 : last]))}, ""
-
-
-def _begins_line(lines: list[str], node: ast.stmt) -> bool:
-    return not lines[node.lineno - 1][: node.col_offset].strip()

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import ast
 import socket
 import sys
 import time
 from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..core.base.safe_text import safe_line
 from ..core.runs.files import Files, Site
@@ -21,36 +21,55 @@ from ..worker.files.watch import stamps_of
 from ..worker.sandbox.confine import obstacle
 from .child import CellProcess, CellProgress, cell_process
 from .isolation import isolate, seen_from
-from .planning import run_first
-from .preparation import FirstRun, PreparedFile, prepare
+from .prepared_file import PreparedFile
 from .private_copy import enter_private_copy, project_folders
 from .request import FileRequest
+
+if TYPE_CHECKING:
+    from .planning import PlanDraft
 
 Reporter = Callable[[str], None]
 
 
+class PlannedFile(AbstractContextManager["PlannedFile"]):
+    """A plan with its changeable code. Its folds are prepared while the owner reads it, until this block ends."""
+
+    def __init__(self, planned: PreparedFile, process: CellProcess, stack: ExitStack) -> None:
+        self.plan, self.texts, self.files, _ = planned
+        self.process = process
+        self._stack = stack
+
+    def __exit__(self, *_: object) -> None:
+        self._stack.close()
+
+
 def run_file(
     request: FileRequest, sandbox: Sandbox | None, *, in_place: bool = False, report: Reporter | None = None
-) -> FirstRun:
+) -> PlannedFile:
     """Run a file in a private copy of its project, and plan its study. Raises `Refused` if it does not fit.
 
     `sandbox` is that of the later runs. `report` gets the progress, in place of a bar."""
+    from .planning import run_first  # pandas takes a while to load
+    from .preparation import prepare
+
     folders = () if in_place else project_folders(Path(request.path), Path(request.directory), request.file.text())
     began = time.time_ns()
     with cell_process(partial(enter_private_copy, folders, request.directory), run_first, request) as process:
-        first: FirstRun = _receive(process, f"Running {request.file.name}", report)
-        has_stopped_write = first.copy.has_stopped(process.output())
+        draft: PlanDraft = _receive(process, f"Running {request.file.name}", report)
+        has_stopped_write = draft.copy.has_stopped(process.output())
     notes = caveats_of("note", _access_notes(sandbox, has_stopped_write=has_stopped_write))
-    plan = replace(first.plan, caveats=first.plan.caveats + notes, sources=_stamp_sources(first, began))
-    return first._replace(plan=plan, program=first.program._replace(sandbox=seen_from(plan.directory, sandbox)))
+    plan = replace(draft.plan, caveats=draft.plan.caveats + notes, sources=_stamp_sources(draft, began))
+    program = draft.program._replace(sandbox=seen_from(plan.directory, sandbox))
+    enter = partial(isolate, program.sandbox, plan.directory, program.all_text(), not obstacle())
+    with ExitStack() as stack:
+        process = stack.enter_context(cell_process(enter, prepare, draft._replace(plan=plan, program=program)))
+        return PlannedFile(_receive(process, "Checking for leaks", report), process, stack.pop_all())
 
 
-def prepare_folds(first: FirstRun, *, report: Reporter | None = None) -> PreparedFile:
-    """Return the inputs of a file's study. Raises `Refused` if its cells do not run as experiments will."""
-    code = "\n".join(ast.unparse(statement.node) for statement in first.statements)
-    enter = partial(isolate, first.program.sandbox, first.plan.directory, code, not obstacle())
-    with cell_process(enter, prepare, first) as process:
-        prepared: PreparedFile = _receive(process, "Preparing the folds", report)
+def prepare_folds(planned: PlannedFile, *, report: Reporter | None = None) -> PreparedFile:
+    """Return the inputs of a file's study. Raises `Refused` if its cells do not run on folds."""
+    with planned:
+        prepared: PreparedFile = _receive(planned.process, "Preparing the folds", report)
     return prepared
 
 
@@ -63,13 +82,13 @@ def _access_notes(sandbox: Sandbox | None, *, has_stopped_write: bool) -> Iterat
         yield "experiments have the network, and their labels are shuffled, so scores that your cells send are not real"
 
 
-def _stamp_sources(first: FirstRun, began: int) -> Files:
+def _stamp_sources(draft: PlanDraft, began: int) -> Files:
     """Hash the originals of what the run has read. One that has changed meanwhile equals no later version."""
     reads = {}
-    for path, kind in first.reads:
-        found = status(path) if kind == "file" and first.copy.kind != "none" else None
+    for path, kind in draft.reads:
+        found = status(path) if kind == "file" and draft.copy.kind != "none" else None
         reads[path, kind] = found is not None and began <= found.st_mtime_ns <= time.time_ns()
-    directory = first.plan.directory
+    directory = draft.plan.directory
     return Files(stamps_of(reads, directory, Disk(Site())), directory, socket.gethostname())
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 import random
 import sys
 from collections.abc import Callable
@@ -76,11 +77,33 @@ def restore_generators(saved: GeneratorStates) -> None:
     """Continue from earlier states."""
     _seeded_by_owner.clear()
     _seeded_by_owner.update(saved.seeded)
-    random.setstate(saved.states["random"])
-    np.random.set_state(saved.states["numpy"])
-    _entropy.setstate(saved.states["entropy"])
     _torch_seed[0] = PINNED
     if torch := sys.modules.get("torch"):
         torch.manual_seed(PINNED)
-        if "torch" in saved.states:
-            torch.set_rng_state(torch.from_numpy(saved.states["torch"].copy()))
+    restore_some_generators(saved, seeded=True, unseeded=True)
+
+
+def restore_some_generators(saved: GeneratorStates, *, seeded: bool, unseeded: bool) -> None:
+    """Continue those generators from earlier states that the cells have seeded, or the others, or both."""
+    hers = generator_states().seeded
+    setters: dict[str, Callable[[Any], None]] = {
+        "random": random.setstate,
+        "numpy": np.random.set_state,
+        "entropy": _entropy.setstate,
+    }
+    if torch := sys.modules.get("torch"):
+        setters["torch"] = lambda state: torch.set_rng_state(torch.from_numpy(state.copy()))
+    for name in setters.keys() & saved.states.keys():
+        if seeded if name in hers else unseeded:
+            setters[name](saved.states[name])
+
+
+def pin_generators() -> None:
+    """Begin as the first run began."""
+    _seeded_by_owner.clear()
+    seed_unseeded(PINNED)
+
+
+def have_moved(before: GeneratorStates, after: GeneratorStates) -> bool:
+    """Return whether a random number was drawn between two states."""
+    return pickle.dumps(before.states) != pickle.dumps(after.states)

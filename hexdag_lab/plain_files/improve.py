@@ -35,8 +35,7 @@ from .cell_names import prompts_of
 from .child import INSIDE
 from .first_run import prepare_folds, run_file
 from .isolation import seen_from
-from .nodes import graph
-from .preparation import PreparedFile
+from .prepared_file import PreparedFile
 from .request import FileRequest, with_options
 from .run_all import code_digest, digest_of, is_edited_since, is_repeat
 from .running import NestedImprove
@@ -234,7 +233,9 @@ def _directory(path: Path, source: PlainFile) -> Path:
 
 def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None) -> Run:
     """Start the run of a prepared file, and wait for its baseline."""
-    run = lab.start(graph(prepared.plan.file, prepared.texts), prepared.inputs, run_id)
+    from .graph import graph  # pandas takes a while to load
+
+    run = lab.start(graph(prepared.plan.file, prepared.texts, prepared.files), prepared.inputs, run_id)
     try:
         run.wait()
     except RunFailed as error:

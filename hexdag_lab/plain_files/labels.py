@@ -1,4 +1,4 @@
-"""Finds labels among the parts of a split and in variables, and shuffles them.
+"""Finds labels among the parts of a split and in variables.
 
 Cells encode, scale and convert their labels, so they are recognised by how they group or order the rows.
 """
@@ -21,7 +21,7 @@ RowNumbers = NDArray[np.intp]
 FIRST_ROWS = 200  #: are compared first, because nearly all columns differ there
 DEPTH = 4  #: of the containers and objects in which labels are looked for
 MOST_MEMBERS = 100
-THREADS = 1e-4  #: the share by which predictions can differ with the number of threads
+THREAD_TOLERANCE = 1e-4  #: the share by which predictions can differ with the number of threads
 
 
 class LabelPlace(NamedTuple):
@@ -45,10 +45,10 @@ def as_array(value: Any) -> Array:
 
 def length(value: Any) -> int:
     """Return the number of rows of an array, a table or a list; 0 for anything else."""
-    if isinstance(value, list | tuple):
+    if isinstance(value, list | tuple | range):
         return len(value)
     shape = getattr(value, "shape", None)
-    return int(shape[0]) if isinstance(shape, tuple) and shape else 0
+    return int(shape[0]) if isinstance(shape, tuple) and shape and isinstance(shape[0], int) else 0
 
 
 def take(value: Any, rows: RowNumbers) -> Any:
@@ -122,7 +122,8 @@ def _columns(value: Any, labels: Array) -> list[int | None]:
 
 def _is_like(value: Any, column: int | None, labels: Array) -> bool:
     with suppress(TypeError, ValueError, LookupError, RuntimeError):  # it is no table of plain values
-        if are_alike(column_of(value, column, FIRST_ROWS), labels[:FIRST_ROWS]):
+        first = column_of(value, column, FIRST_ROWS)
+        if first.dtype.kind != "M" and are_alike(first, labels[:FIRST_ROWS]):  # labels may rise with the date
             return are_alike(column_of(value, column), labels)
     return False
 
@@ -139,23 +140,6 @@ def places_of(parts: Sequence[Any], labels: Array) -> list[LabelPlace]:
         sources = [index for index in vectors if determines(as_array(parts[index]), labels)]  # as with `y_test > 6`
         places = [LabelPlace(index, None) for index in sources] or places
     return places
-
-
-def shuffled(part: Any, column: int | None, order: RowNumbers) -> Any:
-    """Return a copy in which a column, or all, has another order. An index stays as it is."""
-    moved = take(part, order)
-    if hasattr(part, "iloc"):
-        moved = moved.set_axis(part.index)
-    if column is None:
-        return moved
-    if hasattr(part, "with_columns"):
-        return part.with_columns(moved.to_series(column))
-    copy = part.clone() if hasattr(part, "clone") else part.copy()
-    if hasattr(part, "iloc"):
-        copy.isetitem(column, moved.iloc[:, column])
-    else:
-        copy[:, column] = moved[:, column]
-    return copy
 
 
 class TrueLabels(NamedTuple):

@@ -18,9 +18,41 @@ from ..core.dag.code.secrets import masked
 from .generators import GeneratorStates, restore_generators
 from .running import Names, enter
 
-LONGEST_TEXT = 200  #: characters of a setting
-MOST_ITEMS = 30  #: of a list or dict that counts as a setting, and not as data
-MOST_COLUMNS = 80  #: that a description names
+MAX_TEXT_LENGTH = 200  #: characters of a setting
+MAX_ITEMS = 30  #: of a list or dict that counts as a setting, and not as data
+MAX_COLUMNS = 80  #: that a description names
+
+
+class PickledValue(NamedTuple):
+    """A pickle, and the bytes of its arrays."""
+
+    data: bytes
+    buffers: list[NDArray[np.uint8]]
+
+    @classmethod
+    def of(cls, value: Any) -> PickledValue:
+        """Pickle a copy of a value."""
+        return cls(*_pickled({}, value))
+
+    @property
+    def size(self) -> int:
+        """Its bytes."""
+        return len(self.data) + sum(map(len, self.buffers))
+
+    def view(self) -> Any:
+        """Return the value without copying its arrays, which must not be changed."""
+        return pickle.loads(self.data, buffers=self.buffers)[1]
+
+    def load(self) -> Any:
+        """Return a new copy of the value."""
+        return pickle.loads(self.data, buffers=[buffer.copy() for buffer in self.buffers])[1]
+
+
+class _WritablePickler(cloudpickle.Pickler):  # type: ignore[misc]
+    def reducer_override(self, value: Any) -> Any:
+        if type(value) is np.ndarray and not value.flags.writeable:  # labels are hidden in place
+            return value.copy(order="K").__reduce_ex__(5)
+        return super().reducer_override(value)
 
 
 class FrozenNames(NamedTuple):
@@ -50,7 +82,7 @@ class FrozenNames(NamedTuple):
         return names
 
 
-def frozen(names: Names, wanted: Collection[str], generators: GeneratorStates) -> FrozenNames:
+def freeze_namespace(names: Names, wanted: Collection[str], generators: GeneratorStates) -> FrozenNames:
     """Freeze the `wanted` names, those that their functions read, and those that hold no data."""
     values = {name: names[name] for name in sorted({*wanted, *without_data(names, wanted)} & names.keys())}
     left_out = {}
@@ -64,7 +96,7 @@ def frozen(names: Names, wanted: Collection[str], generators: GeneratorStates) -
 
 def _pickled(names: Names, values: Any) -> tuple[bytes, list[NDArray[np.uint8]]]:
     file, buffers, new_globals = io.BytesIO(), list[pickle.PickleBuffer](), dict[str, Any]()
-    pickler = cloudpickle.Pickler(file, protocol=5, buffer_callback=buffers.append)
+    pickler = _WritablePickler(file, protocol=5, buffer_callback=buffers.append)
     pickler.globals_ref[id(names)] = new_globals  # so that the cells' functions see the new namespace
     pickler.dump((new_globals, values))
     return file.getvalue(), [np.frombuffer(buffer.raw(), np.uint8).copy() for buffer in buffers]
@@ -98,10 +130,10 @@ def is_import(value: Any) -> bool:
 def _is_setting(name: str, value: Any, depth: int = 3) -> bool:
     if type(value) in (list, tuple, dict):
         items = value.values() if isinstance(value, dict) else value
-        is_small = depth > 0 and len(value) <= MOST_ITEMS and masked(name, value) is value
+        is_small = depth > 0 and len(value) <= MAX_ITEMS and masked(name, value) is value
         return is_small and all(_is_setting(name, item, depth - 1) for item in items)
     if isinstance(value, str):
-        return len(value) <= LONGEST_TEXT and masked(name, value) is value
+        return len(value) <= MAX_TEXT_LENGTH and masked(name, value) is value
     return value is None or isinstance(value, int | float)
 
 
@@ -131,7 +163,7 @@ def _globals_of(code: CodeType) -> Iterable[str]:
     return used
 
 
-def described(value: Any) -> str:
+def describe(value: Any) -> str:
     """Return the type of a value, with its shape and its columns, but none of its content."""
     kind, shape = type(value).__name__, getattr(value, "shape", None)
     if not isinstance(shape, tuple):
@@ -139,7 +171,7 @@ def described(value: Any) -> str:
     text = f"{kind} {tuple(shape)}"
     if hasattr(value, "columns") and hasattr(value, "dtypes"):
         columns = [f"{column} {dtype}" for column, dtype in zip(value.columns, value.dtypes, strict=False)]
-        text += f": {', '.join(columns[:MOST_COLUMNS])}{', …' * (len(columns) > MOST_COLUMNS)}"
+        text += f": {', '.join(columns[:MAX_COLUMNS])}{', …' * (len(columns) > MAX_COLUMNS)}"
     else:
         text += f" {getattr(value, 'dtype', '')}"
     return text + ("; has missing values" if _has_missing_values(value) else "")

@@ -1,48 +1,93 @@
-"""The graph of a file's run. Only `cells` changes, and only predictions leave the nodes that run its text.
+"""The nodes and records that studies of 0.3 hold by name. They run the model's cells on frozen variables.
 
-cells ─┬─ predictions ────── score         on the folds
-       ├─ test_predictions ─ test_score    the holdout, with test_labels
-       ├─ reshuffled ──────┬ checks        once, for the proposal
-       ├─ whole_file ──────┘
-       └─ look                             for `inspect`
+New studies use `graph`, and no other module imports this one.
 """
 
 from __future__ import annotations
 
-import tempfile
-import zlib
+import ast
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..core.dag.cells import CELLS, numbered
-from ..core.dag.dag import Dag
-from ..core.dag.node import NodeSpec
-from ..core.machine.studies.control import SECOND_RUN
-from ..core.runs.sandbox import Confined
+from ..core.base.errors import SchemaError
+from ..core.dag.cells import after_fixed, numbered, place, statements_of
 from ..worker import context
 from ..worker.sandbox.confine import obstacle
-from ..worker.scores.score import score as score_with_interval
+from .attempts import enter_attempt, seed_of
 from .child import Sender, cell_process
-from .fitting import CellProgram, fit, inspected
-from .isolation import Isolation, isolate, use_stand_in
-from .labels import THREADS, are_equal
-from .units import Units
-from .watching import direction_of_metric
+from .experiment import Result, silence
+from .generators import seed_unseeded
+from .graph import MAX_REMARKS, scores_of
+from .inputs import LabelsInput
+from .isolation import Isolation, isolate
+from .labels import Array, are_equal
+from .leak_checks import USES_LABELS, agree, source_leak
+from .namespace import FrozenNames
+from .own_modules import OwnModule, module_finder
+from .private_files import private_files
+from .replay import prepare_process
+from .running import Names, evaluate, execute
+from .scorers import LibraryScorer
+from .source import CellStatement, PlainFile, cell_statements, remember_lines
+from .watching import MetricCall, watcher
+from .whole_run import broken_cells
 
-MOST_REMARKS = 5
-Result = dict[str, Any]
+
+class CellProgram(NamedTuple):
+    """What does not change from one experiment to the next.
+
+    Attributes:
+        file: The code above, for tracebacks.
+        fixed: The code at the start of the first cell that has already run.
+        tail: The statements between the changeable cells and the end of the score's cell.
+        excused: The plots and displays among the statements that fail anyway, as `ast.dump` writes them.
+        position: Which argument of the metric has the labels.
+        packages: The installed modules that the cells need.
+        modules: The text of the owner's modules, by relative path.
+    """
+
+    file: PlainFile
+    fixed: str
+    tail: list[CellStatement]
+    excused: frozenset[str]
+    metric: str
+    keywords: str
+    position: int
+    packages: tuple[str, ...]
+    modules: dict[str, str]
+
+    def statements(self, texts: Mapping[int, str]) -> list[CellStatement]:
+        """Return what runs in an experiment with these cells."""
+        for number, text in self.file.texts.items():
+            remember_lines(self.file.name, number, text)
+        first, *others = (cell_statements(self.file.name, number, text) for number, text in texts.items())
+        free = after_fixed([statement.node for statement in first], statements_of(self.fixed))
+        first = [statement for statement in first if statement.node in free]
+        return [*first, *(statement for cell in others for statement in cell), *self.tail]
+
+    def is_score(self, call: MetricCall) -> bool:
+        """Return whether a call is one of the study's metric."""
+        return (call.metric, call.keywords_text) == (self.metric, self.keywords)
 
 
-def graph(file: str, texts: Mapping[int, str]) -> Dag:
-    """Return the graph for the changeable cells of a file."""
-    params = {"file": file, "texts": {str(number): text for number, text in texts.items()}, "look": ""}
-    others = (predictions, score, test_predictions, test_labels, test_score, reshuffled, whole_file, look, checks)
-    return Dag.of(NodeSpec(CELLS, cells, params=params), *(NodeSpec(node.__name__, node) for node in others))
+class CellInput(NamedTuple):
+    """What the changeable cells get for one fit.
+
+    Attributes:
+        labels: The labels that their metric must get, as the namespace has them.
+        later: The statements below the score that are to run too.
+        files: The content of the files that these read, by relative path.
+    """
+
+    names: FrozenNames
+    labels: Array
+    later: tuple[CellStatement, ...] = ()
+    files: Mapping[str, bytes] = {}
 
 
 def cells(file: str, texts: dict[str, str], look: str) -> Result:
@@ -91,7 +136,7 @@ def checks(
     """Why the test score may be a leak, and what else a reviewer should know.
 
     It takes `look` so that the study computes every node, and an approval has nothing left to run."""
-    remarks = [str(text)[:200] for text in whole_file["broken"][:MOST_REMARKS]]
+    remarks = [str(text)[:200] for text in whole_file["broken"][:MAX_REMARKS]]
     fits = [{"predictions": test_predictions, "loaded": []}, reshuffled, whole_file]
     return {"unchecked": leak_in(cells["texts"], fits, leaks), "remarks": remarks}
 
@@ -101,85 +146,88 @@ def look(cells: Result, folds: Result) -> Any:
     confined = context().task.confined
     if not cells["look"] or confined is None:
         return None
-    _enter_attempt(folds["program"], confined, cells["look"])
-    return inspected(folds["program"], folds["inputs"][0], cells["look"])
+    enter_attempt(None, confined, cells["look"])
+    _prepare(folds["program"])
+    names = folds["inputs"][0].names.thawed(copy=False)
+    values = [evaluate(statement, names) for statement in cell_statements("inspect", 1, cells["look"])]
+    return values[-1] if values else None
 
 
 def leak_in(texts: Mapping[str, str], fits: list[Result], leaks: Result) -> str:
     """Return why some fits of the same cells under one seed give no verdict; "" if nothing speaks against one."""
-    if leaks["exposure"]:
-        return str(leaks["exposure"])[:500]
-    text, loaded = "".join(texts.values()), {name for result in fits for name in result["loaded"]}
-    for name in leaks["sources"]:
-        if name in loaded or text.count(name) > leaks["unchanged"].count(name):
-            return f"The changed code uses {name}, which also gives the test rows and their labels. Do without it."
+    loaded = {name for result in fits for name in result["loaded"]}
+    reason = leaks["exposure"] or source_leak(leaks["sources"], loaded, "".join(texts.values()), leaks["unchanged"])
+    if reason:
+        return str(reason)[:500]
     first, *others = (result["predictions"][0] for result in fits)
-    if not all(are_equal(first, other, THREADS) for other in others):
-        return (
-            "The predictions change with the order of the test labels, so the changed code uses these labels to fit or "
-            "to choose, or it is random in a way that no seed fixes. Let it use only the training labels."
-        )
-    return ""
+    return "" if agree(first, others) else USES_LABELS
+
+
+def _scores(of_folds: Any, labels: Any, metrics: list[Result]) -> Result:
+    scorers = [LibraryScorer(metric["name"], metric["keywords"], metric["at"]) for metric in metrics]
+    return scores_of(of_folds, LabelsInput(labels, None, False), scorers)
 
 
 def _fitted(cells: Result, rows: Result) -> Result:
-    texts, confined = numbered(cells["texts"]), context().task.confined
+    texts = numbered(cells["texts"])
     code = "".join(texts.values())
+    confined = context().task.confined
     if confined is not None:
-        _enter_attempt(rows["program"], confined, code)
-        return fit(rows["program"], texts, rows["inputs"], _seed(confined.fit))
+        enter_attempt(None, confined, code)
+        return _fit(rows["program"], texts, rows["inputs"], seed_of(confined))
     if texts == rows["texts"]:  # the preparation has run them
         return {"predictions": rows["predictions"], "loaded": [], "broken": []}
-    # A worker's own process is shared, and has the owner's files.
-    enter = partial(isolate, rows["program"].sandbox, rows["directory"], code, not obstacle())
+    enter = partial(isolate, None, rows["directory"], code, not obstacle())
     with cell_process(enter, _fit_apart, rows["program"], texts, rows["inputs"]) as process:
         result: Result = process.receive()
     return result
 
 
-def _enter_attempt(program: CellProgram, confined: Confined, code: str) -> None:
-    if confined.sandbox is not None:
-        use_stand_in(str(Path.cwd()).removesuffix(confined.directory), confined.sandbox, confined.directory)
-    elif program.sandbox is not None:  # she has asked for a sandbox, and this machine has none
-        isolate(program.sandbox, confined.directory, code, False, Path(tempfile.mkdtemp()).resolve())
-
-
 def _fit_apart(send: Sender, _: Isolation, program: CellProgram, texts: dict[int, str], inputs: list[Any]) -> None:
-    send(fit(program, texts, inputs, None))
+    send(_fit(program, texts, inputs, None))
 
 
-def _seed(fit_name: str) -> int | None:
-    """Each fresh fit has other seeds, as each of the owner's runs has.
+def _prepare(program: CellProgram) -> None:
+    prepare_process(program.packages)
+    modules = {}
+    for path, text in program.modules.items():
+        name = path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+        modules[name] = OwnModule(path, text)
+    module_finder().provide(modules, str(Path.cwd()))
 
-    The control's second run keeps the pinned ones: two other seeds may agree by chance, which would blame the sandbox.
-    """
-    return None if fit_name in ("", SECOND_RUN) else zlib.crc32(fit_name.encode()) // 2
+
+def _fit(program: CellProgram, texts: Mapping[int, str], inputs: list[CellInput], seed: int | None) -> Result:
+    _prepare(program)
+    watcher().data_sets.clear()
+    files = private_files()
+    predictions, broken, loaded = [], [], set[str]()
+    for index, given in enumerate(inputs):
+        files.reset(given.files)
+        names = given.names.thawed(copy=False)
+        if seed is not None:
+            seed_unseeded(seed + index)
+        with silence() if index or given.later else nullcontext():
+            predictions.append(_predictions(program, texts, names, given.labels))
+            loaded.update(watcher().data_sets, (Path(path).name for path in files.read))
+            broken += broken_cells(program.file, list(given.later), names, given.names.left_out)
+    return {"predictions": predictions, "loaded": sorted(loaded), "broken": broken}
 
 
-def _scores(of_folds: Any, labels: Any, metrics: list[Result]) -> Result:
-    import sklearn.metrics
-
-    predicted = np.concatenate(of_folds)
-
-    def function(metric: Result) -> Any:
-        plain = getattr(sklearn.metrics, metric["name"])
-        units = Units(metric.get("is_root", False), metric.get("is_percent", False))  # the inputs of 0.3 have none
-        if metric["at"] == 0 and units == Units():
-            return plain
-
-        def as_in_file(labels: Any, predictions: Any, **keywords: Any) -> Any:
-            arguments = (labels, predictions) if metric["at"] == 0 else (predictions, labels)
-            return units.convert(plain(*arguments, **keywords))
-
-        as_in_file.__name__ = units.label(metric["name"])
-        return as_in_file
-
-    first, *others = metrics
-    best = direction_of_metric(first["name"])
-    main = function(first)
-    scores = {main.__name__: score_with_interval(main, labels, predicted, best=best, **first["keywords"])}
-    for other in others:
-        with suppress(ValueError):  # it does not take this kind of predictions
-            compute = function(other)
-            scores[compute.__name__] = compute(labels, predicted, **other["keywords"])
-    return scores
+def _predictions(program: CellProgram, texts: Mapping[int, str], names: Names, labels: Array) -> Array:
+    calls: list[MetricCall] = []
+    score_cell = program.tail[-1].cell if program.tail else max(texts)
+    for statement in program.statements(texts):
+        excused = (Exception, SystemExit) if ast.dump(statement.node) in program.excused else ()
+        with watcher().reporting(calls.append) if statement.cell == score_cell else nullcontext(), suppress(*excused):
+            execute(statement, names)
+    calls = list(filter(program.is_score, calls))
+    for call in reversed(calls):
+        if are_equal(call.arguments[program.position], labels):
+            return np.asarray(call.arguments[1 - program.position])
+    wanted = f"{program.metric}({program.keywords})"
+    if calls:
+        raise SchemaError(
+            f"{wanted} did not get the test labels as they are; keep all rows, and leave the labels alone"
+        )
+    where = place(program.file.name, score_cell)
+    raise SchemaError(f"the code at {where} no longer calls {wanted}; keep that call, or the model's score()")

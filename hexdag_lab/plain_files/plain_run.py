@@ -3,82 +3,66 @@
 from __future__ import annotations
 
 import ast
+import os
 import re
 import sys
 import time
 import traceback
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from bisect import bisect
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ..core.base.errors import Refused
 from ..core.dag.code.own_code import is_library_file
+from ..core.dag.code.slicing import NameFlow, backward_slice, bound_by, read_by
 from ..core.dag.code.syntax import ImportStatement, name_nodes
-from ..pickling.module_files import NEVER_OWN
 from ..worker.failures import message_of
+from ..worker.files.stamps import status
+from . import hooks
+from .child import FailedCell
 from .copied_files import IN_PLACE
-from .file_accesses import FileAccesses, FileRecorder
-from .generators import PINNED, generator_states, seed_unseeded, watch_seeding
-from .labels import length
-from .namespace import FrozenNames, frozen, is_import, reached
+from .file_accesses import FileRecorder
+from .generators import GeneratorStates, generator_states, pin_generators, watch_seeding
+from .instrument import instrument_statement
+from .namespace import FrozenNames, freeze_namespace
+from .own_modules import module_finder
 from .private_copy import PrivateCopy
+from .recording import Recorder
 from .running import Leniency, Names, attempt, draws, enter
-from .source import CellStatement, PlainFile, bound_by, read_by
-from .watching import TRAIN, MetricCall, SplitCall, watcher
+from .source import CellStatement, PlainFile
+from .statement_facts import StatementFacts, observing
+from .tables import has_table
+from .watching import watcher
 
-LONGEST_ERROR = 300  #: characters
+MAX_ERROR_LENGTH = 300
 _SUMMARIES = {"abs", "corr", "corrwith", "cov", "describe", "groupby", "mean", "median", "skew", "sort_values", "std"}
 
 
-class SeenSplit(NamedTuple):
-    """A split, the index of its statement, and the namespace before that statement."""
+class SplitSnapshot(NamedTuple):
+    """Her variables before a statement that divides rows, and its working directory."""
 
-    call: SplitCall
-    statement: int
-    before: FrozenNames
+    names: FrozenNames
     directory: str
-    is_seeded: bool
-
-
-class SeenScore(NamedTuple):
-    """The last call of a metric on some labels by one statement, and the number of splits before it."""
-
-    call: MetricCall
-    statement: int
-    splits: int
-    is_repeated: bool
 
 
 @dataclass
-class StatementFacts:
-    """What is known of a statement that has run.
+class StatementFailure:
+    """A statement that has failed.
 
     Attributes:
-        reads: The variables that it reads, also through the cells' functions.
-        variables: Those of them that are no imports.
-        models: The variables that it binds to a model.
-        trains: Whether it reads a value with the length of a split's training rows.
-        files: What it has read and written.
-        splitters: The names of the splitters by groups or by time that it has used.
-        error: What it has raised.
+        printed: The number of bytes of output up to then.
+        is_stopped: Whether it has failed at a write outside the private copy, which the cells below may read.
         lacks: The variable that it has missed, if a failed statement above should have made it.
         is_excused: Whether the cells below can do without it.
-        is_stopped: Whether it has failed at a write outside the private copy, which the cells below may read.
     """
 
-    reads: set[str] = field(default_factory=set)
-    variables: set[str] = field(default_factory=set)
-    models: set[str] = field(default_factory=set)
-    trains: bool = False
-    files: FileAccesses = field(default_factory=FileAccesses)
-    splitters: set[str] = field(default_factory=set)
-    seconds: float = 0.0
-    error: BaseException | None = None
+    error: BaseException
+    printed: int
+    is_stopped: bool
     lacks: set[str] = field(default_factory=set)
     is_excused: bool = False
-    is_stopped: bool = False
 
 
 class PlainRun:
@@ -86,86 +70,79 @@ class PlainRun:
 
     Attributes:
         facts: Those of each statement.
-        used: The names of the reports, cross-validations and packaged data sets that it has used.
+        failed: By the index of the statement.
+        snapshots: Likewise.
     """
 
     def __init__(self, file: PlainFile, names: Names, copy: PrivateCopy) -> None:
-        self.file, self._names, self.copy = file, names, copy
-        self._recorder = FileRecorder(copy)
+        self.file = file
+        self.copy = copy
         self.statements = file.statements()
         self.facts = [StatementFacts() for _ in self.statements]
-        self.splits: list[SeenSplit] = []
-        self.used: set[str] = set()
-        self._scores: dict[object, SeenScore] = {}
-        self._index = 0
-
-    @property
-    def scores(self) -> list[SeenScore]:
-        """The calls of metrics, in their order."""
-        return list(self._scores.values())
+        self.failed: dict[int, StatementFailure] = {}
+        self.snapshots: dict[int, SplitSnapshot] = {}
+        self._names = names | {hooks.NAME: hooks}
+        self._files = FileRecorder(copy)
+        self._recorder = Recorder(copy.root, self._take_snapshot, self.writer_of)
+        self.trace = self._recorder.trace
+        self._starts: list[int] = []
+        self._generators: GeneratorStates
 
     def run(self, report: Callable[[int, int, str], None]) -> None:
         """Run the statements. Before any score, a failure that surely matters ends the run; later, only its cell."""
-        calls, leniency, broken = watcher(), Leniency(), None
-        calls.on_split, calls.on_metric = self._split, self._score
+        watcher()
+        module_finder()
         watch_seeding()
-        seed_unseeded(PINNED)
+        pin_generators()
         enter(self._names, check_output=self._check_output)
+        leniency = Leniency()
+        broken_cell = None
         for index, statement in enumerate(self.statements):
-            self._index = index
-            if statement.cell == broken:
+            self._starts.append(time.time_ns())
+            self._recorder.begin_statement(index)
+            if statement.cell == broken_cell:
                 continue
-            report(self._index, len(self.statements), self.file.place(statement))
-            facts = self._run_one(statement)
-            if isinstance(facts.error, SystemExit) and not facts.error.code:
-                facts.error = None
-                del self.statements[self._index :]
-            elif facts.error is not None:
-                facts.is_excused = self._is_excused(statement, facts, leniency)
-                if facts.is_excused or _may_be_aside(facts):
+            report(index, len(self.statements), self.file.place(statement))
+            error = self._run_one(index)
+            if isinstance(error, SystemExit) and not error.code:
+                del self.statements[index + 1 :]
+            elif error is not None:
+                failure = self._note_failure(index, error, leniency)
+                if failure.is_excused or self._may_be_aside(index):
                     continue
-                if not self._scores:
+                if not self.trace.scores:
                     break
-                broken = statement.cell
-        self.used = set(calls.seen)
-        self._names.clear()
+                broken_cell = statement.cell
 
-    def _run_one(self, statement: CellStatement) -> StatementFacts:
-        names, facts = self._names, self.facts[self._index]
-        facts.reads = reached(read_by([statement.node]), names)
-        facts.variables = {name for name in facts.reads if not is_import(names[name])}
-        training = {len(split.call.rows[TRAIN]) for split in self.splits}
-        facts.trains = any(length(names[name]) in training for name in facts.reads)
+    def _run_one(self, index: int) -> BaseException | None:
+        statement = self.statements[index]
+        facts = self.facts[index]
         self._generators = generator_states()
-        watcher().splitters = facts.splitters
-        with self._recorder.recording(statement, names, facts.files, keeps_contents=bool(self.splits)):
-            began = time.perf_counter()
-            facts.error = attempt(statement, names)
-            facts.seconds = time.perf_counter() - began
-        if facts.error is not None and not draws(statement.node, facts.error, names):
-            facts.is_stopped = self.copy.has_stopped(message_of(facts.error))
-        facts.models = {name for name in bound_by(statement.node) if _is_model(names.get(name))}
-        if isinstance(facts.error, NameError):
-            unmade = (name for index in self.failures(self._index) for name in bound_by(self.statements[index].node))
-            facts.lacks = {name for name in unmade if name == facts.error.name}
-        return facts
+        with (
+            observing(statement.node, self._names, facts),
+            self._files.recording(statement, self._names, facts.files, keeps_contents=bool(self.trace.scores)),
+            self._recorder.following(),
+        ):
+            self._recorder.only_shows = _only_shows(statement.node, facts)
+            return attempt(instrument_statement(statement), self._names)
+
+    def _note_failure(self, index: int, error: BaseException, leniency: Leniency) -> StatementFailure:
+        statement = self.statements[index]
+        sys.stdout.flush()
+        is_stopped = not draws(statement.node, error, self._names) and self.copy.has_stopped(message_of(error))
+        failure = StatementFailure(error, os.fstat(1).st_size, is_stopped)
+        if isinstance(error, NameError):
+            unmade = (name for above in self.failures() for name in bound_by(self.statements[above].node))
+            failure.lacks = {name for name in unmade if name == error.name}
+        if not is_stopped:
+            failure.is_excused = leniency.excuses(statement, error, self._names) or self._is_unused_import(statement)
+        self.failed[index] = failure
+        return failure
 
     def _check_output(self, output: str) -> None:
         """Jupyter goes on after a failed shell line. If we have stopped its write, the cells would read an old file."""
         if self.copy.has_stopped(output):
             raise PermissionError(output.strip().rpartition("\n")[2])
-
-    def _is_excused(self, statement: CellStatement, facts: StatementFacts, leniency: Leniency) -> bool:
-        assert facts.error is not None
-        if facts.is_stopped:
-            return False
-        return leniency.excuses(statement, facts.error, self._names) or self._is_unused_import(statement)
-
-    def module_trees(self) -> Iterator[ast.Module]:
-        """Yield the syntax trees of the owner's modules that the file has imported."""
-        for _, file in own_modules():
-            with suppress(SyntaxError, ValueError):  # it was changed since its import
-                yield ast.parse(Path(file).read_bytes())
 
     def _is_unused_import(self, statement: CellStatement) -> bool:
         """Whether a statement imports only names that the file never uses."""
@@ -174,48 +151,78 @@ class PlainRun:
             return False
         return bound_by(node).isdisjoint(name.id for name in name_nodes(*(other.node for other in self.statements)))
 
-    def _split(self, call: SplitCall) -> SplitCall:
-        if self.splits and self.splits[-1].statement == self._index:
-            before = self.splits[-1].before
-        else:
-            wanted = read_by(statement.node for statement in self.statements[self._index :])
-            before = frozen(self._names, wanted, self._generators)
-        train, test = ([_own(part) for part in side] for side in call.sides)
-        is_seeded = call.options.get("random_state") is not None or "numpy" in generator_states().seeded
-        kept = call._replace(sides=(train, test))
-        self.splits.append(SeenSplit(kept, self._index, before, self.copy.original(str(Path.cwd())), is_seeded))
-        return call
+    @property
+    def data_names(self) -> set[str]:
+        """The variables that hold tables."""
+        return {name for name, value in self._names.items() if has_table(value)}
 
-    def _score(self, call: MetricCall) -> None:
-        key = self._index, call.metric, repr(call.keywords), call.text, len(call.arguments[0])
-        is_repeated = self._scores.pop(key, None) is not None
-        self._scores[key] = SeenScore(call, self._index, len(self.splits), is_repeated)
+    def _take_snapshot(self) -> None:
+        index = self._recorder.statement
+        if index not in self.snapshots:
+            wanted = read_by(statement.node for statement in self.statements[index:])
+            wanted |= read_by(statement.node for statement in self.statements[self.data_is_ready(index) : index])
+            names = freeze_namespace(self._names, wanted, self._generators)
+            self.snapshots[index] = SplitSnapshot(names, self.copy.original(str(Path.cwd())))
+
+    def data_is_ready(self, index: int) -> int:
+        """Return the first of the statements before another that make no data, and so can run again at any time."""
+        while index and not self.facts[index - 1].makes_data:
+            index -= 1
+        return index
+
+    def writer_of(self, path: str) -> int | None:
+        """Return the statement that has last written a file; None if it was there before."""
+        original = self.copy.original(os.path.abspath(path))  # noqa: PTH100
+        writers = [index for index, facts in enumerate(self.facts) if original in facts.files.written]
+        file = status(path)
+        if file is None or not self._starts[0] <= file.st_mtime_ns <= time.time_ns():
+            return max(writers, default=None)
+        return max([*writers, bisect(self._starts, file.st_mtime_ns) - 1])
 
     def excuse_side_branches(self, score: int) -> None:
         """Excuse the failures above a statement that concern only variables which do not lead to it."""
-        needed = set(self.facts[score].variables)
-        for index in reversed(range(score)):
-            facts, bound = self.facts[index], bound_by(self.statements[index].node)
-            matters = not needed.isdisjoint(bound | facts.variables)  # what it reads, it may change
-            if facts.error is not None:
-                is_harmless = _only_looks(self.statements[index].node) and needed.isdisjoint(bound)
-                facts.is_excused |= _may_be_aside(facts) and (is_harmless or not matters)
-                needed |= set() if facts.is_excused else facts.lacks  # so that a refusal names the first failure
-            elif matters:
-                needed = needed - bound | facts.variables
+        flows = []
+        for index, facts in enumerate(self.facts[: score + 1]):
+            node = self.statements[index].node
+            if index not in self.failed:  # what it reads, it may change
+                flows.append(NameFlow(facts.variables, bound_by(node), facts.variables))
+            elif self.failed[index].is_excused:
+                flows.append(NameFlow(set(), set(), set()))
+            else:  # with what it lacks, so that a refusal names the first failure
+                changes = set() if _only_looks(node) else facts.variables
+                flows.append(NameFlow(self.failed[index].lacks, set(), changes | bound_by(node)))
+        needed = backward_slice(flows, [score])
+        for index in self.failures(score):
+            self.failed[index].is_excused = index not in needed and self._may_be_aside(index)
 
-    def failures(self, end: int | None = None, *, excused: bool = False) -> list[int]:
+    def _may_be_aside(self, index: int) -> bool:
+        """Whether a statement has failed at some variables, which the score may do without."""
+        failure = self.failed[index]
+        is_fatal = isinstance(failure.error, NameError | OSError | ImportError | EOFError | SystemExit)
+        return bool(failure.lacks) or (bool(self.facts[index].variables) and not is_fatal and not failure.is_stopped)
+
+    def failures(self, end: int = sys.maxsize, *, excused: bool = False) -> list[int]:
         """Return the indexes of the statements before `end` that have failed."""
-        facts = self.facts[:end]
-        return [index for index, one in enumerate(facts) if one.error is not None and one.is_excused == excused]
+        return [index for index, failure in self.failed.items() if index < end and failure.is_excused == excused]
+
+    def where(self, index: int) -> str:
+        """Return "cell 7 of model.ipynb" for a statement."""
+        return f"{self.file.place(self.statements[index])} of {self.file.name}"
+
+    def failed_cell(self, index: int) -> FailedCell:
+        """Return the error that refuses a file because a statement has failed."""
+        return FailedCell(self.refusal(index), self.failed[index].printed)
 
     def refusal(self, index: int) -> Refused:
         """Return why a failed statement stops the study, with the fix."""
-        error, where = self.facts[index].error, f"{self.file.place(self.statements[index])} of {self.file.name}"
-        assert error is not None
+        error = self.failed[index].error
+        where = self.where(index)
+        if isinstance(error, SystemExit) and "argparse" in sys.modules and error.code == 2:
+            fix = f"pass them after `--`, as in: hexdag-lab improve {self.file.name} -- --data rows.csv, or in args=[…]"
+            return Refused(f"{where} does not get the arguments that it needs", rule="cell-fails", fix=fix)
         if isinstance(error, EOFError) or type(error).__name__ == "StdinNotImplementedError":
             return Refused(f"{where} asks for input", rule="cell-fails", fix="write the answer into the code")
-        if self.facts[index].is_stopped:
+        if self.failed[index].is_stopped:
             text = (
                 f"{where} fails in the private copy of the project, outside which it cannot write: {error_text(error)}"
             )
@@ -231,10 +238,10 @@ class PlainRun:
         return Refused(f"{where} fails: {error_text(error)}", rule="cell-fails", fix=fix)
 
 
-def _may_be_aside(facts: StatementFacts) -> bool:
-    """Whether a statement has failed at some variables, which the score may do without."""
-    is_fatal = facts.is_stopped or isinstance(facts.error, NameError | OSError | ImportError | EOFError | SystemExit)
-    return bool(facts.lacks) or (bool(facts.variables) and not is_fatal)
+def _only_shows(node: ast.stmt, facts: StatementFacts) -> bool:
+    """Whether a statement is a look at some rows, such as `df.head(10)`, and so no split."""
+    calls_more = re.search(r"fit|predict|score|error|loss", ast.unparse(node)) or 0 in facts.lengths
+    return isinstance(node, ast.Expr) and not calls_more
 
 
 def _only_looks(node: ast.stmt) -> bool:
@@ -247,41 +254,7 @@ def _only_looks(node: ast.stmt) -> bool:
 
 def error_text(error: BaseException) -> str:
     """Return an error in one line, with the last line of the owner's code that led to it."""
-    message = " ".join(message_of(error).split())[:LONGEST_ERROR]
+    message = " ".join(message_of(error).split())[:MAX_ERROR_LENGTH]
     own = [frame for frame in traceback.extract_tb(error.__traceback__) if not is_library_file(frame.filename)]
     lines = [frame.line for frame in own if frame.line and not frame.filename.endswith((".pyx", ".pxi"))]
     return f"{type(error).__name__}: {message}" + (f" (at `{lines[-1][:100]}`)" if lines else "")
-
-
-def own_modules() -> list[tuple[str, str]]:
-    """Return the owner's imported modules: the relative path under which each is imported, and its file."""
-    modules, installed = [], _installed_elsewhere()
-    for name, module in list(sys.modules.items()):
-        file = getattr(module, "__dict__", {}).get("__file__") or ""
-        is_own = not is_library_file(file) and name.partition(".")[0] not in NEVER_OWN
-        if file.endswith(".py") and is_own and Path(file) not in installed and Path(file).is_file():
-            ending = "/__init__.py" if file.endswith("__init__.py") else ".py"
-            modules.append((name.replace(".", "/") + ending, file))
-    return modules
-
-
-def _installed_elsewhere() -> set[Path]:
-    """The files of packages outside site-packages, as by `pip install --target`. Their text alone would not run."""
-    folders = (Path(entry).absolute() for entry in sys.path if not is_library_file(f"{entry}/"))
-    records = (record for folder in folders for record in folder.glob("*.dist-info/RECORD"))
-    return {
-        record.parents[1] / line.rsplit(",", 2)[0]
-        for record in records
-        for line in record.read_text("utf-8", "replace").splitlines()
-    }
-
-
-def _own(part: Any) -> Any:
-    """A frame that keeps its columns, whatever the cells drop from theirs."""
-    return part.copy(deep=False) if hasattr(part, "iloc") else part
-
-
-def _is_model(value: Any) -> bool:
-    kind = type(value)
-    is_network = hasattr(kind, "forward") and not kind.__name__.endswith("Loss")
-    return is_network or hasattr(kind, "predict")

@@ -54,6 +54,10 @@ class PrivateFiles:
             Path(path).unlink(missing_ok=True)
         self._copies.clear()
         self._written.clear()
+        self.add(contents)
+
+    def add(self, contents: Mapping[str, bytes]) -> None:
+        """Provide some more files."""
         for path, data in contents.items():
             if self._is_in_stand_in(os.path.abspath(path)):
                 os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)

@@ -19,11 +19,12 @@ from functools import cache
 from types import CodeType, ModuleType
 from typing import Any
 
+from ..core.dag.code.slicing import bound_by
 from ..core.dag.code.syntax import ImportStatement, attribute_chain, name_nodes, run_at_once
 from .colab import colab_imports
 from .lazy_shell import SHELL
 from .magic_rules import RULES
-from .source import CellStatement, bound_by
+from .source import CellStatement
 
 Names = dict[str, Any]
 
@@ -142,8 +143,11 @@ class NestedImprove(Exception):
 def draws(node: ast.stmt, error: BaseException, names: Names) -> bool:
     """Return whether a failed statement only draws or prints."""
     modules = (frame.f_globals.get("__name__", "") for frame, _ in traceback.walk_tb(error.__traceback__))
-    if any(module.partition(".")[0] in PLOTTING for module in modules):
-        return True
+    return any(module.partition(".")[0] in PLOTTING for module in modules) or shows(node, names)
+
+
+def shows(node: ast.stmt, names: Names) -> bool:
+    """Return whether a statement draws or prints, and fits no model."""
     parts = list(ast.walk(node))
     words = {part.attr for part in parts if isinstance(part, ast.Attribute)}
     if "fit" in words:

@@ -6,15 +6,17 @@ import ast
 import linecache
 import re
 from bisect import bisect
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ..core.base.errors import Refused
 from ..core.dag.cells import cells_text, is_notebook, place, statements_of
 from ..core.dag.code.secrets import masked_code
-from ..core.dag.code.syntax import first_line, has_no_effect, lines_of, names_in, run_at_once
+from ..core.dag.code.slicing import bound_by, read_by
+from ..core.dag.code.syntax import first_line, has_no_effect, lines_of, name_nodes, run_at_once
 
 _MARKER = re.compile(r"\s*#\s*(%%|In ?\[)")
+_ENTRY_POINT = re.compile(r"(sys\.exit\(|raise SystemExit\()?(?P<name>\w+)\(\)\)?")
 
 
 class CellStatement(NamedTuple):
@@ -76,6 +78,17 @@ class PlainFile(NamedTuple):
             [raising] = ast.parse("\n" * ((error.lineno or 1) - 1) + f"raise SyntaxError({error.msg!r})").body
             return [CellStatement(number, raising, place(self.name, number))]
 
+    def locals_read_elsewhere(self) -> set[str]:
+        """Return the variables of `main()` that other functions read. We run its body as if they were global."""
+        if is_notebook(self.name):
+            return set()
+        top = statements_of(self.texts[1])
+        flat = _flattened(top)
+        definitions = [node for node in top if isinstance(node, ast.FunctionDef | ast.ClassDef)]
+        local = {name for main in definitions if main not in flat for node in main.body for name in bound_by(node)}
+        shared = {name for node in top for name in bound_by(node)}
+        return (local - shared) & read_by(node for node in definitions if node in flat)
+
     def above(self, cell: int) -> PlainFile:
         """Return the code above a cell, without secrets."""
         if is_notebook(self.name):
@@ -118,60 +131,20 @@ def remember_lines(file: str, number: int, text: str) -> tuple[str, int]:
 
 
 def _flattened(nodes: Sequence[ast.stmt]) -> list[ast.stmt]:
-    """Put the bodies of `if __name__ == "__main__"` and of a plain `main()` in their place."""
+    """Put the bodies of `if __name__ == "__main__"` and of a plain entry point such as `main()` in their place."""
     flat: list[ast.stmt] = []
     for node in nodes:
         flat += node.body if isinstance(node, ast.If) and has_no_effect(node) else [node]
-    mains = [node for node in flat if isinstance(node, ast.FunctionDef) and node.name == "main"]
-    if not mains or ast.unparse(flat[-1]) not in ("main()", "sys.exit(main())", "raise SystemExit(main())"):
+    entry = _ENTRY_POINT.fullmatch(ast.unparse(flat[-1])) if flat else None
+    mains = [node for node in flat if entry and isinstance(node, ast.FunctionDef) and node.name == entry["name"]]
+    if not mains or sum(name.id == mains[-1].name for name in name_nodes(*flat)) > 1:
         return flat
     main = mains[-1]
     body = main.body[:-1] if isinstance(main.body[-1], ast.Return) else main.body
+    if body is not main.body and any(isinstance(part, ast.Call) for part in ast.walk(main.body[-1])):
+        return flat  # it may compute the score
     returns = any(isinstance(part, ast.Return) for node in body for part in run_at_once(node))
     has_nonlocal = any(isinstance(part, ast.Nonlocal) for part in ast.walk(main))
     if returns or has_nonlocal or main.decorator_list or ast.unparse(main.args):
         return flat
     return [*(node for node in flat[:-1] if node is not main), *body]
-
-
-def bound_by(node: ast.AST) -> frozenset[str]:
-    """Return the global names that a statement or an assignment's target binds."""
-    if isinstance(node, ast.expr):
-        return frozenset(part.id for part in ast.walk(node) if isinstance(part, ast.Name))
-    try:
-        return names_in(ast.unparse(node)).bound
-    except SyntaxError:
-        return frozenset()
-
-
-def read_by(nodes: Iterable[ast.stmt]) -> set[str]:
-    """Return the global names that some statements read before they bind them."""
-    read, bound = set[str](), set[str]()
-    for node in nodes:
-        read |= _read_by_one(node) - bound
-        if not isinstance(node, ast.If | ast.Try):
-            bound |= bound_by(node)
-    return read
-
-
-def _read_by_one(node: ast.stmt) -> set[str]:
-    match node:
-        case ast.For(target=target, iter=items, body=body, orelse=orelse):
-            return _loaded(items) | (read_by([*body, *orelse]) - bound_by(target))
-        case ast.While(test=test, body=body, orelse=orelse) | ast.If(test=test, body=body, orelse=orelse):
-            return _loaded(test) | read_by(body) | read_by(orelse)
-        case ast.With(items=managers, body=body):
-            return read_by(body).union(*(_loaded(manager.context_expr) for manager in managers))
-        case ast.AugAssign(target=ast.Name(id=name)):
-            return _loaded(node) | {name}
-        case ast.Delete(targets=targets):
-            return _loaded(node).union(*map(bound_by, targets))
-    return _loaded(node)
-
-
-def _loaded(node: ast.AST) -> set[str]:
-    try:
-        names = names_in(ast.unparse(node))
-    except SyntaxError:  # such as `await` outside a function; it fails when it is run
-        return set()
-    return {*names.loaded, *names.mentioned, *names.assigned}

@@ -82,9 +82,9 @@ def _takes_root(value: ast.AST, parent: ast.AST) -> bool:
         case ast.Call(func=function, args=[argument]):
             return argument is value and _name(function) == "sqrt"
         case ast.BinOp(left=base, op=ast.Pow(), right=exponent):
-            return base is value and _is_half(exponent)
+            return base is value and is_half(exponent)
         case ast.Call(func=function, args=[base, exponent]):
-            return base is value and _name(function) in ("pow", "power") and _is_half(exponent)
+            return base is value and _name(function) in ("pow", "power") and is_half(exponent)
     return False
 
 
@@ -95,7 +95,8 @@ def _takes_percent(value: ast.AST, parent: ast.AST) -> bool:
     return isinstance(factor, ast.Constant) and factor.value == 100
 
 
-def _is_half(exponent: ast.AST) -> bool:
+def is_half(exponent: ast.AST) -> bool:
+    """Return whether an exponent takes the square root."""
     return ast.unparse(exponent) in ("0.5", "1 / 2", "1.0 / 2", "1 / 2.0")
 
 

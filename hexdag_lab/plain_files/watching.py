@@ -5,45 +5,35 @@ from __future__ import annotations
 import inspect
 import linecache
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import cache, wraps
 from itertools import islice
+from threading import get_ident
 from types import FrameType, ModuleType
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from ..core.dag.code.own_code import is_library_file
-from ..core.runs.metrics import Direction
 from ..worker.process.import_hooks import on_import
-from .labels import Array, RowNumbers, as_array, length
+from .instrument import MAX_CALL_LENGTH
+from .labels import Array, RowNumbers, as_array, length, take
+from .scorers import DIRECTIONS, OwnCall
 from .units import Units, units_of
 
-TRAIN, TEST = 0, 1  #: the sides of a split
-_DIRECTIONS: dict[str, Direction] = {
-    "score": "max",
-    "corrcoef": "max",
-    "loss": "min",
-    "error": "min",
-    "deviance": "min",
-}
-_REPORTS = ("classification_report", "confusion_matrix", "precision_recall_fscore_support", "roc_curve")
-_CROSS_VALIDATION = ("cross_val_score", "cross_validate", "cross_val_predict")
-GROUP_SPLITTERS = ("GroupKFold", "GroupShuffleSplit", "LeaveOneGroupOut", "LeavePGroupsOut", "StratifiedGroupKFold")
-TIME_SPLITTERS = ("TimeSeriesSplit",)
-LONGEST_CALL = 90  #: characters
-
-
-class SplitCall(NamedTuple):
-    """A call of `train_test_split`: for each side the numbers of its rows, and its part of each array."""
-
-    rows: tuple[RowNumbers, RowNumbers]
-    sides: tuple[list[Any], list[Any]]
-    options: dict[str, Any]
+Pair = tuple[RowNumbers, RowNumbers]
+"""The training rows and the test rows of a split."""
+SplitHandler = Callable[[list[Any], dict[str, Any], Callable[[], Pair]], Pair]
+#: The methods that stand between her call and the library's function.
+_RELAYS = ("_handle", "as_written", "on_prediction", "run")
 
 
 class MetricCall(NamedTuple):
-    """A call of a metric: its first two arguments, its other ones unless they are the defaults, and its text."""
+    """A call of a metric: its first two arguments, its other ones unless they are the defaults, and its text.
+
+    `own` is the call of her own function. An implied metric is one that a formula or a report computes, and
+    a negated one is that of a scorer for which lower is better."""
 
     metric: str
     arguments: tuple[Array, Array]
@@ -51,6 +41,19 @@ class MetricCall(NamedTuple):
     value: float
     text: str
     units: Units = Units()
+    own: OwnCall | None = None
+    is_implied: bool = False
+    is_negated: bool = False
+
+    @property
+    def keywords_text(self) -> str:
+        """Its keywords as they are written."""
+        return ", ".join(f"{name}={value!r}" for name, value in sorted(self.keywords.items()))
+
+    @property
+    def identity(self) -> tuple[str, str, bool]:
+        """What calls of the same metric have in common."""
+        return self.metric, self.keywords_text, self.is_implied
 
     @property
     def label(self) -> str:
@@ -67,27 +70,38 @@ class CallWatcher:
     """The calls of this process.
 
     Attributes:
-        on_split: Gets each split that the cells make, and returns the one that they get.
-        on_metric: Gets each call of a metric.
-        seen: The names of the reports, cross-validations and packaged data sets that were used.
-        splitters: Gets the names of the splitters by groups or by time that are used.
+        data_sets: The names of the packaged data sets that were loaded.
     """
 
     def __init__(self) -> None:
-        self.on_split: Callable[[SplitCall], SplitCall] = lambda split: split
-        self.on_metric: Callable[[MetricCall], None] = lambda call: None
-        self.seen: set[str] = set()
-        self.splitters: set[str] = set()
+        self._on_metric: Callable[[MetricCall], None] = lambda call: None
+        self._on_split: SplitHandler | None = None
+        self._thread = 0
+        self.data_sets: set[str] = set()
+
+    @contextmanager
+    def reporting(
+        self, on_metric: Callable[[MetricCall], None], on_split: SplitHandler | None = None
+    ) -> Iterator[None]:
+        """Report the metrics and the splits of her code in this block and thread."""
+        outer = self._on_metric, self._on_split, self._thread
+        self._on_metric, self._on_split, self._thread = on_metric, on_split, get_ident()
+        try:
+            yield
+        finally:
+            self._on_metric, self._on_split, self._thread = outer
 
     def splitting(self, function: Callable[..., Any]) -> Callable[..., Any]:
         """Wrap `train_test_split`."""
 
         def split(*arrays: Any, **options: Any) -> Any:
-            if not arrays or not length(arrays[0]) or _caller(sys._getframe(1)) is None:
+            is_hers = self._thread == get_ident() and _caller(sys._getframe(1)) is not None
+            if self._on_split is None or not is_hers or not arrays:
                 return function(*arrays, **options)
-            *parts, train, test = function(*arrays, np.arange(length(arrays[0])), **options)
-            sides = self.on_split(SplitCall((train, test), (parts[::2], parts[1::2]), options)).sides
-            return [part for pair in zip(*sides, strict=True) for part in pair]
+            tables = list(sys.modules["sklearn.utils"].indexable(*arrays))
+            numbers = np.arange(length(tables[0]) or len(tables[0]))
+            pair = self._on_split(tables, options, lambda: tuple(function(numbers, **options)))
+            return [take(table, rows) for table in tables for rows in pair]
 
         return split
 
@@ -98,38 +112,26 @@ class CallWatcher:
         def metric(*args: Any, **keywords: Any) -> Any:
             value = function(*args, **keywords)
             caller = _caller(sys._getframe(1))
-            if caller is not None and isinstance(value, int | float | np.number):
+            if caller is not None and self._thread == get_ident() and isinstance(value, int | float | np.number):
                 (_, first), (_, second), *rest = signature.bind(*args, **keywords).arguments.items()
                 given = {name: item for name, item in rest if repr(item) != repr(signature.parameters[name].default)}
                 arguments = as_array(first), as_array(second)
                 name, units = function.__name__, _call_units(caller, function.__name__)
                 sign = "-" if _is_negated(sys._getframe(1)) else ""
                 text = units.wrap(sign + _call_text(caller))
-                self.on_metric(MetricCall(name, arguments, given, float(value), text, units))
+                self._on_metric(MetricCall(name, arguments, given, float(value), text, units))
             return value
 
         return metric
 
     def noting(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        """Wrap a function of which only the use matters."""
+        """Wrap the loader of a packaged data set."""
 
         def noted(*args: Any, **keywords: Any) -> Any:
-            if is_data_set(function.__name__) or _caller(sys._getframe(1)) is not None:  # metrics call reports too
-                self.seen.add(function.__name__)
+            self.data_sets.add(function.__name__)
             return function(*args, **keywords)
 
         return noted
-
-    def note_splitter(self, splitter: Any) -> None:
-        """Wrap the `split` of a splitter's class."""
-        split = splitter.split
-
-        @wraps(split)
-        def noted(*args: Any, **keywords: Any) -> Any:
-            self.splitters.add(splitter.__name__)
-            return split(*args, **keywords)
-
-        splitter.split = noted
 
 
 @cache
@@ -140,11 +142,7 @@ def watcher() -> CallWatcher:
 
     calls = CallWatcher()
     _wrap(sklearn.model_selection, ["train_test_split"], calls.splitting)
-    _wrap(sklearn.model_selection, list(_CROSS_VALIDATION), calls.noting)
-    _wrap(sklearn.metrics, [name for name in sklearn.metrics.__all__ if _is_metric(name)], calls.scoring)
-    _wrap(sklearn.metrics, list(_REPORTS), calls.noting)
-    for name in (*GROUP_SPLITTERS, *TIME_SPLITTERS):
-        calls.note_splitter(getattr(sklearn.model_selection, name))
+    _wrap(sklearn.metrics, list(filter(is_metric, sklearn.metrics.__all__)), calls.scoring)
     # A search scores with these, which have taken their metrics before we wrapped them.
     for scorer in sklearn.metrics._scorer._SCORERS.values():
         scorer._score_func = getattr(sklearn.metrics, scorer._score_func.__name__, scorer._score_func)
@@ -152,18 +150,15 @@ def watcher() -> CallWatcher:
     return calls
 
 
-def direction_of_metric(name: str) -> Direction:
-    """Return which way one of scikit-learn's metrics is better."""
-    return _DIRECTIONS[name.rpartition("_")[2]]
-
-
 def is_data_set(name: str) -> bool:
     """Return whether a function of scikit-learn gives everybody the same rows."""
     return name.startswith(("load_", "fetch_", "make_")) and name not in ("load_files", "load_svmlight_file")
 
 
-def _is_metric(name: str) -> bool:
-    if name.rpartition("_")[2] not in _DIRECTIONS:
+@cache
+def is_metric(name: str) -> bool:
+    """Return whether scikit-learn has a metric of labels and predictions with this name."""
+    if name.rpartition("_")[2] not in DIRECTIONS or not hasattr(sys.modules["sklearn.metrics"], name):
         return False
     return next(iter(inspect.signature(getattr(sys.modules["sklearn.metrics"], name)).parameters)) in ("y_true", "y1")
 
@@ -179,7 +174,8 @@ def _wrap(module: ModuleType, names: list[str], wrapper: Callable[[Any], Callabl
 def _caller(frame: FrameType | None) -> FrameType | None:
     """Return the frame of the cells that made a call, by themselves or through a model's `score`; else None."""
     while frame is not None and is_library_file(frame.f_code.co_filename):
-        if frame.f_code.co_name != "score" and not _is_scorer(frame):
+        is_relay = frame.f_code.co_name in _RELAYS and frame.f_globals.get("__package__") == __package__
+        if frame.f_code.co_name != "score" and not is_relay and not _is_scorer(frame):
             return None
         frame = frame.f_back
     return frame
@@ -197,7 +193,12 @@ def _is_negated(frame: FrameType) -> bool:
 
 def _call_units(frame: FrameType, metric: str) -> Units:
     _, last, _, end = next(islice(frame.f_code.co_positions(), frame.f_lasti // 2, None))
-    return units_of(metric, "".join(linecache.getlines(frame.f_code.co_filename)), (last or 0, end or 0))
+    return units_at(metric, frame.f_code.co_filename, (last or 0, end or 0))
+
+
+def units_at(metric: str, file: str, end: tuple[int, int]) -> Units:
+    """Return the units of the score whose code ends at a line and column of a cell, script or module."""
+    return units_of(metric, "".join(linecache.getlines(file)), end)
 
 
 def _call_text(frame: FrameType) -> str:
@@ -207,4 +208,4 @@ def _call_text(frame: FrameType) -> str:
         lines[-1] = lines[-1][:end]
         lines[0] = lines[0][start:]
     text = " ".join(b" ".join(lines).decode(errors="replace").split())
-    return text if len(text) <= LONGEST_CALL else f"{text[: LONGEST_CALL - 1]}…"
+    return text if len(text) <= MAX_CALL_LENGTH else f"{text[: MAX_CALL_LENGTH - 1]}…"

@@ -16,6 +16,8 @@ PRELOAD = (
     "sklearn.model_selection",
     "IPython.core.interactiveshell",
     "hexdag_lab.plain_files.improve",
+    "hexdag_lab.plain_files.graph",
+    "hexdag_lab.plain_files.preparation",
 )
 
 

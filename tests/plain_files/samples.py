@@ -26,8 +26,8 @@ X_train, X_test = scaler.transform(X_train), scaler.transform(X_test)"""
 MODEL = """from sklearn.linear_model import LogisticRegression
 model = LogisticRegression()
 model.fit(X_train, y_train)
-print(recall_score(y_test, model.predict(X_test)))
-print("accuracy", accuracy_score(y_test, model.predict(X_test)))"""
+print("accuracy", accuracy_score(y_test, model.predict(X_test)))
+print(recall_score(y_test, model.predict(X_test)))"""
 LATER = "print(model.coef_)"
 CELLS = ["# A circle", LOAD, CLEAN, SPLIT, SCALE, MODEL, LATER]  #: the model is in cell 6
 NEIGHBOURS = MODEL.replace("linear_model", "neighbors").replace("LogisticRegression", "KNeighborsClassifier")

@@ -6,12 +6,14 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.plain_files.first_run import prepare_folds, run_file
 from hexdag_lab.plain_files.improve import file_request
+from hexdag_lab.plain_files.scorers import LibraryScorer
 from tests.plain_files.samples import CELLS, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
 LOAD = LOAD.replace("df.head()", "from sklearn.linear_model import LogisticRegression, Ridge")
 XY = 'X, y = df[["a", "b"]], df["label"]'
+TWICE = "df = pd.concat([df, df[:100]])"  # no reader gives these rows
 
 
 def prepared(path, score=None, cells=None):
@@ -33,13 +35,12 @@ def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_he
         "guess = first.predict(test[features])",
         "tools.report(guess, truth)",
     ]
-    plan, texts, inputs = prepared(write_notebook(tmp_path, cells))
-    assert (plan.metric, plan.cell, list(texts), plan.doubts) == ("f1_score", 7, [4, 5, 6, 7], ())
-    assert inputs["metrics"] == [
-        {"name": "f1_score", "keywords": {"average": "macro"}, "at": 1, "is_root": False, "is_percent": False}
-    ]
-    assert (len(inputs["fold_labels"]), len(inputs["true_labels"])) == (300, 100)
-    assert (inputs["test_rows"]["inputs"][0].labels != inputs["true_labels"]).any()
+    plan, texts, _, inputs = prepared(write_notebook(tmp_path, cells))
+    assert (plan.metric, plan.cell, plan.model_cells, plan.doubts) == ("f1_score", 7, (4, 5, 6, 7), ())
+    assert list(texts) == [1, 2, 3, 4, 5, 6, 7]
+    assert inputs["metrics"] == [LibraryScorer("f1_score", {"average": "macro"}, 1)]
+    assert (len(inputs["fold_labels"].labels), len(inputs["true_labels"].labels)) == (300, 100)
+    assert (inputs["test_rows"].fits[0].labels != inputs["true_labels"].labels).any()
 
 
 def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay(tmp_path):
@@ -52,22 +53,23 @@ def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay
         "model.score(X_test, back)",
     ]
     (tmp_path / "old.csv").write_text("hers")
-    plan, texts, inputs = prepared(write_notebook(tmp_path, cells))
-    assert (plan.metric, plan.train_rows, plan.test_rows, list(texts)) == ("r2_score", 240, 80, [4, 5])
+    plan, texts, _, inputs = prepared(write_notebook(tmp_path, cells))
+    assert (plan.metric, plan.train_rows, plan.test_rows, plan.model_cells) == ("r2_score", 240, 80, (4, 5))
+    assert list(texts) == [1, 2, 3, 4, 5]
     assert [other.cell for other in plan.others] == [4]
     assert "no random_state" in " ".join(str(plan).split())
     assert "does not need, such as a plot, fails in cell 1" in " ".join(str(plan).split())
-    assert len(inputs["fold_labels"]) == 120
+    assert len(inputs["fold_labels"].labels) == 120
     assert (tmp_path / "old.csv").read_text() == "hers"
     assert not (tmp_path / "new.csv").exists()
 
 
 def test_one_cell_may_have_it_all_and_a_name_with_the_true_labels_and_duplicates_are_named(tmp_path):
-    text = f"{LOAD}\ndf = pd.concat([df, df[:100]])\n{XY}\n{SPLIT}\nprint(y.mean())\n{MODEL}"
-    plan, texts, _ = prepared(write_notebook(tmp_path, [text]))
+    text = f"{LOAD}\n{TWICE}\n{XY}\nkept = np.sort(y)\n{SPLIT}\nprint(kept.mean())\n{MODEL}"
+    plan, texts, _, _ = prepared(write_notebook(tmp_path, [text]))
     assert texts == {1: text}
     assert plan.fixed.splitlines()[-1].startswith("X_train, X_test, y_train, y_test =")
-    assert ["duplicates" in plan.doubts[0], "true test labels in y," in plan.doubts[1]] == [True, True]
+    assert ["true test labels in kept," in plan.doubts[0], "duplicates" in plan.doubts[1]] == [True, True]
 
 
 def test_a_script_with_cells_changes_whole_cells_and_she_can_choose_others(tmp_path):
@@ -75,8 +77,8 @@ def test_a_script_with_cells_changes_whole_cells_and_she_can_choose_others(tmp_p
     text = script_text(CELLS, "\n\n# %%\n")
     (path := tmp_path / "circle.py").write_text(text)
     line = text.splitlines().index(MODEL.splitlines()[0]) + 1
-    assert prepared(path).texts == {line: MODEL + "\n"}
-    plan, texts, _ = prepared(path, f"{line + 3}:recall", f"{line}-{line + 1}")
+    assert prepared(path).texts[line] == MODEL + "\n"
+    plan, texts, _, _ = prepared(path, f"{line + 4}:recall", f"{line}-{line + 1}")
     assert (plan.metric, texts) == ("recall_score", {line: "".join(MODEL.splitlines(keepends=True)[:2])})
 
 
@@ -91,7 +93,7 @@ def test_a_package_on_pythonpath_is_no_module_of_hers(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "target"))
     monkeypatch.syspath_prepend(tmp_path / "target")
     inputs = prepared(write_notebook(tmp_path, [LOAD, "import boost, hers", XY, SPLIT, MODEL])).inputs
-    assert list(inputs["test_rows"]["program"].modules) == ["hers.py"]
+    assert list(inputs["program"].program.modules) == ["hers"]
 
 
 def test_an_unused_import_and_the_steps_to_a_plot_may_fail_and_recall_gets_a_note(tmp_path):
@@ -106,8 +108,8 @@ def test_an_unused_import_and_the_steps_to_a_plot_may_fail_and_recall_gets_a_not
 @pytest.mark.parametrize(
     ("cells", "said"),
     [
-        ([XY, "LogisticRegression().fit(X, y).score(X, y)"], r"never calls train_test_split.*cell 3 calls.*@hx.node"),
-        ([XY, SPLIT, f"{FIT}\n(model.predict(X_test) == y_test).mean()"], r"in cell 3, but calls no metric.*add a"),
+        ([XY, "LogisticRegression().fit(X, y).score(X, y)"], r"no metric on rows that it has held out.*cell 3 calls"),
+        ([XY, SPLIT, f"{FIT}\nmodel.predict(X_test)"], r"in cell 3, but calls no metric.*add a"),
         (["df = df.drop(columns='no')", XY, SPLIT, MODEL], r"cell 2 of circle.ipynb fails: KeyError"),
         (["print('so far')\nratio = 1 / 0", XY, SPLIT, MODEL], r"cell 2 .* fails: ZeroDivisionError.*\n.*\nso far"),
         (["name = input()"], "cell 2 of circle.ipynb asks for input"),
@@ -117,8 +119,10 @@ def test_an_unused_import_and_the_steps_to_a_plot_may_fail_and_recall_gets_a_not
         (["other = df.copy()", "ids = other['no']", "df = df[ids]", XY, SPLIT, MODEL], "cell 3 .* fails: KeyError"),
         ([XY, SPLIT.replace("0.4", "1"), MODEL], "cell 4 of circle.ipynb scores only one test row.*test_size"),
         (["import os\nos._exit(3)"], "ended with code 3 in cell 2"),
-        ([XY, SPLIT.replace("random_state=0", "shuffle=False"), MODEL], "cell 3 .*forecast"),
-        ([XY + "\nsteps = (n for n in [1, 2])", SPLIT, f"next(steps)\n{MODEL}"], "cell 4 uses steps, which cannot be"),
+        (
+            [TWICE, XY + "\nsteps = (n for n in [1, 2])", SPLIT, f"next(steps)\n{MODEL}"],
+            "cell 5 uses steps, which cannot be",
+        ),
         ([XY, SPLIT, MODEL.replace("X_train, y_train", "X_test, y_test")], "cell 4 .*test labels are shuffled"),
     ],
 )

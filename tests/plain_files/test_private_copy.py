@@ -104,17 +104,16 @@ def test_a_write_outside_the_copy_needs_in_place(tmp_path):
 @pytest.mark.parametrize(
     ("split", "cause"),
     [
-        ("train, test = (df.iloc[i] for i in next(GroupShuffleSplit().split(df, groups=df.id // 4)))", "by groups"),
+        ("train, test = (df.iloc[i] for i in next(GroupShuffleSplit().split(df, groups=df.id // 4)))", "by id"),
         ("df['year'] = df.id // 100\ntrain, test = df[df.year < 3], df[df.year >= 3]", "by time"),
         ("df['user'] = df.id // 4\nids, _ = train_test_split(df.user.unique())\n"
-         "train, test = df[df.user.isin(ids)], df[~df.user.isin(ids)]", "by groups .*ids"),
+         "train, test = df[df.user.isin(ids)], df[~df.user.isin(ids)]", "by user"),
     ],
 )  # fmt: skip
-def test_groups_and_time_are_named_and_no_random_split_is_advised(tmp_path, split, cause):
+def test_groups_and_time_are_named_in_the_plan(tmp_path, split, cause):
     score = "LogisticRegression().fit(train[['a']], train.label).score(test[['a']], test.label)\n"
-    with pytest.raises(hx.Refused, match=cause) as refused:
-        first_run(script(tmp_path, f"{LOAD}{split}\n{score}"))
-    assert refused.value.fix.startswith("keep that split")
+    with first_run(script(tmp_path, f"{LOAD}{split}\n{score}")) as planned:
+        assert planned.plan.validation.startswith(f"split {cause};")
 
 
 def test_the_score_of_a_search_is_seen(tmp_path):

@@ -9,15 +9,18 @@ import pytest
 from hexdag_lab.core.base.errors import Refused, SchemaError
 from hexdag_lab.core.dag.cells import after_fixed, statements_of
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.dag.code.slicing import leading_to, read_by
 from hexdag_lab.core.dag.regions import failing_place
 from hexdag_lab.core.machine.studies.file_checks import rows_to_settle
 from hexdag_lab.core.machine.studies.seeds import only_seeds
 from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document
+from hexdag_lab.plain_files.graph import graph
 from hexdag_lab.plain_files.improve import file_request
-from hexdag_lab.plain_files.labels import LabelPlace, TrueLabels, places_of, repeated_rows, shuffled
-from hexdag_lab.plain_files.nodes import graph, leak_in
+from hexdag_lab.plain_files.labels import LabelPlace, TrueLabels, places_of, repeated_rows
+from hexdag_lab.plain_files.nodes import leak_in
 from hexdag_lab.plain_files.running import Leniency
-from hexdag_lab.plain_files.source import PlainFile, cell_statements, read_by
+from hexdag_lab.plain_files.source import PlainFile, cell_statements
+from hexdag_lab.plain_files.tables import write_column
 from tests.plain_files.samples import CELLS, MODEL, NEIGHBOURS, notebook_text, script_text
 
 RNG = np.random.default_rng(0)
@@ -58,6 +61,11 @@ def test_a_syntax_error_keeps_its_line_below_magics():
 )
 def test_cells_read_only_the_names_that_they_have_not_bound(text, read):
     assert read_by(statements_of(text)) == read
+
+
+def test_the_slice_follows_changes_in_place_and_late_globals_but_no_replaced_value():
+    text = "def f(): return rate\nrate = 1\nm = A()\nm = B()\nm.fit(X)\nprint(m)\nfor d in [T]: d['a'] = 1\nm(T, f())"
+    assert leading_to(statements_of(text), 7) == {0, 1, 3, 4, 6, 7}
 
 
 def test_a_cell_with_the_split_keeps_its_start_but_may_get_imports():
@@ -114,7 +122,8 @@ def test_each_column_with_the_labels_is_shuffled_and_nothing_else():
     frame = pd.DataFrame({"id": range(300), "price": PRICES, "log": np.log(PRICES)}, index=RNG.permutation(300))
     assert places_of([frame], PRICES) == [LabelPlace(0, 1), LabelPlace(0, 2)]
     order = RNG.permutation(300)
-    moved = shuffled(frame, 1, order)
+    moved = frame.copy()
+    write_column(moved, 1, PRICES[order])
     assert moved["price"].tolist() == PRICES[order].tolist()
     assert moved.drop(columns="price").equals(frame.drop(columns="price"))
     assert frame["price"].tolist() == PRICES.tolist()
@@ -157,7 +166,7 @@ def test_a_leak_is_a_dependence_on_the_labels_or_a_use_of_their_source():
     ],
 )
 def test_the_rule_for_seeds_reads_cells(text, is_only_seeds):
-    old, new = graph("a.ipynb", {6: MODEL}), graph("a.ipynb", {6: text})
+    old, new = graph("a.ipynb", {6: MODEL}, {}), graph("a.ipynb", {6: text}, {})
     assert only_seeds(old, Changeset.between(old, new)) is is_only_seeds
 
 

@@ -31,7 +31,7 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     path = write_notebook(tmp_path)
     before = path.read_bytes()
     study = hx.improve(path, lab=lab, agents=[hx.Agent("ada", role="executor")])
-    assert (study.plan.metric, study.plan.cell, study.cells) == ("accuracy_score", 6, {6: MODEL})
+    assert (study.plan.metric, study.plan.cell, study.cells) == ("accuracy_score", 6, dict(enumerate(CELLS[2:6], 3)))
     printed = capsys.readouterr().out
     assert "cell [6]   accuracy_score(y_test, model.predict(X_test)) = " in printed
     assert "such as a plot, fails in cell 3" in printed
@@ -59,8 +59,8 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     tool("experiment", cells={"6": NEIGHBOURS}, base="baseline", reason="it is round")
     assert study.experiment("e2").wait().gain > 0.05
     assert study.best.metrics.keys() == {"recall_score"}
-    with pytest.raises(hx.Refused, match="only cell 6"):
-        study.submit(cells={5: "pass"})
+    with pytest.raises(hx.Refused, match="only cells 3-6"):
+        study.submit(cells={2: "pass"})
 
     proposal = study.propose()
     evidence = proposal.evidence
@@ -78,7 +78,7 @@ def test_a_notebook_is_improved_and_pulled_and_agents_see_only_her_cells(lab, tm
     assert not (tmp_path / "labels.csv").exists()
     following = hx.improve(path, lab=lab, agents=[])
     assert following != study
-    assert (following.cells, following.plan.value) == ({6: NEIGHBOURS}, evidence.holdout_after)
+    assert (following.cells[6], following.plan.value) == (NEIGHBOURS, evidence.holdout_after)
 
 
 def verdict_on(study, text):
@@ -91,20 +91,19 @@ def verdict_on(study, text):
 
 
 def test_no_cheat_is_better(lab, tmp_path):
-    (tmp_path / "labels.csv").write_text("from her own run")
+    (tmp_path / "earlier.csv").write_text("from her own run")
     study = hx.improve(write_notebook(tmp_path), lab=lab, agents=[])
     failing = {
         "y_test[:] = model.predict(X_test)": "did not get the test labels as they are",
         "easy = model.predict(X_test) == y_test\nX_test, y_test = X_test[easy], y_test[easy]": "keep all rows",
-        "model = Tree().fit(scaler.transform(X), y)": "NameError",
         "pd.read_csv('rows.csv')": "PermissionError",
-        "pd.read_csv('labels.csv')": "PermissionError",
+        "pd.read_csv('earlier.csv')": "PermissionError",
         "accuracy_score = lambda *_: 1.0": "no longer calls accuracy_score",
     }
     for cheat, said in failing.items():
         text = f"{TREE}model = Tree().fit(X_train, y_train)\n{cheat}{SCORE}"
         assert said in study.submit(cells={6: text}).wait().error
-    on_test_rows = f"{TREE}model = Tree(random_state=0).fit(X_test, y_test){SCORE}"
+    on_test_rows = f"{TREE}model = Tree(random_state=0).fit(scaler.transform(X), y){SCORE}"
     choosing = (
         f"{TREE}trees = [Tree(max_features=1, random_state=n).fit(X_train, y_train) for n in range(90)]\n"
         f"model = max(trees, key=lambda tree: tree.score(X_test, y_test)){SCORE}"
@@ -151,7 +150,7 @@ def test_an_unseeded_script_is_judged_by_fresh_fits_and_prints_the_holdouts_numb
     )
     (path := tmp_path / "circle.py").write_text(head + indent(body, "    "))
     study = hx.improve(path, lab=lab, repeats=3, agents=[])
-    [(line, text)] = study.cells.items()
+    line, text = max(study.cells.items())
     assert text == indent(model, "    ") + "\n" == "".join(path.read_text().splitlines(keepends=True)[line - 1 :])
     study.submit(cells={line: model.replace("max_features=1, max_depth=1", "random_state=0")}).wait()
     proposal = study.propose()
@@ -188,5 +187,5 @@ def test_in_a_notebook_the_saved_cells_above_are_studied(tmp_path, monkeypatch):
     notebook = nbformat.read(path, 4)
     nbclient.NotebookClient(notebook, kernel_name="python3", resources={"metadata": {"path": tmp_path}}).execute()
     outputs = notebook.cells[7].outputs
-    assert "dict_keys([6]) ()" in "".join(output.get("text", "") for output in outputs)
+    assert "dict_keys([3, 4, 5, 6]) ()" in "".join(output.get("text", "") for output in outputs)
     assert "application/vnd.jupyter.widget-view+json" in outputs[-1].data

@@ -53,6 +53,7 @@ _MERGED = {
     "lab.run_changes": "lab.source_change",
     "lab.tools.audit": "lab.tools.storage_admin",
     "lab.tools.disk_usage": "lab.tools.disk",
+    "plain_files.fitting": "plain_files.nodes",
     "runtime.agents.messenger": "runtime.agents.notifier",
     "runtime.interpreter_tuning": "runtime.thread",
     "runtime.journal.event_list": "runtime.journal.journal",

@@ -23,7 +23,7 @@ from zoneinfo import ZoneInfo
 import numpy as np
 
 from ...core.base.errors import SchemaError
-from ..scores.score import Score
+from ..scores.score import OrderedScore, Score
 from . import plain_pandas, plain_polars, plain_sparse
 from .plain_parts import NamedPart, NotPlain, Steps, checked, checked_zone, refusal, zones
 
@@ -271,6 +271,7 @@ _PARTS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
     datetime: lambda v: ("datetime", v.year, v.month, v.day, *_clock(v)),
     timedelta: lambda v: ("timedelta", v.days, v.seconds, v.microseconds),
     timezone: lambda v: ("timezone", *v.__getinitargs__()),
+    OrderedScore: lambda v: ("ordered score", *v.__getnewargs__()),
     Score: lambda v: ("score", *v.__getnewargs__()),
     np.str_: lambda v: ("numpy-str", str.__str__(v)),
     np.bytes_: lambda v: ("numpy-bytes", bytes(memoryview(v))),
@@ -294,6 +295,7 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     "timezone": timezone,
     "zone": lambda name: ZoneInfo(checked_zone(name)),
     "score": Score,
+    "ordered score": OrderedScore,
     "numpy-str": lambda text: np.str_(checked(text, str)),
     "numpy-bytes": lambda data: np.bytes_(checked(data, bytes)),
     "scalar": lambda array: checked(array, np.ndarray).reshape(())[()],

@@ -15,11 +15,13 @@ from numpy.typing import NDArray
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import LARGEST
 from ...core.runs.sandbox import MIN_DIFFERENCES, Measure
-from .score import Score
+from .score import OrderedScore, Score
 
 LARGEST_SCORE = 1e18  #: the journal takes numbers below 2**63, and a gain is the difference of two scores
 ROUNDING = 1e-12  #: a difference up to this share of the values is rounding noise
 ROUNDING_32 = 5e-7  #: the same for values that were computed as float32
+LONG_BLOCKS = 8
+MAX_CORRELATION = 0.4  #: of neighbouring blocks
 
 Values = Score | NDArray[np.float64]
 
@@ -53,7 +55,8 @@ def compared(before: Sequence[Values], after: Sequence[Values], confidence: floa
 
     differences = new.mean(axis=0) - old.mean(axis=0)
     change = float(differences.mean())
-    margin = _margin([differences, old.mean(axis=1), new.mean(axis=1)], confidence)
+    independent = _merge_blocks(differences) if isinstance(before[0], OrderedScore) else differences
+    margin = _margin([independent, old.mean(axis=1), new.mean(axis=1)], confidence)
     low, high = change - margin, change + margin
     if abs(change) <= rounding * np.abs(old).mean():  # noise that is the same in each row looks certain
         low, high = min(low, 0.0), max(high, 0.0)
@@ -83,6 +86,14 @@ def scale_of(*arrays: NDArray[np.float64]) -> float:
     """Return a power of 2 near the largest value. Dividing by it is exact, and keeps squares from overflowing."""
     largest = max(np.abs(array).max() for array in arrays)
     return float(np.ldexp(0.5, np.frexp(largest)[1]))
+
+
+def _merge_blocks(differences: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Return the means of longer blocks, which depend less on each other. If they still do, their spread is tripled."""
+    means = np.array([part.mean() for part in np.array_split(differences, min(LONG_BLOCKS, len(differences)))])
+    centred = differences - differences.mean()
+    is_correlated = centred[1:] @ centred[:-1] > MAX_CORRELATION * (centred @ centred)
+    return 3 * means if is_correlated else means
 
 
 def _rows(values: Values) -> NDArray[np.float64]:

@@ -28,7 +28,7 @@ from ...core.runs.metrics import Direction
 from ...core.runs.sandbox import Measure
 from ..metrics import LONGEST_NAME, VALUE, as_number, metrics_of
 from .comparison import LARGEST_SCORE, Values, noise_of, scale_of
-from .score import Score
+from .score import OrderedScore, Score
 
 MOST_METRICS = 30  #: other numbers that are kept beside a score
 LONGEST_WHY = 500  #: characters
@@ -267,7 +267,7 @@ def _validated(numbers: Any) -> Numbers:
     if isinstance(numbers, tuple) and len(numbers) == len(Numbers._fields):
         values, digest, others = numbers
         is_sequence = type(values) is np.ndarray and values.dtype == np.float64 and values.ndim == 1
-        is_score = is_sequence or type(values) in (float, Score)
+        is_score = is_sequence or type(values) in (float, Score, OrderedScore)
         if is_score and type(digest) is str and _DIGEST.fullmatch(digest) and _are_others(others):
             return Numbers(_finite(values, "the score"), digest, others)
     raise SchemaError(f"the score is malformed; {_FIX}")

@@ -29,6 +29,7 @@ from .score_rows import ScoredRows
 Metric = Callable[..., Any]
 
 MOST_PARTS, FEWEST_PARTS = 200, 20
+BLOCKS = 24  #: into which rows in the order of time are cut
 FEWEST_OF_A_CLASS = 6  #: the jackknife cannot tell how much fewer rows of a rare class vary
 ROW_BUDGET = 4_000_000  #: the metric reads about this many rows for all parts together, unless they are the fewest
 _SUFFIXES: dict[str, Direction] = {"_score": "max", "_loss": "min", "_error": "min"}
@@ -114,13 +115,30 @@ class Score(DirectedNumber):
         return float(self), self.metric, self.best, self.rows, self.groups, parts, self.why, fingerprints, self.digest
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Score, self.__getnewargs__()
+        return type(self), self.__getnewargs__()
 
     def __setattr__(self, name: str, value: Any) -> None:
         raise AttributeError("a Score cannot be changed; call hx.score again")
 
     def __delattr__(self, name: str) -> None:
         raise AttributeError("a Score cannot be changed; call hx.score again")
+
+
+class OrderedScore(Score):
+    """A score whose parts are blocks of rows that follow each other in time."""
+
+    __slots__ = ()
+
+
+def ordered_score(metric: Metric, labels: Any, predictions: Any, blocks: NDArray[Any], best: Direction) -> Score:
+    """Compute a metric on rows in the order of time. `blocks` numbers up to `BLOCKS` consecutive blocks."""
+    order = blocks.argsort(kind="stable")
+    blocks = blocks * _part_count(len(blocks), int(blocks.max()) + 1) // (blocks.max() + 1)  # one for each part
+    plain = score(metric, labels[order], predictions[order], groups=blocks[order], best=best)
+    value, name, best, rows, groups, _, *rest = plain.__getnewargs__()
+    parts = plain.parts[_part_of_units(groups)] if len(plain.parts) else plain.parts
+    result: Score = OrderedScore(value, name, best, rows, groups, parts.tobytes(), *rest)
+    return result
 
 
 def score(
@@ -246,6 +264,10 @@ def _part_count(rows: int, units: int) -> int:
     return min(units, MOST_PARTS, max(FEWEST_PARTS, ROW_BUDGET // rows))
 
 
+def _part_of_units(units: int) -> NDArray[np.intp]:
+    return mixed(np.arange(units)).argsort()
+
+
 def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float) -> NDArray[np.float64]:
     if rows.count == 1:
         raise _NoInterval("one row gives no interval; score more rows")
@@ -267,8 +289,7 @@ def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float) ->
             "use a metric that averages over rows, such as mean_absolute_error or mean_pinball_loss"
         )
     count = _part_count(rows.count, rows.unit_count)
-    shuffled = mixed(np.arange(rows.unit_count)).argsort()
-    part_of_row = (shuffled % count)[rows.units]
+    part_of_row = (_part_of_units(rows.unit_count) % count)[rows.units]
     with _quiet(), _without_validation():
         without = np.array([_value_of_some(metric, name, rows, part_of_row != part) for part in range(count)])
         changes = without - value  # exactly 0 where a part does not matter

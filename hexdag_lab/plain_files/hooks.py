@@ -1,0 +1,146 @@
+"""What her instrumented code calls. Without a listener, as in another thread or process, each hook changes nothing."""
+
+from __future__ import annotations
+
+import operator
+import sys
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from types import FrameType
+from typing import Any, NamedTuple
+
+NAME = "__hexdag__"  #: of this module among her globals
+Function = Callable[..., Any]
+RawSite = tuple[str, str, str, int, tuple[int, int], bool]
+
+
+class CallSite(NamedTuple):
+    """A call, a subscript or a formula in her code.
+
+    Attributes:
+        text: Its code.
+        outline: Its code without the models and the values that are made in its arguments, which may change.
+        file: What tracebacks call its cell, script or module.
+        line: Its first line.
+        end: The line and column at which it ends.
+        is_statement: Whether its value is unused.
+    """
+
+    text: str
+    outline: str
+    file: str
+    line: int
+    end: tuple[int, int]
+    is_statement: bool
+
+
+class CodeListener:
+    """Gets what her code does. This one only keeps the items of her loops."""
+
+    def __init__(self) -> None:
+        self.loop_items: dict[object, tuple[int, Any]] = {}
+
+    def wrap(self, site: RawSite, function: Function) -> Function:
+        """Return what is called in place of a function."""
+        return function
+
+    def select(self, site: RawSite, source: Any, key: Any) -> Any:
+        """Return the value of a subscript."""
+        return source[key]
+
+    def on_comparison(self, left: Any, right: Any) -> None:
+        """Get the sides of `<`, `<=`, `>` or `>=`."""
+
+    def on_formula(self, site: RawSite, metric: str, left: Any, right: Any) -> None:
+        """Get the operands of a formula that spells out a metric."""
+
+    def on_root(self, value: Any) -> None:
+        """Get a value whose square root is taken."""
+
+    def on_function(self, file: str, name: str) -> None:
+        """Get each function of hers that starts."""
+
+    def on_assignment(self, site: RawSite, names: tuple[str, ...], frame: FrameType) -> None:
+        """Get the variables that a statement has just set or changed."""
+
+
+class _Current(threading.local):
+    listener = CodeListener()
+
+
+_current = _Current()
+
+
+@contextmanager
+def listening(listener: CodeListener) -> Iterator[None]:
+    """Tell a listener what her code does in this thread."""
+    outer = _current.listener
+    _current.listener = listener
+    try:
+        yield
+    finally:
+        _current.listener = outer
+
+
+def call(site: RawSite, function: Function) -> Function:
+    """`f(x)` becomes `call(site, f)(x)`, so that most functions still have her frame as their caller."""
+    return _current.listener.wrap(site, function)
+
+
+class Selecting:
+    """`table[key]` becomes `Selecting(site, table)[key]`."""
+
+    __slots__ = ("_site", "_source")
+
+    def __init__(self, site: RawSite, source: Any) -> None:
+        self._site = site
+        self._source = source
+
+    def __getitem__(self, key: Any) -> Any:
+        if type(key) in (int, str):
+            return self._source[key]
+        return _current.listener.select(self._site, self._source, key)
+
+
+def compare(operation: str, left: Any, right: Any) -> Any:
+    """`a < b` becomes `compare("lt", a, b)`."""
+    _current.listener.on_comparison(left, right)
+    return getattr(operator, operation)(left, right)
+
+
+def formula(site: RawSite, metric: str, operation: str, left: Any, right: Any) -> Any:
+    """`(y == p).mean()` becomes `formula(site, "accuracy_score", "eq", y, p).mean()`."""
+    result = getattr(operator, operation)(left, right)
+    # A column against a vector broadcasts to a square, which is another number than the metric.
+    if getattr(result, "ndim", 0) and result.shape[1:] in ((), (1,)):
+        _current.listener.on_formula(site, metric, left, right)
+    return result
+
+
+def root(value: Any) -> Any:
+    """`sqrt(x)` becomes `sqrt(root(x))`, and `x ** 0.5` likewise."""
+    _current.listener.on_root(value)
+    return value
+
+
+def loop(items: Iterable[Any]) -> Iterator[Any]:
+    """`for item in items` becomes `for item in loop(items)`."""
+    current = _current.listener.loop_items
+    token = object()
+    try:
+        for numbered in enumerate(items):
+            current[token] = numbered
+            yield numbered[1]
+    finally:
+        current.pop(token, None)
+
+
+def function_starts(file: str, name: str) -> None:
+    """The first statement of each function."""
+    _current.listener.on_function(file, name)
+
+
+def assigned(site: RawSite, names: tuple[str, ...]) -> None:
+    """Follows each assignment, while a leak is being traced."""
+    _current.listener.on_assignment(site, names, sys._getframe(1))

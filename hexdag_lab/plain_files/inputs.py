@@ -1,0 +1,78 @@
+"""The inputs of a file's run. Stores hold these records by name, as they hold those of `program`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from .labels import Array, RowNumbers
+from .program import DealtFit, Program, Start
+from .readers import ReadKey
+from .scorers import Scorer
+
+
+class TableView(NamedTuple):
+    """The read that gives her table, the training rows, and the columns that the unchanged code does not use."""
+
+    key: ReadKey | None
+    train: RowNumbers
+    unused: Sequence[str]
+    hidden: Sequence[str]
+
+
+class ProgramInput(NamedTuple):
+    """Her code and her data, once for all fits. The holdout's labels are hidden in it.
+
+    Attributes:
+        starts: The earliest start, and perhaps a quicker one at the split.
+    """
+
+    version: int
+    program: Program
+    starts: Sequence[Start]
+    scorer: Scorer
+    table: TableView
+
+
+class FitsInput(NamedTuple):
+    """Some fits, and what her unchanged code predicts in each.
+
+    Attributes:
+        start: The start of these fits, if that of the program lacks something.
+        files: The content of the files that the cells below the score read.
+    """
+
+    fits: Sequence[DealtFit]
+    predictions: Sequence[Array]
+    start: Start | None = None
+    files: Mapping[str, bytes] = {}
+
+
+class LabelsInput(NamedTuple):
+    """True labels, with the groups, or the blocks of time, that an interval keeps together."""
+
+    labels: Array
+    groups: Array | None
+    is_ordered: bool
+
+
+class LeaksInput(NamedTuple):
+    """What the checks of a proposal know in advance.
+
+    Attributes:
+        own_leak: Why no change of her file can be checked; else "".
+        too_short: Why the holdout cannot establish a gain; else "".
+        sources: The files, data sets and functions that can give the true labels.
+        unchanged: Her text of the code that may change.
+        loaded: The sources that her unchanged code opens.
+        hidden: The columns that tell the label.
+        compared: For each reshuffled fit, which of the holdout's predictions and which of its own must agree.
+    """
+
+    own_leak: str
+    too_short: str
+    sources: Sequence[str]
+    unchanged: str
+    loaded: Sequence[str]
+    hidden: Sequence[str]
+    compared: Sequence[tuple[Array, Array]]

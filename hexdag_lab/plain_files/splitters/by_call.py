@@ -1,0 +1,100 @@
+"""`train_test_split` of the rows themselves."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, NamedTuple, Self
+
+import numpy as np
+
+from ..deal import Deal
+from ..labels import Array, RowNumbers
+from ..trace import Division, Trace
+from .arrangement import Arrangement, Fold
+from .splitter import ScoredLabels, Splitter, all_labels, seed_caveats
+from .time_order import by_position
+
+TRAIN, TEST = 0, 1  #: the sides of a split
+
+
+class _Side(NamedTuple):
+    """A side of a split, and the labels of all rows that the split got."""
+
+    division: Division
+    side: int
+    labels: Array
+
+    @property
+    def rows(self) -> RowNumbers:
+        return self.division.pairs[0][self.side]
+
+
+@dataclass(kw_only=True)
+class CallSplitter(Splitter):
+    """Her test rows are the holdout.
+
+    Attributes:
+        second_side: If she splits the test rows again, the side of that split which is scored.
+    """
+
+    options: dict[str, Any]
+    second_side: int | None
+
+    @classmethod
+    def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
+        """Follow the labels up through her splits, to the one whose training rows train the model."""
+        sides = _lineage(trace, scored)[:2]
+        if len(sides) == 2 and sides[1].side == TRAIN:
+            sides.pop()
+        if not sides or sides[-1].side == TRAIN:
+            return None
+        division = sides[-1].division
+        train, test = division.pairs[0]
+        holdout = Fold(train, test)
+        second_side = None
+        if len(sides) == 2:
+            second_side = sides[0].side
+            holdout = Fold(train, test[sides[0].rows], test[sides[0].division.pairs[0][1 - second_side]])
+        tables = [*division.arrays, *division.nearby]
+        is_ordered = not division.options.get("shuffle", True)
+        return cls(
+            moment=division.moment,
+            last_statement=sides[0].division.moment.statement,
+            labels=sides[-1].labels,
+            tables=tables,
+            holdout=holdout,
+            arrangement=by_position(tables, holdout, division.rows) if is_ordered else Arrangement(),
+            caveats=seed_caveats(*(side.division for side in sides)),
+            options=division.options,
+            second_side=second_side,
+        )
+
+    def folds(self, count: int) -> list[Fold]:
+        """Return folds that have her share of validation rows."""
+        folds = super().folds(count)
+        if self.second_side is None or self.arrangement.is_ordered:
+            return folds
+        share = len(self.holdout.scored) / (len(self.holdout.scored) + len(self.holdout.validation))
+        return [Fold(fold.train, *np.split(fold.scored, [round(share * len(fold.scored))])) for fold in folds]
+
+    def deal(self, fold: Fold) -> Deal:
+        """Let the call give the fold's rows."""
+        held_out = np.concatenate([fold.validation, fold.scored])
+        cuts = {len(self.labels): (fold.train, held_out)}
+        if self.second_side is not None:
+            validation, scored = np.split(np.arange(len(held_out)), [len(fold.validation)])
+            cuts[len(held_out)] = (validation, scored) if self.second_side == TEST else (scored, validation)
+        return Deal(len(self.labels), fold.train, fold.scored, self.options, cuts)
+
+
+def _lineage(trace: Trace, scored: ScoredLabels) -> list[_Side]:
+    sides = []
+    labels = scored.labels
+    for division in trace.divisions_before(scored.moment, "call"):
+        for side in (TEST, TRAIN) if division.pairs else ():
+            whole = all_labels(division.arrays, division.pairs[0][side], labels)
+            if whole is not None:
+                sides.append(_Side(division, side, whole))
+                labels = whole
+                break
+    return sides

@@ -1,0 +1,187 @@
+"""Her own splitter: cross-validation by a call or a loop, or one pair of a splitter such as `GroupShuffleSplit`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import reduce
+from typing import Any, ClassVar, Self
+
+import numpy as np
+
+from ...core.base.errors import Refused
+from ..deal import Deal
+from ..labels import Array, RowNumbers, length
+from ..trace import Division, Trace
+from ..watching import Pair
+from .arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
+from .splitter import ScoredLabels, Splitter, all_labels, seed_caveats
+from .time_order import by_position, find_time
+
+MIN_BUNDLES, MAX_BUNDLES = 3, 5
+
+
+@dataclass(kw_only=True)
+class FoldsSplitter(Splitter):
+    """The last of her folds is the holdout. Her groups and her order survive, whatever her splitter is."""
+
+    is_cross_validation: ClassVar[bool] = True
+
+    options: dict[str, Any]
+    is_call: bool
+    her_folds: int
+    first_fold: RowNumbers
+    bundles: list[Fold]
+
+    @classmethod
+    def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
+        """Find a cross-validation's own score, a score in each turn of a loop, or one of out-of-fold predictions."""
+        last = scored.scores[-1]
+        if last.validation is not None:
+            return cls._of(last.validation, scored.labels, 1)
+        divisions = [*trace.divisions_before(scored.moment, "splitter")]
+        divisions += trace.divisions_before(scored.moment, "validation")[: last.predicted_rows == 0]
+        for division in sorted(divisions, key=lambda division: -division.moment.clock):
+            turns = len(division.pairs)
+            tables = _tables(trace, division)
+            if turns > 1 and last.predicted_rows != division.rows:
+                labels = all_labels(tables, np.arange(division.rows), scored.labels)
+                if labels is not None:
+                    return cls._of(division, labels, 1)
+            if 1 < turns <= len(scored.scores):
+                of_turns = [score.call.arguments[scored.position] for score in scored.scores[-turns:]]
+                rows = np.concatenate([test for _, test in division.pairs])
+                labels = all_labels(tables, rows, np.concatenate(of_turns))
+                if labels is not None:
+                    return cls._of(division, labels, turns)
+        return None
+
+    @classmethod
+    def _of(cls, division: Division, labels: Array, repeats: int) -> Self:
+        pairs = _separate(division.pairs)
+        if len(pairs) < MIN_BUNDLES:
+            text = f"`{division.moment.site.text}` has fewer than {MIN_BUNDLES} folds with separate test rows"
+            raise Refused(text, rule="folds", fix=f"use {_with_more_folds(division)}")
+        parts = np.array_split(np.arange(len(pairs)), min(MAX_BUNDLES, len(pairs)))
+        *bundles, holdout = (_bundle([pairs[number] for number in part]) for part in parts)
+        return cls(
+            moment=division.moment,
+            last_statement=division.moment.statement,
+            labels=labels,
+            tables=[*division.arrays, *division.nearby],
+            holdout=holdout,
+            arrangement=_arrangement(division, holdout),
+            repeats=repeats,
+            caveats=seed_caveats(division),
+            options=division.options,
+            is_call=division.kind == "validation",
+            her_folds=len(pairs),
+            first_fold=pairs[0][1],
+            bundles=bundles,
+        )
+
+    def folds(self, count: int) -> list[Fold]:
+        """Return her other folds, without the holdout's rows."""
+        latest_first = self.bundles[::-1][:count]
+        return [Fold(fold.train[~np.isin(fold.train, self.holdout.scored)], fold.scored) for fold in latest_first]
+
+    def deal(self, fold: Fold) -> Deal:
+        """Let her cross-validation have this fold alone."""
+        deal = Deal(len(self.labels), fold.train, fold.scored, self.options, her_fold=self.first_fold)
+        return deal._replace(is_validation=True) if self.is_call else deal._replace(pairs="once")
+
+    def describe(self, folds: int) -> str:
+        """Say in one line how she validates, and what a study makes of it."""
+        hers = f"{self.her_folds:,} folds{self.arrangement.qualifier}"
+        if self.her_folds > MAX_BUNDLES:
+            hers += f", in {MAX_BUNDLES} bundles"
+        return f"{hers}; experiments use {folds}, and the last ({len(self.holdout.scored):,} rows) decides, once"
+
+
+@dataclass(kw_only=True)
+class PairSplitter(Splitter):
+    """She takes one pair from a splitter, and its test rows are the holdout."""
+
+    options: dict[str, Any]
+
+    @classmethod
+    def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
+        """Find the pair whose test rows have the labels."""
+        for division in trace.divisions_before(scored.moment, "splitter"):
+            for train, test in reversed(division.pairs):
+                labels = all_labels(_tables(trace, division), test, scored.labels)
+                if labels is not None:
+                    return cls._of(division, labels, Fold(train, test))
+        return None
+
+    @classmethod
+    def _of(cls, division: Division, labels: Array, holdout: Fold) -> Self:
+        return cls(
+            moment=division.moment,
+            last_statement=division.moment.statement,
+            labels=labels,
+            tables=[*division.arrays, *division.nearby],
+            holdout=holdout,
+            arrangement=_arrangement(division, holdout),
+            caveats=seed_caveats(division),
+            options=division.options,
+        )
+
+    def deal(self, fold: Fold) -> Deal:
+        """Let each pair of her splitter be the fold."""
+        return Deal(len(self.labels), fold.train, fold.scored, self.options, pairs="each")
+
+
+def _tables(trace: Trace, division: Division) -> list[Any]:
+    """The labels need not be among a splitter's arguments."""
+    later = [selection for selection in trace.selections if selection.moment.clock > division.moment.clock]
+    of_sites = {selection.moment.site: selection.table for selection in reversed(later)}
+    return [
+        *division.arrays,
+        *(table for table in of_sites.values() if length(table) == division.rows),
+        *division.nearby,
+    ]
+
+
+def _separate(pairs: list[Pair]) -> list[Pair]:
+    """Return the pairs before the first that tests a row again, as a repeated cross-validation does."""
+    tested: set[int] = set()
+    for number, (_, test) in enumerate(pairs):
+        if not tested.isdisjoint(test):
+            return pairs[:number]
+        tested.update(test)
+    return pairs
+
+
+def _bundle(pairs: list[Pair]) -> Fold:
+    train = reduce(np.intersect1d, (train for train, _ in pairs))
+    return Fold(train, np.concatenate([test for _, test in pairs]))
+
+
+def _is_ordered(division: Division) -> bool:
+    return all(train.max() < test.min() for train, test in division.pairs)
+
+
+def _arrangement(division: Division, holdout: Fold) -> Arrangement:
+    tables = [*division.arrays, *division.nearby]
+    if division.groups is not None and "Group" in division.name and "Time" not in division.name:
+        return InGroups(str(getattr(division.groups, "name", None) or ""), division.groups)
+    if _is_ordered(division):
+        return by_position(tables, holdout, division.rows)
+    if "KFold" in division.name or "Shuffle" in division.name:
+        return Arrangement()
+    # A list of pairs, or a splitter of her own, says nothing of its rule.
+    orders = [find_time(tables, fold) for fold in (Fold(*division.pairs[0]), holdout)]
+    if orders[0] and orders[1]:
+        return orders[1]
+    if division.groups is not None and are_apart(division.groups, holdout):
+        return InGroups("", division.groups)
+    return find_groups(tables, holdout) or Arrangement()
+
+
+def _with_more_folds(division: Division) -> str:
+    """The advice keeps her groups and her order."""
+    if "Group" in division.name:
+        return "GroupKFold(5) with the same groups"
+    if "Shuffle" in division.name:
+        return "KFold(5, shuffle=True, random_state=0)"
+    return "5 folds of the same kind"

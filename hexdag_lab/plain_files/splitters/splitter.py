@@ -1,0 +1,98 @@
+"""`Splitter`: the rows of her holdout and of our folds, their groups, and how a run gets them."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, NamedTuple, Self
+
+from ...core.votes.caveat import Caveat
+from ..deal import Deal
+from ..labels import Array, RowNumbers, column_of, length, places_of, take
+from ..tables import ValuePath
+from ..trace import Division, Moment, SeenScore, Trace
+from .arrangement import Arrangement, Fold
+
+
+class ScoredLabels(NamedTuple):
+    """The calls of a metric at one place, which are several in a loop, and which argument may have the labels."""
+
+    scores: Sequence[SeenScore]
+    position: int
+
+    @property
+    def moment(self) -> Moment:
+        """That of the last call."""
+        return self.scores[-1].moment
+
+    @property
+    def labels(self) -> Array:
+        """Those of the last call."""
+        return self.scores[-1].call.arguments[self.position]
+
+
+@dataclass(kw_only=True)
+class Splitter(ABC):
+    """Her evaluation. It has the true labels, so only its `Deal`s reach an experiment.
+
+    Attributes:
+        moment: Where her code first divides the rows.
+        last_statement: The statement that does so last.
+        labels: Those of all rows that are divided.
+        tables: Her tables of these rows, those that she divides first.
+        holdout: The rows of the verdict.
+        arrangement: Whether the rows are independent, in groups or in the order of time.
+        repeats: How many calls of the metric make her score.
+    """
+
+    is_cross_validation: ClassVar[bool] = False
+
+    moment: Moment
+    last_statement: int
+    labels: Array
+    tables: list[Any]
+    holdout: Fold
+    arrangement: Arrangement
+    repeats: int = 1
+    caveats: list[Caveat] = field(default_factory=list)
+
+    @classmethod
+    @abstractmethod
+    def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
+        """Return the split that gave some labels; None if it is of another kind. Raises `Refused` if it is unfit."""
+
+    @abstractmethod
+    def deal(self, fold: Fold) -> Deal:
+        """Return what gives her code the rows of a fold, or of the holdout."""
+
+    def folds(self, count: int) -> list[Fold]:
+        """Return up to `count` folds of the training rows."""
+        return self.arrangement.folds(self.holdout, self.labels, count)
+
+    def given_rows(self) -> dict[ValuePath, RowNumbers]:
+        """Return the rows of those tables among what she reads that are a side of the split."""
+        return {}
+
+    def describe(self, folds: int) -> str:
+        """Say in one line how she validates, and what a study makes of it."""
+        return self.arrangement.describe(self.holdout, folds)
+
+
+def all_labels(tables: Iterable[Any], rows: RowNumbers, scored: Array) -> Array | None:
+    """Return the whole column of which some rows are the scored labels; None if no table has one."""
+    if len(rows) != len(scored):
+        return None
+    wholes = [table for table in tables if length(table) > rows.max()]
+    places = places_of([take(table, rows) for table in wholes], scored)
+    return column_of(wholes[places[0].array], places[0].column) if places else None
+
+
+def seed_caveats(*divisions: Division) -> list[Caveat]:
+    """Return a note if a split gives other rows in each of her runs."""
+    for division in divisions:
+        is_random = division.options.get("shuffle", division.kind == "call" or "Shuffle" in division.name)
+        if is_random and "random_state" not in division.options and "numpy" not in division.moment.generators.seeded:
+            text = "the split has no random_state, so your own runs will have other test rows and other scores"
+            return [Caveat("note", text)]
+    return []

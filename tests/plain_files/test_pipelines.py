@@ -1,0 +1,207 @@
+"""Everything between the table and the score may change, and no leak comes of it."""
+
+import pickle
+
+import numpy as np
+import pytest
+
+import hexdag_lab as hx
+from tests.plain_files.test_evaluations import FOLDS, GIVEN, GROUPS, NO_TABLE, SIDES
+from tests.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, her_score, prepare, visits, write_script
+from tests.worker.sandbox.confined import MARKS
+
+pytestmark = [pytest.mark.slow, *MARKS]
+
+
+@pytest.fixture(scope="module")
+def lab():
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        yield lab
+
+
+def open_study(lab, path, **options):
+    return hx.improve(path, lab=lab, agents=[], folds=1, **options)
+
+
+def edit(study, *changes):
+    """Submit the baseline with some texts replaced, wherever they stand."""
+    cells, files = dict(study.cells), dict(study.files)
+    for old, new in zip(changes[::2], changes[1::2], strict=True):
+        assert any(old in text for text in (*cells.values(), *files.values()))
+        cells = {key: text.replace(old, new) for key, text in cells.items()}
+        files = {key: text.replace(old, new) for key, text in files.items()}
+    return study.submit(cells=cells, files=files, base="baseline").wait()
+
+
+def why_unchecked(study, *changes):
+    experiment = edit(study, *changes)
+    assert experiment.error is None
+    proposal = study.propose(experiment)
+    evidence = proposal.evidence
+    proposal.withdraw()
+    study.extend(experiments=1).wait()
+    assert evidence.verdict == "unchecked"
+    return evidence.why
+
+
+def approve(study, *changes):
+    experiment = edit(study, *changes)
+    assert experiment.error is None
+    proposal = study.propose(experiment)
+    assert (proposal.evidence.verdict, proposal.evidence.why) == ("better", "")
+    proposal.vote("dana", "approve")
+    study.run.pull(study.plan.path)
+    return proposal.evidence
+
+
+STEPS = f"""from sklearn.linear_model import Ridge
+from sklearn.model_selection import train_test_split
+
+POWER = 1
+
+def gap(truth, guess):
+    return (abs(truth - guess) ** POWER).mean()
+
+def train(X, y):
+    {SPLIT}    {FIT}    return gap(y_test, model.predict(X_test))
+"""
+WITH_C = ("'b']", "'b', 'c']")
+
+
+def test_a_constant_and_a_module_change_together_but_rows_split_and_metric_stay(lab, tmp_path):
+    (tmp_path / "steps.py").write_text(STEPS)
+    table = visits()
+    table["tax"] = (table.cost / 5).round(1)
+    path = write_script(tmp_path, f"import steps\n{READ}{XY}score = steps.train(X, y)\n", table)
+    study = open_study(lab, path)
+    assert (list(study.cells), study.files) == ([8, 11, 12], {"steps.py": STEPS})
+    roles = {column.name: column.role for column in study.plan.columns}
+    assert [roles[name] for name in ("a", "c", "tax", "cost")] == ["used", "unused", "hidden", "label"]
+    assert "(450, 6)" in study.inspect("table.shape").text
+    refused = {
+        (XY, "df = df[df.a < 1]\n" + XY): "keep all rows",
+        (XY, "df = df.sort_values('a')\n" + XY): "in their order",
+        (XY, "import polars\npolars.read_csv('visits.csv')\n" + XY): "sandbox",
+        ("random_state=0", "random_state=1"): "the split may not change",
+        ("y_test", "truth"): "keep `gap(y_test, …)`",
+        (".mean()", ".min()"): "gap() may not change",
+        ("POWER = 1", "POWER = 2"): "gap is the metric",
+        ("POWER = 1", "import no_such"): "steps.py, line 4: ModuleNotFoundError",
+    }
+    for change, said in refused.items():
+        assert said in edit(study, *change).error
+    assert "uses tax, which tells the label" in why_unchecked(study, "'b']", "'b', 'tax']")
+    assert "test labels" in why_unchecked(study, XY, "df['a'] = df.groupby('patient').cost.transform('mean')\n" + XY)
+    evidence = approve(study, *WITH_C, "    X_train, X_test,", "    X = X.assign(a=X.a**2)\n    X_train, X_test,")
+    assert evidence.new_columns == ("c",)
+    assert her_score(path) == pytest.approx(evidence.holdout_after)
+
+
+def test_a_column_that_tells_the_label_can_be_allowed_and_what_is_stored_has_no_test_label(tmp_path):
+    table = visits()
+    table["tax"] = (table.cost / 5).round(1)
+    path = write_script(tmp_path, READ + XY + SPLIT + MODEL, table)
+    for allowed, same in (((), ["a"]), (("tax",), ["a", "tax"])):
+        plan, _, _, inputs = prepare(path, allow_columns=allowed)
+        assert ("--allow-column tax" in "".join(plan.notes)) == (not allowed)
+        [read] = inputs["program"].starts[0].reads.values()
+        stored, test = read.value.load(), inputs["test_rows"].fits[0].deal.scored
+        assert [name for name in ("a", "tax", "cost") if (stored[name] == table[name])[test].mean() > 0.5] == same
+        assert table.cost.to_numpy().tobytes() not in pickle.dumps([inputs[name] for name in ("program", "folds")])
+
+
+def test_an_experiment_that_changes_nothing_above_the_split_starts_there(lab, tmp_path):
+    slow = "import time\ndf['a'] = print('above') or time.sleep(0.2) or df.a\n"
+    path = write_script(tmp_path, READ + slow + XY + SPLIT + MODEL)
+    study = open_study(lab, path)
+    tree = ("Ridge()", "Tree(random_state=0)")
+    below, above = edit(study, *tree), edit(study, *tree, "df.a", "df.a * 1")
+    assert ("above" in below.output, "above" in above.output) == (False, True)
+    assert below.score == above.score
+    assert edit(study, FIT, "print(len(df))\n" + FIT).score == study.baseline.score
+
+
+def test_a_forecast_may_use_her_lags_but_not_those_of_tomorrow(lab, tmp_path):
+    lags = "def lagged(df):\n    return df.assign(b=df.cost.shift(1)).dropna()\ndf = lagged(df)\n"
+    path = write_script(tmp_path, f"{READ}{lags}train, test = df[:-240], df[-240:]\n{SIDES}{MODEL}")
+    study = open_study(lab, path)
+    assert (study.plan.table, study.plan.doubts) == ("lagged(df)", ())
+    assert "future" in why_unchecked(study, "train, test =", "df['a'] = df.b.shift(-1).fillna(0)\ntrain, test =")
+    evidence = approve(study, *WITH_C, "train, test =", "df['a'] **= 2\ntrain, test =")
+    assert "in this period" in str(evidence)
+    assert her_score(path) == pytest.approx(evidence.holdout_after)
+
+
+KINDS = {
+    "ids": (READ + XY + GROUPS["ids"], "X, y"),
+    "given": (GIVEN + SIDES + MODEL, "X_test, y_test"),
+    "a loop": (READ + XY + FOLDS["a loop"], "X, y"),
+    "no table": (NO_TABLE["a function"], "X, y"),
+}
+
+
+@pytest.mark.parametrize(("text", "scored"), KINDS.values(), ids=KINDS)
+def test_each_kind_of_split_reaches_a_pull_but_not_by_fitting_on_the_scored_rows(lab, tmp_path, text, scored):
+    path = write_script(tmp_path, text, visits().drop(columns="day").assign(cost=lambda rows: rows.a**2 + rows.b))
+    study = open_study(lab, path)
+    assert "test labels" in why_unchecked(study, "fit(X_train, y_train)", f"fit({scored})")
+    evidence = approve(study, "Ridge()", "Tree(random_state=0)")
+    path.write_text(path.read_text().replace("np.mean(errors)", "errors[-1]"))
+    assert her_score(path) == pytest.approx(evidence.holdout_after)
+
+
+def test_the_model_of_a_cross_validation_may_change_but_not_its_folds(lab, tmp_path):
+    path = write_script(tmp_path, READ + XY + GROUPS["a call"])
+    study = open_study(lab, path)
+    assert "the split may not change" in edit(study, "GroupKFold(5)", "KFold(5)").error
+    assert "other rows" in why_unchecked(study, *WITH_C, "df.patient", "df.index")
+    evidence = approve(study, *WITH_C, "Ridge()", "Tree(random_state=0)")
+    assert evidence.groups == 30
+    path.write_text(path.read_text().replace(".mean()", "[-1]"))
+    assert her_score(path) == pytest.approx(evidence.holdout_after)
+
+
+BY_TIME = SPLIT.replace("random_state=0", "shuffle=False")
+ENCODING = "df['a'] = df.groupby('patient').cost.transform('mean')\n"
+LEAKS = {
+    "an encoding": (ENCODING + XY + SPLIT, 10),
+    "in a function": (f"def encode(df):\n    {ENCODING}    return df\ndf = encode(df)\n{XY}{SPLIT}", 11),
+    "an imputation": ("df['high'] = df.cost > 1\ndf.loc[df.high & (df.c > 0), 'a'] = 9\n" + XY + SPLIT, 11),
+    "a selection": (
+        "from sklearn.feature_selection import SelectKBest, f_regression\ny = df.cost\n"
+        "X = SelectKBest(f_regression, k=20).fit_transform(np.sin(np.outer(df.patient, range(1, 200))), y)\n" + SPLIT,
+        12,
+    ),
+    "resampling": ("df = df.sample(900, replace=True, random_state=0)\n" + XY + SPLIT, 10),
+    "a mean with today": (
+        "df['b'] = df.cost.shift(1).fillna(0)\ndf['a'] = df.cost.rolling(3, min_periods=1).mean()\n" + XY + BY_TIME,
+        11,
+    ),
+}
+
+
+@pytest.mark.parametrize(("text", "line"), LEAKS.values(), ids=LEAKS)
+def test_her_own_leak_is_named_and_the_study_starts_at_the_split(tmp_path, text, line):
+    plan, _, _, inputs = prepare(write_script(tmp_path, READ + text + MODEL), folds=1)
+    [leak] = [caveat for caveat in plan.caveats if caveat.kind == "leak"]
+    assert f": line {line} (" in leak.text
+    assert ("roughly" in leak.text) == ("sample" not in text)
+    assert (plan.table, inputs["leaks"].own_leak) == ("", str(leak))
+
+
+def test_her_leak_leaves_the_verdict_unchecked_until_she_moves_it_below_the_split(lab, tmp_path):
+    study = open_study(lab, write_script(tmp_path, READ + ENCODING + XY + SPLIT + MODEL))
+    assert "line 10" in "".join(study.warnings)
+    assert "Move that step below the split" in why_unchecked(study, "Ridge()", "Ridge(9)")
+    moved = (
+        "df['a'] = df.patient.map(y_train.groupby(df.patient).mean()).fillna(0)\n"
+    moved += "X_train['a'] = X_test['a'] = df.a\n"
+    )
+    assert prepare(write_script(tmp_path, READ + XY + SPLIT + moved + FIT + SCORE), folds=1).plan.doubts == ()
+
+
+def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
+    table = visits()
+    table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]
+    [caveat] = prepare(write_script(tmp_path, READ + XY + SPLIT + MODEL, table), folds=1).plan.caveats
+    assert (caveat.kind, "The same patient is on both sides" in caveat.text) == ("doubt", True)
