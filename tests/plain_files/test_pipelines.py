@@ -195,7 +195,7 @@ def test_her_leak_leaves_the_verdict_unchecked_until_she_moves_it_below_the_spli
     assert "Move that step below the split" in why_unchecked(study, "Ridge()", "Ridge(9)")
     moved = (
         "df['a'] = df.patient.map(y_train.groupby(df.patient).mean()).fillna(0)\n"
-    moved += "X_train['a'] = X_test['a'] = df.a\n"
+        "X_train['a'] = X_test['a'] = df.a\n"
     )
     assert prepare(write_script(tmp_path, READ + XY + SPLIT + moved + FIT + SCORE), folds=1).plan.doubts == ()
 
