@@ -45,6 +45,7 @@ class Dealer(CodeFollower):
     Attributes:
         dealt_at: The time at which her code has first got the rows; None until then.
         other_options: Those of a split of all rows that is not hers.
+        times_read: How often each read was asked for, unless it has found a file of this run.
         loaded: The names of the files that readers were asked for, apart from the recorded reads.
     """
 
@@ -62,7 +63,7 @@ class Dealer(CodeFollower):
         self.loaded: set[str] = set()
         self._deal = fit.deal
         self._patches = fit.patches.get(start.statement, ())
-        self._times_read = Counter[ReadKey]()
+        self.times_read = Counter[ReadKey]()
         self._own_reads = {key.function: read for key, read in start.reads.items() if read.is_own}
 
     def library_handler(self, module: str, name: str) -> Function | None:
@@ -108,15 +109,15 @@ class Dealer(CodeFollower):
         if read is not None and read.is_generated:
             with suppress(OSError, EOFError):  # a shell line has made it, or code above the start
                 return call.run()
-        self._times_read[key] += 1
-        if read is not None and self._times_read[key] <= read.times:
+        self.times_read[key] += 1
+        if read is not None and self.times_read[key] <= read.times:
             return self._replay(key)
         self.loaded.add(PurePath(path_of(source_of_call(call.args, call.keywords))).name)
         try:
             return call.run()
         except OSError as error:
             for other, read in self.start.reads.items():
-                if other.function == key.function and not self._times_read[other]:
+                if other.function == key.function and not self.times_read[other]:
                     raise SchemaError(f"the data is read only as recorded; keep `{read.text}`") from error
             raise
 
@@ -160,7 +161,8 @@ class Dealer(CodeFollower):
         file = call.receiver if is_method else call.argument(0, "file")
         mode = str(call.argument(0 if is_method else 1, "mode") or "r")
         name = PurePath(path_of(file)).name
-        reads = [read for read in self.start.reads.values() if name and read.opened == name]
+        waiting = (read for key, read in self.start.reads.items() if self.times_read[key] < read.times)
+        reads = [read for read in waiting if name and read.opened == name]
         if not reads or "r" not in mode:
             return call.run()
         if reads[0].is_generated:

@@ -20,10 +20,11 @@ from .namespace import PickledValue, freeze_namespace, is_helper, reached, witho
 from .private_copy import PrivateCopy
 from .program import ARGUMENTS, NAMES, VARIABLES, ColumnPatch, RecordedRead, Start
 from .readers import ReadKey
-from .tables import digest_tables, member_at, tables_in, with_member, write_column
+from .tables import digest_tables, has_opaque_rows, member_at, tables_in, with_member, write_column
 from .trace import SeenResult
 
 MAX_OWN_TABLES = 3
+MIN_OPAQUE_ROWS = 20
 
 
 class LabelOpening(NamedTuple):
@@ -129,7 +130,10 @@ class Openings:
         return read._replace(value=PickledValue.of(value))
 
     def _with_table(self, start: Start, candidates: list[SeenResult]) -> LabelOpening | None:
-        tables = _tables_of(start.reads)
+        rows = max(MIN_OPAQUE_ROWS, len(self._splitter.holdout.scored))
+        reads = {key: read for key, read in start.reads.items() if not has_opaque_rows(read.value.view(), rows)}
+        start = start._replace(reads=reads)
+        tables = _tables_of(reads)
         layout = self.finder.locate(tables, may_be_computed=True)
         keys = {hidden.path[0] for hidden in layout.columns if hidden.rows is not None}
         table = next((result for result in candidates if result.key in keys), None)

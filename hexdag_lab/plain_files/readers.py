@@ -67,7 +67,7 @@ def is_reader(package: str, name: str) -> bool:
 
 def read_key(function: Any, args: tuple[Any, ...], keywords: Mapping[str, Any], roots: Sequence[str]) -> ReadKey:
     """Return the key of a call. Below the `roots` are twins of her folders, whose paths count as the originals."""
-    arguments = [getattr(function, "__self__", None), args, sorted(keywords.items())]
+    arguments = [function.__module__, getattr(function, "__self__", None), args, sorted(keywords.items())]
     text = repr(_plain(arguments, roots))
     return ReadKey(function.__qualname__, sha256(text.encode(errors="replace")).hexdigest()[:32])
 

@@ -60,6 +60,7 @@ class Recorder(CodeFollower):
         self._root = root
         self._before_split = before_split
         self._writer_of = writer_of
+        self._database_writer: int | None = None
         self._clock = 0
         self._visits = Counter[object]()
         self._room = MAX_OWN_RESULT_BYTES
@@ -90,6 +91,8 @@ class Recorder(CodeFollower):
         """Return the method for a library's function; None if it needs none."""
         if name in _SAVES:
             return self._on_save
+        if name in ("to_sql", "write_database", "executemany"):
+            return self._on_database_write
         if name in ("isin", "in1d"):
             return self._on_lookup
         if name in ("fit_resample", "resample", "sample"):
@@ -112,7 +115,9 @@ class Recorder(CodeFollower):
         with suppress(Exception):  # it cannot be pickled, so later runs start below it
             seen = SeenResult(key, self._now(), self._clock, PickledValue.of(result), False, path_of(source))
             is_opened = isinstance(source, io.IOBase)
-            self.trace.results.append(seen._replace(is_opened=is_opened, written_by=self._writer_of(seen.source)))
+            is_query = key.function.startswith(("read_sql", "read_database"))
+            writer = self._database_writer if is_query else self._writer_of(seen.source)
+            self.trace.results.append(seen._replace(is_opened=is_opened, written_by=writer))
         return result
 
     def on_own_function(self, call: OwnerCall) -> Any:
@@ -132,6 +137,10 @@ class Recorder(CodeFollower):
                 self._room -= value.size
                 self.trace.results.append(SeenResult(key, self._now(), began, value, True))
         return result
+
+    def _on_database_write(self, call: OwnerCall) -> Any:
+        self._database_writer = self.statement
+        return call.run()
 
     def _on_resampling(self, call: OwnerCall) -> Any:
         result = call.run()

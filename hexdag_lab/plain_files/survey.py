@@ -18,6 +18,7 @@ from .own_leaks import LabelDependence, is_only_lags, name_leak, resampling_leak
 from .program import ARGUMENTS, NAMES, VARIABLES
 from .replay import Predicted
 from .tables import tables_in
+from .trace import SeenResult
 
 
 class SurveyResult(NamedTuple):
@@ -58,7 +59,7 @@ class Survey:
             run = self.verify(candidate)
             if run is None:
                 continue
-            opening = candidate._replace(start=run.start)
+            opening = candidate._replace(start=run.start, table=self._table_of(candidate, run))
             exposure = self.exposure(opening, run)
             if not exposure:
                 return self._result(opening, run, [])
@@ -67,6 +68,15 @@ class Survey:
         if exposed is None:
             raise self._refusal()
         return self._result(*exposed)
+
+    def _table_of(self, opening: LabelOpening, run: BaselineRun) -> SeenResult | None:
+        """If her table passes through a shell line or a database, no change above that would reach the model."""
+        generated = (result for result in self._first.results[::-1] if result.written_by is not None)
+        with_rows = {path[0] for path in opening.layout.rows}
+        replayed = (result for result in generated if run.times_read[result.key] and result.key in with_rows)
+        if opening.table is None or opening.table.is_own:
+            return opening.table
+        return next(replayed, opening.table)
 
     def _candidates(self) -> Iterator[LabelOpening]:
         yield from self._openings.at_readers()

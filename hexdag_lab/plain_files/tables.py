@@ -12,19 +12,33 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from ..core.dag.code.own_code import package_of
 from .labels import Array, RowNumbers, length, take
 
 MAX_DEPTH = 4  #: of the containers and objects in which tables are looked for
 MAX_MEMBERS = 100
 MIN_LIST_ROWS = 10  #: a shorter list is a setting
 ValuePath = tuple[Any, ...]
+_LIBRARIES = ("pandas", "polars", "scipy", "torch")
 
 
 def is_table(value: Any) -> bool:
     """Return whether a value has rows."""
     if isinstance(value, list):
         return len(value) >= MIN_LIST_ROWS and isinstance(value[0], str | int | float | np.generic)
-    return hasattr(type(value), "shape") and not isinstance(value, pd.Index) and length(value) > 1
+    if not hasattr(type(value), "shape") or isinstance(value, pd.Index):
+        return False
+    if isinstance(value, np.ndarray):
+        return value.dtype.names is None and length(value) > 1
+    return any(package_of(kind.__module__) in _LIBRARIES for kind in type(value).__mro__) and length(value) > 1
+
+
+def has_opaque_rows(value: Any, rows: int, depth: int = MAX_DEPTH) -> bool:
+    """Return whether a value holds as many rows in a form in which we cannot hide labels, such as a list of dicts."""
+    if is_table(value) or isinstance(value, pd.Index) or not depth:
+        return False
+    members = list(_members(value).values())[:MAX_MEMBERS]
+    return length(value) >= rows or any(has_opaque_rows(member, rows, depth - 1) for member in members)
 
 
 def tables_in(value: Any, path: ValuePath = ()) -> Iterator[tuple[ValuePath, Any]]:

@@ -194,10 +194,22 @@ def test_her_leak_leaves_the_verdict_unchecked_until_she_moves_it_below_the_spli
     assert "line 10" in "".join(study.warnings)
     assert "Move that step below the split" in why_unchecked(study, "Ridge()", "Ridge(9)")
     moved = (
-        "df['a'] = df.patient.map(y_train.groupby(df.patient).mean()).fillna(0)\n"
-        "X_train['a'] = X_test['a'] = df.a\n"
+        "df['a'] = df.patient.map(y_train.groupby(df.patient).mean()).fillna(0)\nX_train['a'] = X_test['a'] = df.a\n"
     )
     assert prepare(write_script(tmp_path, READ + XY + SPLIT + moved + FIT + SCORE), folds=1).plan.doubts == ()
+
+
+def test_code_above_a_database_that_she_fills_may_not_change_since_its_query_is_replayed(tmp_path):
+    fill = "import sqlite3\ndf['a'] *= 2\ndf.to_sql('t', sqlite3.connect('new.db'))\n"
+    query = "df = pd.read_sql('select * from t', sqlite3.connect('new.db'))\n"
+    plan, texts, _, _ = prepare(write_script(tmp_path, READ + fill + query + XY + SPLIT + MODEL), folds=1)
+    assert (plan.table[:11], list(texts)) == ("pd.read_sql", [8, 14, 16])
+
+
+def test_a_read_whose_labels_cannot_be_hidden_is_not_replayed(tmp_path):
+    arrow = "import pyarrow.csv\nraw = pyarrow.csv.read_csv('visits.csv')\n"
+    [start] = prepare(write_script(tmp_path, arrow + READ + XY + SPLIT + MODEL), folds=1).inputs["program"].starts[:1]
+    assert [read.text for read in start.reads.values()] == ["pd.read_csv('visits.csv')"]
 
 
 def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
