@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import repeat
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -79,9 +80,9 @@ class ColumnSurvey:
             if len(at) < 2:
                 continue
             order = positions.argsort()
-            for number, name in enumerate(column_names(table)):
+            dtypes = table.dtypes if hasattr(table, "columns") else repeat(getattr(table, "dtype", ""))
+            for number, (name, dtype) in enumerate(zip(column_names(table), dtypes, strict=False)):
                 if name not in columns:
-                    dtype = list(table.dtypes)[number] if hasattr(table, "dtypes") else table.dtype
                     values = pd.Series(read_column(table, number)[at[order]], name=name)
                     columns[name] = _Column(str(dtype), values, sample[positions[order]])
         return columns

@@ -81,11 +81,25 @@ class Dealer(CodeFollower):
         for path, column, values in self._patches:
             if path[0] == root:
                 write_column(member_at(value, path[1:]), column, values)
-        if self.fit.shuffled or self.fit.future is not None:
-            for path, rows in self.start.rows.items():
-                if path[0] == root:
-                    self._disturb(member_at(value, path[1:]), rows)
+        for path, rows in self.start.rows.items():
+            if path[0] == root and self.fit.order is not None:
+                self._reorder(member_at(value, path[1:]), rows, self.fit.order)
+            elif path[0] == root and (self.fit.shuffled or self.fit.future is not None):
+                self._disturb(member_at(value, path[1:]), rows)
         return value
+
+    def _reorder(self, table: Any, rows: RowNumbers, order: RowNumbers) -> None:
+        scored = self._deal.scored
+        if not np.isin(scored, rows).any():
+            return
+        matched = np.flatnonzero(rows >= 0)
+        places = pd.Series(matched, rows[matched])[scored].to_numpy()
+        moved = np.arange(len(rows))
+        moved[places] = places[order]
+        for column in range(len(column_names(table))) or [None]:
+            write_column(table, column, read_column(table, column)[moved])
+        if hasattr(table, "iloc") and (table.index.name or table.index.dtype.kind != "i"):  # it holds data
+            table.index = table.index[moved]
 
     def _disturb(self, table: Any, rows: RowNumbers) -> None:
         for column, name in enumerate(column_names(table)):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout
+from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout, suppress
 from typing import Any
 
 import numpy as np
@@ -13,7 +13,8 @@ import pandas as pd
 
 from ..core.base.errors import SchemaError
 from .inputs import FitsInput, ProgramInput
-from .labels import take
+from .labels import Array, take
+from .leak_checks import agree
 from .private_files import private_files
 from .probes import ColumnProbe, Inspection
 from .program import VERSION, DealtFit, Start
@@ -75,7 +76,22 @@ class FileExperiment:
         with silence():
             fits = [self._predict(start, fit) for fit in rows.fits]
             new_columns = self._new_columns(start, rows.fits[0], fits[0].fit_number)
-        return {"predictions": [fit.predictions for fit in fits], "loaded": sorted(self._loaded), "new": new_columns}
+            reordered = self._predict_reordered(start, rows, fits[0].predictions)
+        predictions = [fit.predictions for fit in fits]
+        return {"predictions": predictions, "loaded": sorted(self._loaded), "new": new_columns, "reordered": reordered}
+
+    def _predict_reordered(self, start: Start, rows: FitsInput, in_place: Array) -> list[Array]:
+        """Return what her code and the changed code predict if the test rows change places; nothing if the same."""
+        if rows.order is None:
+            return []
+        fit = rows.fits[0]._replace(order=rows.order, labels=rows.fits[0].labels[rows.order])
+        back = rows.order.argsort()
+        with suppress(Exception):  # her code sorts the rows, or they come from several files
+            changed = self._predict(start, fit).predictions[back]
+            if not agree(in_place, [changed]):
+                hers = Replay(self._program, self._program.edit({}, {}), start, fit, self._root).predict()
+                return [hers.predictions[back], changed]
+        return []
 
     def _new_columns(self, start: Start, fit: DealtFit, fit_number: int | None) -> list[str]:
         columns = [*self._given.table.unused, *self._given.table.hidden]

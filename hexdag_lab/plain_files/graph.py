@@ -31,7 +31,8 @@ from .child import Sender, cell_process
 from .experiment import FileExperiment, Result
 from .inputs import FitsInput, LabelsInput, LeaksInput, ProgramInput
 from .isolation import Isolation, isolate
-from .leak_checks import USES_FUTURE, USES_LABELS, agree, source_leak
+from .labels import Array
+from .leak_checks import USES_FUTURE, USES_LABELS, USES_ORDER, agree, source_leak
 from .scorers import Scorer
 
 # The result of the checks has to fit into an event.
@@ -120,7 +121,17 @@ def _leak(cells: Result, predicted: Any, again: Result, whole: Result, leaks: Le
             return USES_FUTURE
     if not agree(predicted, whole["predictions"]):
         return USES_LABELS
+    if again.get("reordered"):
+        gain = _gain(leaks, leaks.predictions, predicted)
+        if gain > 0 and _gain(leaks, *again["reordered"]) < gain / 2:
+            return USES_ORDER
     return str(whole.get("blocker", ""))
+
+
+def _gain(leaks: LeaksInput, before: Array, after: Array) -> float:
+    metric = leaks.scorer.load()
+    change = metric(leaks.labels, after) - metric(leaks.labels, before)
+    return change if leaks.scorer.best == "max" else -change
 
 
 def _text_of(cells: Result) -> str:

@@ -40,12 +40,14 @@ class FitsInput(NamedTuple):
     Attributes:
         start: The start of these fits, if that of the program lacks something.
         files: The content of the files that the cells below the score read.
+        order: Another order of the scored rows, on which no gain may depend; None if their order has a meaning.
     """
 
     fits: Sequence[DealtFit]
     predictions: Sequence[Array]
     start: Start | None = None
     files: Mapping[str, bytes] = {}
+    order: RowNumbers | None = None
 
 
 class LabelsInput(NamedTuple):
@@ -67,6 +69,8 @@ class LeaksInput(NamedTuple):
         loaded: The sources that her unchanged code opens.
         hidden: The columns that tell the label.
         compared: For each reshuffled fit, which of the holdout's predictions and which of its own must agree.
+        labels: The true labels of the holdout.
+        predictions: What her unchanged code predicts for it.
     """
 
     own_leak: str
@@ -76,3 +80,6 @@ class LeaksInput(NamedTuple):
     loaded: Sequence[str]
     hidden: Sequence[str]
     compared: Sequence[tuple[Array, Array]]
+    scorer: Scorer
+    labels: Array
+    predictions: Array

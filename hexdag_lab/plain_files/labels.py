@@ -21,6 +21,7 @@ RowNumbers = NDArray[np.intp]
 FIRST_ROWS = 200  #: are compared first, because nearly all columns differ there
 DEPTH = 4  #: of the containers and objects in which labels are looked for
 MOST_MEMBERS = 100
+MIN_WIDE_COLUMNS = 20
 THREAD_TOLERANCE = 1e-4  #: the share by which predictions can differ with the number of threads
 
 
@@ -107,7 +108,29 @@ def columns_like(value: Any, labels: Array) -> list[int | None]:
     """Return the columns of a value that are these labels; None stands for the whole value."""
     if length(value) != len(labels):
         return []
-    return [column for column in _columns(value, labels) if _is_like(value, column, labels)]
+    unlike = _surely_unlike(value, labels)
+    return [column for column in _columns(value, labels) if column not in unlike and _is_like(value, column, labels)]
+
+
+def _surely_unlike(value: Any, labels: Array) -> set[int]:
+    """Rule out most columns of a wide table at once: labels repeat together, and numbers also rise or fall."""
+    shape = getattr(value, "shape", ())
+    if len(shape) != 2 or shape[1] < MIN_WIDE_COLUMNS or not (hasattr(value, "iloc") or isinstance(value, np.ndarray)):
+        return set()
+    dtypes = getattr(value, "dtypes", None)
+    kinds = [value.dtype.kind] * shape[1] if dtypes is None else [dtype.kind for dtype in dtypes]
+    numeric = np.flatnonzero([kind in "biuf" for kind in kinds])
+    codes = codes_of(labels[:FIRST_ROWS])
+    order = codes.argsort()
+    part = getattr(value, "iloc", value)[: len(codes), numeric]
+    numbers = part.to_numpy(float, na_value=np.nan) if hasattr(part, "iloc") else part.astype(float)
+    with np.errstate(invalid="ignore"):
+        steps = np.diff(numbers[order], axis=0)
+    is_tie = np.diff(codes[order]) == 0
+    is_unlike = ((np.abs(steps) > 0) == is_tie[:, None]).mean(axis=0) > 0.05
+    if is_tie.mean() < 0.4:
+        is_unlike |= (steps[~is_tie] > 0).any(axis=0) & (steps[~is_tie] < 0).any(axis=0)
+    return set(numeric[is_unlike].tolist())
 
 
 def _columns(value: Any, labels: Array) -> list[int | None]:

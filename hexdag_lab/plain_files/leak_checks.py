@@ -14,6 +14,10 @@ USES_FUTURE = (
     "The predictions for the first test rows change with the later rows, so the changed code looks into the future. "
     "Let each forecast use only its own row and earlier ones."
 )
+USES_ORDER = (
+    "Most of the gain is lost if the test rows change places, so the changed code uses the row number or the order of "
+    "the rows, which a new row does not have. Use the column by which the table is sorted."
+)
 
 
 def source_leak(sources: Iterable[str], loaded: Collection[str], text: str, unchanged: str) -> str:

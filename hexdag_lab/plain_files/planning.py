@@ -159,6 +159,10 @@ class Planner:
         rows = len(splitter.holdout.scored)
         if rows < FEW_TEST_ROWS and not splitter.arrangement.is_ordered:
             yield Caveat("doubt", f"Only {rows} test rows decide, so expect an unclear verdict", "use more rows")
+        groups = splitter.arrangement.groups(splitter.holdout.scored)
+        if groups is not None and not splitter.arrangement.is_ordered and len(set(groups)) == rows:
+            text = "Each group has only one row, so the split keeps nothing together"
+            yield Caveat("doubt", text, "if rows belong together, group them by the column that says so")
         if self._duplicates:
             text = (
                 f"The training rows have duplicates of {self._duplicates:,} of the {rows:,} test rows, so a model that "

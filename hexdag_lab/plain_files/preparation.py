@@ -154,7 +154,7 @@ class Preparation:
             "program": ProgramInput(VERSION, program, starts, self._first.scorers[0], self._table_view()),
             "folds": folds,
             "test_rows": FitsInput([test], predictions),
-            "reshuffled_rows": FitsInput(reshuffled, [self._part_of(predictions[0], fit) for fit in reshuffled]),
+            "reshuffled_rows": FitsInput(reshuffled, list(map(self._her_predictions, reshuffled)), order=self._order()),
             "true_rows": true_rows,
             "fold_labels": fold_labels,
             "true_labels": LabelsInput(chosen.truth, groups, self.plan.is_ordered),
@@ -257,8 +257,13 @@ class Preparation:
                 self.plan = replace(self.plan, caveats=(*self.plan.caveats, caveat))
                 return
 
-    def _part_of(self, predictions: Array, fit: DealtFit) -> Array:
-        return predictions[np.isin(self._holdout.scored, fit.deal.scored)]
+    def _order(self) -> RowNumbers | None:
+        if self._splitter.arrangement.qualifier or self._opening.table is None:
+            return None
+        return np.random.Generator(np.random.PCG64(0)).permutation(len(self._holdout.scored))
+
+    def _her_predictions(self, fit: DealtFit) -> Array:
+        return self._chosen.predicted.predictions[np.isin(self._holdout.scored, fit.deal.scored)]
 
     def _true_rows(self) -> FitsInput:
         """Return the input of the run that skips nothing, and has the true labels."""
@@ -301,6 +306,9 @@ class Preparation:
             loaded=sorted(self._chosen.run.loaded),
             hidden=self._columns.hidden,
             compared=compared,
+            scorer=first.scorers[0],
+            labels=self._chosen.truth,
+            predictions=self._chosen.predicted.predictions,
         )
 
     def _describe_variables(self, start: Start, fit: DealtFit) -> Iterator[tuple[str, str]]:

@@ -211,6 +211,7 @@ class DealtFit(NamedTuple):
         patches: By the statement of a start, its labels in this fit.
         shuffled: The columns that are shuffled among the training rows, to see whether they matter.
         future: The rows whose numbers are put in another order, because no prediction may depend on them.
+        order: If the scored rows change places, which of them stands in each place.
     """
 
     deal: Deal
@@ -218,6 +219,7 @@ class DealtFit(NamedTuple):
     patches: Mapping[int, Sequence[ColumnPatch]]
     shuffled: frozenset[str] = frozenset()
     future: RowNumbers | None = None
+    order: RowNumbers | None = None
 
 
 def statement_keys(statements: Sequence[CellStatement]) -> list[tuple[str, int]]:

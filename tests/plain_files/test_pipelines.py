@@ -212,6 +212,44 @@ def test_a_read_whose_labels_cannot_be_hidden_is_not_replayed(tmp_path):
     assert [read.text for read in start.reads.values()] == ["pd.read_csv('visits.csv')"]
 
 
+def test_the_row_number_of_a_sorted_table_is_no_gain_but_codes_in_the_order_of_the_rows_do_no_harm(lab, tmp_path):
+    study = open_study(lab, write_script(tmp_path, READ + XY + SPLIT + MODEL, visits().sort_values("cost")))
+    assert "row number" in why_unchecked(study, XY, "df['a'] = df.index\n" + XY)
+    approve(study, "'b']", "'b', 'c', 'code']", XY, "df['code'] = pd.factorize(df.patient)[0] % 3\n" + XY)
+
+
+def test_she_can_let_only_a_module_change(lab, tmp_path):
+    (tmp_path / "steps.py").write_text(STEPS)
+    path = write_script(tmp_path, f"import steps\n{READ}{XY}score = steps.train(X, y)\n")
+    study = open_study(lab, path, may_change=["steps.py"])
+    assert (study.cells, list(study.files)) == ({}, ["steps.py"])
+    evidence = approve(study, "    X_train, X_test,", "    X = X.assign(a=X.a**2)\n    X_train, X_test,")
+    assert (evidence.outdated, her_score(path)) == ("", pytest.approx(evidence.holdout_after))
+
+
+def test_among_2000_columns_the_label_under_another_name_is_hidden(tmp_path):
+    import pandas as pd
+
+    noise = pd.DataFrame(np.random.default_rng(1).normal(size=(200, 2000)).round(2)).add_prefix("n")
+    table = visits()[:200].assign(cents=lambda rows: 100 * rows.cost).join(noise)
+    path = write_script(tmp_path, READ + XY + SPLIT + MODEL)
+    table.to_csv(tmp_path / "visits.csv", index=False)
+    columns = prepare(path, folds=1).plan.columns
+    assert [column.name for column in columns if column.role != "unused"] == ["a", "b", "cost", "cents"]
+
+
+@pytest.mark.parametrize(
+    ("rows", "text", "said"),
+    [
+        (30, SPLIT + MODEL, "Only 8 test rows"),
+        (600, GROUPS["a call"].replace("df.patient", "df.index"), "only one row"),
+    ],
+)
+def test_few_rows_and_groups_of_one_get_a_warning(tmp_path, rows, text, said):
+    [doubt] = prepare(write_script(tmp_path, READ + XY + text, visits()[:rows]), folds=1).plan.doubts
+    assert said in doubt
+
+
 def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
     table = visits()
     table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
+from importlib import import_module
 from math import isfinite
 from typing import Any
 
@@ -321,7 +322,8 @@ def _value_of_some(metric: Metric, name: str, rows: ScoredRows, keep: NDArray[np
 def _without_validation() -> Iterator[None]:
     """Skip scikit-learn's checks of arguments, which the call on all rows has passed."""
     with ExitStack() as stack:
-        if sklearn := sys.modules.get("sklearn"):
+        if "sklearn" in sys.modules:
+            sklearn = import_module("sklearn")  # waits if another thread is importing it
             stack.enter_context(sklearn.config_context(assume_finite=True, skip_parameter_validation=True))
         yield
 
