@@ -85,7 +85,7 @@ class Dealer(CodeFollower):
             if path[0] == root and self.fit.order is not None:
                 self._reorder(member_at(value, path[1:]), rows, self.fit.order)
             elif path[0] == root and (self.fit.shuffled or self.fit.future is not None):
-                self._disturb(member_at(value, path[1:]), rows)
+                self._disturb(member_at(value, path[1:]), path, rows)
         return value
 
     def _reorder(self, table: Any, rows: RowNumbers, order: RowNumbers) -> None:
@@ -101,17 +101,23 @@ class Dealer(CodeFollower):
         if hasattr(table, "iloc") and (table.index.name or table.index.dtype.kind != "i"):  # it holds data
             table.index = table.index[moved]
 
-    def _disturb(self, table: Any, rows: RowNumbers) -> None:
-        for column, name in enumerate(column_names(table)):
+    def _disturb(self, table: Any, path: ValuePath, rows: RowNumbers) -> None:
+        columns: dict[int | None, str] = dict(enumerate(column_names(table)))
+        if getattr(table, "ndim", 0) == 1:
+            columns[None] = ""
+        hidden = {patch.column for patch in self._patches if patch.path == path}
+        training = np.flatnonzero(np.isin(rows, self._deal.train))
+        for column, name in columns.items():
             if name in self.fit.shuffled:
                 values = read_column(table, column)
-                moved = np.flatnonzero(np.isin(rows, self._deal.train))
-                values[moved] = np.random.Generator(np.random.PCG64(column)).permutation(values[moved])
+                values[training] = np.random.Generator(np.random.PCG64(column)).permutation(values[training])
                 write_column(table, column, values)
-            elif self.fit.future is not None and _is_measured(name, values := read_column(table, column)):
-                moved = np.flatnonzero(np.isin(rows, self.fit.future))
-                values[moved] = values[moved[::-1]]
-                write_column(table, column, values)
+            elif self.fit.future is not None and hidden.isdisjoint([column, None]):
+                values = read_column(table, column)
+                if _is_measured(name, values):
+                    later = np.flatnonzero(np.isin(rows, self.fit.future))
+                    values[later] = values[later[::-1]]
+                    write_column(table, column, values)
 
     def _key(self, call: OwnerCall) -> ReadKey:
         return read_key(call.function, call.args, call.keywords, (self.root, self.program.copy_root))

@@ -56,6 +56,8 @@ def take(value: Any, rows: RowNumbers) -> Any:
     """Return some rows, in the kind of container that a split would give."""
     from sklearn.utils import _safe_indexing
 
+    if type(value).__module__.startswith("pandas"):  # scikit-learn fails on its arrays of text
+        return value.take(rows)
     return _safe_indexing(value, rows)
 
 

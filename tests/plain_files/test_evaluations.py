@@ -66,6 +66,9 @@ RANDOM = {
     "a formula": f"{READ}{XY}{SPLIT}{FIT}score = np.sqrt(np.mean((model.predict(X_test) - y_test) ** 2))\n",
     "hits": f"{READ}X, y = df[FEATURES], df.cost > 2\n{SPLIT}"
     "score = (LogisticRegression().fit(X_train, y_train).predict(X_test) == y_test).mean()\n",
+    "text labels": f"{READ}df['cost'] = np.where(df.cost > 2, 'hi', 'lo')\nX, y = df[FEATURES], df.cost.values\n"
+    "fit, held = next(ShuffleSplit(random_state=0).split(X))\n"
+    "score = LogisticRegression().fit(X.iloc[fit], y[fit]).score(X.iloc[held], y[held])\n",
     "a report": f"{READ}X, y = df[FEATURES], df.cost > 2\n{SPLIT}model = LogisticRegression().fit(X_train, y_train)\n"
     "score = classification_report(y_test, model.predict(X_test), output_dict=True)['accuracy']\n",
     "her function": f"def hits(guess, truth, margin):\n    return ((truth - guess).abs() < margin).mean()\n"
@@ -113,6 +116,8 @@ TIME = {
     "a date": f"{READ}train, test = df[df.day < '2021-05'], df.loc[df.day >= '2021-05']\n{SIDES}{MODEL}",
     "three parts": f"{READ}train, tune, test = df.iloc[:400], df.iloc[400:500], df.iloc[500:]\n{SIDES}{FIT}"
     f"model.intercept_ += (tune.cost - model.predict(tune[FEATURES])).mean()\n{SCORE}",
+    "fixed steps": f"{READ}past, last = df.cost[:-30], df.cost[-30:]\n"
+    "score = mean_absolute_error(last, np.full(30, past.mean()))\n",
     "files": GIVEN + SIDES + MODEL,
     "a call": f"{READ}{XY}score = -cross_val_score(Ridge(), X, y, cv=TimeSeriesSplit(), {MAE}).mean()\n",
     "a loop": READ + XY + LOOP.replace("SPLITTER", "TimeSeriesSplit(4).split(X)"),
