@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
 from ...core.base.safe_text import safe_line
 from ...core.machine.explain.review import new_code, set_by_hand
-from ...core.machine.explain.title import title_of
+from ...core.machine.explain.title import change_without_reasons
 from ...core.machine.questions.questions import may_answer, unanswered
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control
@@ -132,7 +132,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "kind": proposal.kind,
         "summary": proposal.summary,
         "action": proposal.action,
-        "title": title_of(state, proposal),
+        "title": change_without_reasons(state, proposal),
         "by": proposal.proposer,
         "reason": proposal.reason[:WORDS],
         "effect": None if proposal.effect is None else str(proposal.effect),

@@ -39,6 +39,11 @@ def change_in_words(state: RunState, proposal: Proposal) -> str:
     return safe_line(_from_reasons(proposal.evidence.steps) or _from_cells(state, proposal) or proposal.action)
 
 
+def change_without_reasons(state: RunState, proposal: Proposal) -> str:
+    """Return what a proposal changes, for a message that leaves the lab. An experiment's reason may hold orders."""
+    return safe_line(_from_cells(state, proposal) or proposal.action)
+
+
 def capitalized(text: str) -> str:
     """Return a text with a capital first letter, unless it begins with code such as "max_depth=3"."""
     return text[0].upper() + text[1:] if re.match(r"[^\W\d_]+(?:[ ,:]|$)", text) else text
