@@ -103,7 +103,7 @@ def test_proposals_are_seen_and_decided_from_other_processes(pipeline: Shell) ->
     leader = pipeline.start(*run("propose=true"))
     pipeline.shows("more", "inbox")
     card = pipeline("inbox")
-    for part in ("executor: add more", '"there is more to see"', "+ more after ask", f"needs {ME}", "no work discarded",
+    for part in ("ask: add more", '"there is more to see"', "+ more after ask", f"needs {ME}", "no work discarded",
                  "refused automatically in ", "hexdag-lab vote run-1/ask-more approve"):  # fmt: skip
         assert part in card
     assert "run-1" in pipeline("runs")

@@ -154,6 +154,6 @@ def test_the_advised_copy_takes_effect_and_is_pulled(folder):
 @pytest.mark.slow
 def test_a_study_refuses_at_once_what_could_not_be_pulled(folder, code, said):
     run = folder.start(USER, features=FEATURES)
-    study = run.improve("report", best="max", may_change=["load", "fit"], sandbox=False)
+    study = run.improve("report", best="max", may_change=["load", "fit"], sandbox=False, agents=["claude"])
     with pytest.raises(hx.Refused, match=said):
-        study.submit(code=code)
+        study.submit(code=code, by="claude")
