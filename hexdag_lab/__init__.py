@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from .core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
     from .core.votes.policy import Deadline, Policy
     from .core.votes.proposal import ProposalState
+    from .feature_finder.agent import FeatureFinder
     from .lab import Experiment, Lab, ProposalHandle, Run, SharedDraft, Study
     from .lab.tools.imports import from_delayed, from_functions, from_hexdag
     from .llm import LLMAgent
@@ -73,7 +74,8 @@ __version__ = "0.3.0"
 __all__ = [
     "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "CommandAgent", "Conflict",
     "CycleError", "Dag",
-    "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "Endpoint", "Evidence", "Experiment", "FrozenNode",
+    "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "Endpoint", "Evidence", "Experiment", "FeatureFinder",
+    "FrozenNode",
     "HexdagError", "HumanAgent", "HumanApproval", "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse",
     "LogOdds", "Majority", "NoRetry", "Node", "NodeSpec", "NodeState", "NotAllowed", "NotFinished", "Note", "Operation",
     "OwnerDecides", "Owners", "Policy", "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused",
@@ -116,6 +118,7 @@ _NAMES = {
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
     ".plain_files.improve": "improve",
     ".runtime.agents.webhook": "Webhook",
+    ".feature_finder.agent": "FeatureFinder",
     ".tuner.agent": "Tuner",
     ".worker": "Note RunContext context question",
     ".worker.scores.score": "Score score",

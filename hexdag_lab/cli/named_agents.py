@@ -14,6 +14,7 @@ from ..agents.model_config import Endpoint, NoAnswer
 from ..command_agents.agent import CommandAgent
 from ..command_agents.programs import PROGRAMS
 
+BUILT_IN = ("tuner", "features")
 _PROVIDERS_MODEL = re.compile(r"[\w-]+:\S+")
 _MODEL_AT_URL = re.compile(r"\w\S*")
 
@@ -21,7 +22,7 @@ _MODEL_AT_URL = re.compile(r"\w\S*")
 def add_options(improve: argparse.ArgumentParser) -> None:
     """Add `--with` and the options of its models."""
     group = improve.add_argument_group("who experiments")
-    text = "tuner, claude, codex, a model such as openai:MODEL, or a command such as './agent.sh {prompt}'; repeatable"
+    text = "tuner, features, claude, codex, a model (openai:MODEL) or a command ('./agent.sh {prompt}'); repeatable"
     group.add_argument("--with", dest="named", action="append", default=[], metavar="AGENT", help=text)
     group.add_argument("--url", help="the address of an OpenAI-compatible server that has the models")
     group.add_argument("--key", metavar="VARIABLE", help="the environment variable with the key for --url")
@@ -45,7 +46,7 @@ def named_agents(options: argparse.Namespace) -> list[Agent | str] | None:
 
 
 def _is_model(text: str, options: argparse.Namespace) -> bool:
-    if text == "tuner" or text in PROGRAMS:
+    if text in BUILT_IN or text in PROGRAMS:
         return False
     return bool((_MODEL_AT_URL if options.url else _PROVIDERS_MODEL).fullmatch(text))
 
@@ -55,14 +56,18 @@ def _agent(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
         from ..tuner.agent import Tuner
 
         return Tuner()
+    if text == "features":
+        from ..feature_finder.agent import FeatureFinder
+
+        return FeatureFinder()
     if text in PROGRAMS:
         return CommandAgent(text)
     if _is_model(text, options):
         return _model(text, options, taken)
     if not (command := shlex.split(text)):
-        raise ValueError("--with is empty; name tuner, claude, codex, a model or a command")
+        raise ValueError("--with is empty; name tuner, features, claude, codex, a model or a command")
     if re.fullmatch(r"[\w-]+", text) and not shutil.which(text):
-        fix = "use tuner, claude, codex, a model such as openai:MODEL, or a model's name with --url"
+        fix = "use tuner, features, claude, codex, a model such as openai:MODEL, or a model's name with --url"
         raise ValueError(f"--with {text} is not a program on PATH; install it, or {fix}")
     return CommandAgent(_free_name(Path(command[0]).stem, taken), command)
 

@@ -7,6 +7,7 @@ import argparse
 from ..core.votes.study import experiment_limit
 from ..lab.study.short_search import SHORT_SEARCH as SHORT_SEARCH
 from ..lab.study.short_search import short_search_seconds as short_search_seconds
+from .named_agents import BUILT_IN
 
 NIGHT = 8 * 3600.0  #: seconds
 
@@ -18,7 +19,8 @@ def limits_of(options: argparse.Namespace) -> tuple[int, float]:
 
 
 def is_short_search(options: argparse.Namespace) -> bool:
-    """Return whether somebody waits for the tuner alone, and has set no limit."""
-    is_tuner_alone = options.agents is None or (options.named == ["tuner"] and len(options.agents) == 1)
+    """Return whether somebody waits for built-in agents alone, and has set no limit."""
+    built_in = set(options.named).intersection(BUILT_IN)
+    are_built_in = options.agents is None or 0 < len(built_in) == len(options.agents)
     has_limit = options.experiments is not None or options.seconds is not None
-    return is_tuner_alone and options.wait and not options.detach and not has_limit
+    return are_built_in and options.wait and not options.detach and not has_limit

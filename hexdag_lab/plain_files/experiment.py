@@ -12,6 +12,8 @@ import numpy as np
 import pandas as pd
 
 from ..core.base.errors import SchemaError
+from ..core.dag.regions import RegionKey
+from .fit_probe import FitProbe
 from .inputs import FitsInput, ProgramInput
 from .labels import Array, take
 from .leak_checks import agree
@@ -49,6 +51,7 @@ class FileExperiment:
         check_code(given.program, code)
         self._latest = latest_start(given.program, given.starts, code)
         self._code = code
+        self._regions: dict[RegionKey, str] = dict([*texts.items(), *files.items()])
         self._loaded: set[str] = set()
 
     def _predict(self, start: Start, fit: DealtFit, number: int = 0) -> Predicted:
@@ -127,6 +130,7 @@ class FileExperiment:
             names = inspection.variables()
         if self._given.table.key is not None and "table" in text:
             names.setdefault("table", self.training_table())
+        names["_pipeline"] = FitProbe(self._given, self._regions, rows.fits[0], self._root)  # for the feature finder
         value = None
         for statement in statements:
             value = evaluate(statement, names)

@@ -21,6 +21,7 @@ from ..core.runs.files import Site
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import experiment_limit
+from ..feature_finder.agent import FeatureFinder
 from ..lab import Lab, Run, Study
 from ..lab.lab import connection_of
 from ..lab.notebook.own_run import run_name
@@ -51,7 +52,7 @@ NOT_AGAIN = "Your code and data are as they were in this search, so again=True h
 
 def default_agents() -> list[Agent | str]:
     """Return who experiments if the owner names nobody."""
-    return [Tuner()]
+    return [FeatureFinder(), Tuner()]
 
 
 def improve(
@@ -91,7 +92,7 @@ def improve(
         cells: The cells that may change, as 7 or "6-7"; in a script, lines. Defaults to those from the model's creation
             down to the score.
         lab: The lab that keeps the study. Defaults to `Lab()`.
-        agents: Who may experiment besides you. Defaults to a `Tuner`.
+        agents: Who may experiment besides you. Defaults to a `FeatureFinder` and a `Tuner`.
         goal: What the agents should know and try.
         experiments: The maximum number of experiments. Defaults to 100, or to no limit if `seconds` is given.
         seconds: How long the study stays open. Defaults to three minutes, or more for a slow model, and your own

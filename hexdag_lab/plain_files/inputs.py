@@ -12,12 +12,20 @@ from .scorers import Scorer
 
 
 class TableView(NamedTuple):
-    """The read that gives her table, the training rows, and the columns that the unchanged code does not use."""
+    """The read that gives her table, the training rows, and the columns that the unchanged code does not use.
+
+    Attributes:
+        fit_number: Which of her calls of `fit` makes the scored model.
+        groups: The group, or the block of time, of each training row.
+    """
 
     key: ReadKey | None
     train: RowNumbers
     unused: Sequence[str]
     hidden: Sequence[str]
+    fit_number: int | None = None
+    groups: Array | None = None
+    is_ordered: bool = False
 
 
 class ProgramInput(NamedTuple):

@@ -284,7 +284,15 @@ class Preparation:
 
     def _table_view(self) -> TableView:
         table = self._opening.table
-        return TableView(table.key if table else None, self._holdout.train, self._columns.unused, self._columns.hidden)
+        return TableView(
+            table.key if table else None,
+            self._holdout.train,
+            self._columns.unused,
+            self._columns.hidden,
+            self._chosen.predicted.fit_number,
+            self._splitter.arrangement.groups(self._holdout.train),
+            self.plan.is_ordered,
+        )
 
     def _leaks(self, reshuffled: list[DealtFit]) -> LeaksInput:
         first = self._first

@@ -163,9 +163,9 @@ def measured(table):
     with one_worker() as lab:
         table.load().to_csv("rows.csv", index=False)
         Path("model.py").write_text(script)
-        study = hx.improve("model.py", lab=lab, experiments=EXPERIMENTS)
+        study = hx.improve("model.py", lab=lab, agents=[hx.Tuner()], experiments=EXPERIMENTS)
         seconds = seconds_of_search(study)
-        ((number, text),) = study.cells.items()
+        number, text = max(study.cells.items())
         baseline, tuned = names_after(script), names_after(script.replace(text, study.best.cells[number]))
     flaml = flaml_score(table, baseline, seconds) if find_spec("flaml") else None
     figures = Figures(baseline["score"], tuned["score"], flaml, seconds)

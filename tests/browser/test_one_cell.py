@@ -224,7 +224,8 @@ def test_her_edit_during_the_review_stays_and_a_reason_is_text(opened: Any) -> N
 def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cells(
     opened: Any, server: JupyterLab, pages: Pages
 ) -> None:
-    book = opened([*CELLS, 'import hexdag_lab as hx\nhx.improve(lab=hx.Lab(pool="inline"), folds=1, seconds=600)'])
+    call = 'hx.improve(lab=hx.Lab(pool="inline"), agents=[hx.Tuner()], folds=1, seconds=600)'
+    book = opened([*CELLS, f"import hexdag_lab as hx\n{call}"])
     improve = book.page.get_by_role("button", name="Improve this notebook")
     improve.click()
     book.button("Review the best now").wait_for()

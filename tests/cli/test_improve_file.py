@@ -60,7 +60,7 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
 
 def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_was_saved(shell):
     write_notebook(shell.home)
-    improve = ("improve", "circle.ipynb", "--pool", "inline")
+    improve = ("improve", "circle.ipynb", "--with", "tuner", "--pool", "inline")
     shell(*improve, "--experiments", "1", "--folds", "1", "--yes")
     shell("finish-study", "circle", "e1", "--pool", "inline")
     terminal = shell.on_terminal(*improve)

@@ -17,7 +17,7 @@ def options_of(text):
     return options
 
 
-@pytest.mark.parametrize("text", ["", "--yes", "--with tuner"])
+@pytest.mark.parametrize("text", ["", "--yes", "--with tuner", "--with features --with tuner"])
 def test_who_waits_for_the_tuner_gets_a_short_search(text):
     assert is_short_search(options_of(text))
 

@@ -103,7 +103,7 @@ def _add_terms(improve: argparse.ArgumentParser) -> None:
     improve.add_argument("--goal", default="", metavar="TEXT", help="what the agents should know and try")
     text = f"the maximum number of experiments; default: {DEFAULT_EXPERIMENTS}, or no limit with --seconds"
     improve.add_argument("--experiments", type=int, metavar="N", help=text)
-    text = "how long it stays open; default: 8 hours, or 3 minutes if you wait for the tuner on a file and set no limit"
+    text = "how long it stays open; default: 8 hours, or 3 minutes if you wait for built-in agents without a limit"
     improve.add_argument("--seconds", type=float, help=text)
     text = "the time limit for one experiment; default: %(default)s"
     improve.add_argument("--timeout", type=float, default=600, metavar="SECONDS", help=text)

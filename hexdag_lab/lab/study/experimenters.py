@@ -27,6 +27,7 @@ from ...runtime.journal import store_schema
 from ...worker.failures import message_of
 from ..connection.connection import Connection
 from .study import Study
+from .turns import built_in_teammates, gives_way
 
 POLL_INTERVAL = 0.5  #: seconds between two checks for new studies, and whether the lab is still open
 MOST_FAILURES = 5  #: in a row, after which an agent is not asked until it is added again
@@ -64,6 +65,7 @@ class Experimenters:
         self._threads: dict[tuple[str, str], threading.Thread] = {}
         self._given_up: dict[tuple[str, str], Experimenter] = {}
         self._stored: dict[str, Experimenter] = {}
+        self._rested: set[tuple[str, str]] = set()
         self._over: dict[str, tuple[Study, int]] = {}  # each with the number of its extensions when it was over
         threading.Thread(target=self._watch, name="hexdag-studies", daemon=True).start()
 
@@ -147,6 +149,7 @@ class Experimenters:
     def _rest(self, study: Study, until: int, why: str) -> None:
         """Mark an agent as idle. The study may end now if another agent has finished, or its owner has left."""
         self._connection.idle_agents[study.id, study.agent] = until
+        self._rested.add((study.id, study.agent))
         if study_of(study.feed.state).finished or self._stands_in:
             study.end_if_done()
         state = study_of(study.feed.state)
@@ -157,6 +160,11 @@ class Experimenters:
     def _turn(self, study: Study, name: str) -> RunState | None:
         """Wait until an agent is to be asked. None if it never will be."""
         idle = self._connection.idle_agents
+        seats = study.feed.state.seats
+        goes_second = _goes_second(self._function(study.id, seats.get(name)))
+        teammates = built_in_teammates(study.feed.state, name)
+        functions = {other: self._function(study.id, seats.get(other)) for other in teammates}
+        partners = [other for other in teammates if functions[other] and _goes_second(functions[other]) != goes_second]
 
         def due(state: RunState) -> bool:
             found = study_of(state)
@@ -164,6 +172,9 @@ class Experimenters:
                 return True
             ended, slots = _ended(state), max(1, state.slots)
             if len(found.queue) >= slots or idle.get((study.id, name), -1) >= ended:
+                return False
+            starting = [other for other in partners if other in state.seats and (study.id, other) not in self._rested]
+            if gives_way(found, name, starting, goes_second=goes_second):
                 return False
             eager = [a for a in found.terms.agents if (study.id, a) in self._threads and (study.id, a) not in idle]
             return sum(found.experiments[id_].by == name for id_ in found.queue) < ceil(slots / max(1, len(eager)))
@@ -176,6 +187,10 @@ class Experimenters:
                 self._over[study.id] = study, len(study_of(state).extensions)
                 break
         return None
+
+
+def _goes_second(function: Experimenter | None) -> bool:
+    return getattr(function, "goes_second", False) is True
 
 
 def _ended(state: RunState) -> int:

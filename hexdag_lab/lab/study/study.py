@@ -361,6 +361,14 @@ class Study:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
         return self._submit(submission, base=base, reason="", by=by)
 
+    def own_looks(self) -> list[Experiment]:
+        """Return the looks of this handle's agent, oldest first.
+
+        :meta private:"""
+        numbers = range(1, study_of(self._started()).looks + 1)
+        looks = (Experiment(self._connection, self.id, f"look{number}") for number in numbers)
+        return [look for look in looks if look.by == self._by]
+
     def preview_of(self, look: Experiment) -> Preview:
         """Return what a finished look has printed and returned.
 

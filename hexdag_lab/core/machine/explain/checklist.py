@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ...base.safe_text import safe_line
-from ...votes.digits import margin_of, rounded_pair, rounded_share
+from ...votes.digits import margin_of, rounded_gain, rounded_pair, rounded_share
 from ...votes.evidence import ONE_FOLD, Evidence
 from ...votes.proposal import Proposal
 from ...votes.study import UNCONFINED, better
@@ -132,8 +132,15 @@ def reason_of(state: RunState, proposal: Proposal) -> str:
 
 
 def steps_of(evidence: Evidence) -> list[str]:
-    """Return the experiments that led to the change: who made each, and why."""
-    return [safe_line(f"{step.by}: {step.reason or 'no reason given'}") for step in evidence.steps]
+    """Return the experiments that led to the change: who made each, why, and what it has gained."""
+    lines = []
+    for step in evidence.steps:
+        line = f"{step.by}: {step.reason or 'no reason given'}"
+        if step.gain is not None:
+            way = "gains" if step.gain >= 0 else "loses"
+            line += f" ({way} {rounded_gain(abs(step.gain), step.noise)} in validation)"
+        lines.append(safe_line(line))
+    return lines
 
 
 def votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[tuple[str, str]]:

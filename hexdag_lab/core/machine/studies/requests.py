@@ -116,7 +116,7 @@ def answer_of(state: RunState) -> str:
         left = study.terms.experiments - study.used
         reopened = f"study {name} has reopened for up to {left:,} experiments, and its next proposal replaces this one"
         agents = cannot_read(state, study.terms)
-        return f"{agents} cannot read the request, and gets more time instead: {reopened}" if agents else reopened
+        return f"{agents} cannot read the request, and will get more time: {reopened}" if agents else reopened
     stands = f"study {name} has ended without a revision, so this proposal stands"
     new = study.in_order()[study.tried_before :]
     scores = {e.id: e.score for e in new if e.score is not None and not e.same_as and e.id not in study.excluded}

@@ -1,0 +1,174 @@
+"""`FeatureFinder`: lets the sandbox screen features, and submits the few that pass. It keeps nothing between turns."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ..agents import Agent
+from ..core.dag.cells import CELLS
+from ..core.dag.regions import regions_in
+from ..core.machine.studies.evolve_studies import study_of
+from ..core.runs.experiment import STOPPED
+from ..core.runs.run import NodeState
+from ..core.votes.file_plan import FilePlan
+from ..lab.study.experiment import Experiment
+from ..lab.study.study import Study
+from ..lab.study.turns import built_in_teammates
+from ..tuner.families import BY_CLASS
+from ..tuner.reading import called_name, nodes_in
+from .reading import Regions
+from .recipe import Recipe
+from .writing import write_recipe
+
+MAX_FEATURES = 6  #: in one proposal
+MAX_SEARCHES = 3
+MAX_TRIALS = 3  #: experiments with the result of one search
+MAX_ROLES_LENGTH = 40_000  #: characters, so that the cell of a search is accepted
+_SEARCH = """from hexdag_lab.feature_finder.search import find_features
+print(find_features(_pipeline, {roles!r}, {limit}).to_json())"""
+
+
+class FeatureFinder(Agent):
+    """An agent that adds a few lines of pandas to your features. It needs no key.
+
+    It tries parts of dates, unused columns, differences, ratios, products, lengths of texts and marks for gaps on the
+    training rows, and adds those that help to the team's best code. It works in the study of a notebook or script.
+
+    Args:
+        id: Its name in the study.
+
+    Example:
+        >>> study = hx.improve("hotel.ipynb", agents=[hx.FeatureFinder(), hx.Tuner()])
+    """
+
+    def __init__(self, id: str = "features") -> None:
+        super().__init__(id, role="executor", experiment=FeatureFinding())
+
+
+@dataclass(frozen=True)
+class FeatureFinding:
+    """The finder's `experiment` function."""
+
+    no_foreign_code = True
+    goes_second = True
+
+    def __call__(self, study: Study) -> dict[str, Any] | None:
+        plan = study.plan
+        if plan is None or all(column.name.isdecimal() for column in plan.columns if column.role != "label"):
+            return None  # there is no table, or it is an array
+        while study.open and _may_submit(study):
+            searches = study.own_looks()
+            if searches and (submission := _next_trial(study, searches[-1].wait())):
+                return submission
+            limit = MAX_FEATURES - sum(_count_adopted(study, search) for search in searches)
+            if limit <= 0 or not _is_worth_searching(study, searches):
+                break
+            search = study.look(_search_cell(plan, limit)).wait()
+            if study.open:
+                _report_obstacle(study, search)
+        return None
+
+
+def _search_cell(plan: FilePlan, limit: int) -> str:
+    roles = {column.name: column.role for column in sorted(plan.columns, key=lambda column: column.role)}
+    while len(repr(roles)) > MAX_ROLES_LENGTH:  # a column without a role is left alone
+        roles.popitem()
+    return _SEARCH.format(roles=roles, limit=limit)
+
+
+def _own_experiments(study: Study) -> list[Experiment]:
+    return [experiment for experiment in study.experiments if experiment.by == study.agent]
+
+
+def _may_submit(study: Study) -> bool:
+    """One experiment at a time, none after one was set aside, and at most half of them beside a tuner at work."""
+    own = _own_experiments(study)
+    state = study.feed.state
+    if any(experiment.state is NodeState.RUNNING or _was_rejected(study, experiment) for experiment in own):
+        return False
+    teammates = built_in_teammates(state, study.agent)
+    shares_limit = any(experiment.by in teammates for experiment in study.experiments)
+    return not study_of(state).full and not (shares_limit and len(own) >= study.terms.experiments // 2)
+
+
+def _was_rejected(study: Study, experiment: Experiment) -> bool:
+    excluded = study_of(study.feed.state).excluded
+    return experiment.id in excluded and experiment.record.parent not in excluded
+
+
+def _recipe_of(search: Experiment) -> Recipe:
+    try:
+        return Recipe.from_json(search.output.strip().rpartition("\n")[2])
+    except (ValueError, TypeError):  # it has failed, or was stopped
+        return Recipe()
+
+
+def _report_obstacle(study: Study, search: Experiment) -> None:
+    if search.error:
+        study.report_error(f"its search for features has failed: {search.error}")
+    elif obstacle := _recipe_of(search).obstacle:
+        study.report_error(f"it cannot add features: {obstacle}")
+
+
+def _regions(experiment: Experiment) -> Regions:
+    return regions_in(experiment.dag.nodes[CELLS])
+
+
+def _trials_of(study: Study, search: Experiment) -> list[Experiment]:
+    """The finder's experiments between a search and the next."""
+    end = min((other.at for other in study.own_looks() if other.at > search.at), default=float("inf"))
+    return [experiment for experiment in _own_experiments(study) if search.at <= experiment.at < end]
+
+
+def _count_adopted(study: Study, search: Experiment) -> int:
+    """How many features a search has found, if the team's best is built on them."""
+    state = study_of(study.feed.state)
+    lineage = {record.id for record in state.lineage(state.best)}
+    is_adopted = any(trial.id in lineage for trial in _trials_of(study, search))
+    return len(_recipe_of(search).features) if is_adopted else 0
+
+
+def _next_trial(study: Study, search: Experiment) -> dict[str, Any] | None:
+    trials = _trials_of(study, search)
+    if len(trials) >= MAX_TRIALS or _count_adopted(study, search):
+        return None
+    for recipe, base in _options(study, search, trials):
+        regions = write_recipe(_regions(base), recipe)
+        if recipe.features and regions and regions not in map(_regions, _own_experiments(study)):
+            cells = {key: text for key, text in regions.items() if isinstance(key, int)}
+            files = {key: text for key, text in regions.items() if isinstance(key, str)}
+            return {"cells": cells, "files": files, "base": base.id, "reason": recipe.reason()}
+    return None
+
+
+def _options(study: Study, search: Experiment, trials: Sequence[Experiment]) -> Iterator[tuple[Recipe, Experiment]]:
+    recipe = _recipe_of(search)
+    screened = search.parent or study.baseline
+    if not trials or (trials[-1].gain or 0.0) > 0:  # it has helped, but another model has taken the lead meanwhile
+        yield recipe, study.best
+    if not trials or _model_kinds(screened) != _model_kinds(trials[0]):
+        yield recipe, screened
+    if len(trials) == 1:
+        yield recipe._replace(features=recipe.features[: len(recipe.features) // 2]), study.best
+
+
+def _is_worth_searching(study: Study, searches: Sequence[Experiment]) -> bool:
+    """The finder gets more time only if its last search has paid, or another kind of model leads."""
+    if not searches:
+        return True
+    if len(searches) >= MAX_SEARCHES:
+        return False
+    failure = searches[-1].record.failure
+    if _recipe_of(searches[-1]).site is None:
+        return failure is not None and failure.kind == STOPPED  # the study was extended
+    return bool(_count_adopted(study, searches[-1])) or _model_kinds(study.best) not in map(_model_kinds, searches)
+
+
+def _model_kinds(experiment: Experiment) -> set[bool]:
+    """Whether its estimators are linear. Those need other features than trees do."""
+    nodes = (node for text in _regions(experiment).values() for node in nodes_in(text))
+    names = {called_name(node) for node in nodes if isinstance(node, ast.Call)}
+    return {BY_CLASS[name][0].has("coef_") for name in names & BY_CLASS.keys()}

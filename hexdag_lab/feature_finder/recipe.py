@@ -1,0 +1,73 @@
+"""`Recipe`: new columns and their place in her code. It still applies after another agent has changed the model."""
+
+from __future__ import annotations
+
+import json
+from typing import NamedTuple
+
+from ..core.base.wording import listed
+from ..core.dag.regions import RegionKey
+
+FRAME = "\0"  #: stands for the frame's variable in an expression. No literal has it unescaped
+MAX_HEADLINE_NAMES = 40  #: characters
+
+
+class Feature(NamedTuple):
+    """A column for the model.
+
+    Attributes:
+        expression: Its pandas code; empty for a column that the frame has already.
+        sources: The columns that it is made from.
+        lists: The keys of her lists of columns to which its name is added.
+        setup: A line that runs once before it, and whose result also serves new rows.
+    """
+
+    name: str
+    expression: str
+    sources: tuple[str, ...]
+    lists: tuple[str, ...] = ()
+    setup: str = ""
+
+
+class Site(NamedTuple):
+    """The statement above which new lines go, and the variables that get them. The first has the training rows."""
+
+    region: RegionKey
+    statement: str
+    frames: tuple[str, ...]
+
+
+class Recipe(NamedTuple):
+    """Features in the order in which they were chosen. Without a site, `obstacle` may say why there is none."""
+
+    site: Site | None = None
+    features: tuple[Feature, ...] = ()
+    obstacle: str = ""
+
+    def reason(self) -> str:
+        """Return the reason of its experiment. The first sentence is short enough to share a title."""
+        names = listed([feature.name for feature in self.features])
+        if len(names) <= MAX_HEADLINE_NAMES or len(self.features) == 1:
+            return f"Add {names}"
+        return f"Add {len(self.features)} features. They are {names}"
+
+    def to_json(self) -> str:
+        """Return it as one line."""
+        return json.dumps(self)
+
+    @classmethod
+    def from_json(cls, text: str) -> Recipe:
+        """Read what `to_json` has written. Raises `ValueError` or `TypeError`."""
+        site, rows, obstacle = json.loads(text)
+        features = tuple(
+            Feature(name, code, tuple(sources), tuple(lists), setup) for name, code, sources, lists, setup in rows
+        )
+        return cls(site and Site(site[0], site[1], tuple(site[2])), features, obstacle)
+
+
+def quote(value: object, mark: str) -> str:
+    """Return a text or number as code, with her kind of quotation mark where that is possible."""
+    code = repr(value)
+    if isinstance(value, str) and "'" not in value and '"' not in value:
+        return f"{mark}{code[1:-1]}{mark}"
+    return code

@@ -1,0 +1,172 @@
+"""One search for features, in the sandbox: where lines can go, which would help, and whether they reach the model."""
+
+from __future__ import annotations
+
+import ast
+import io
+import re
+import time
+import warnings
+from collections.abc import Iterable, Mapping
+from contextlib import redirect_stderr, redirect_stdout, suppress
+from functools import cache
+
+import numpy as np
+import pandas as pd
+from threadpoolctl import threadpool_limits
+
+from .candidates import ID_NAME, fill_gaps, is_id, make_candidates
+from .pipeline import FitInput, OwnerPipeline
+from .reading import predictions_of_new_rows
+from .recipe import Feature, Recipe
+from .screening import Array, Sample, Screening, as_matrix, as_targets, association
+from .sites import MIN_ROWS, SeenSite, SiteWatcher
+from .wiring import Wiring, take_rows
+from .writing import write_recipe
+
+MAX_ROWS = 5_000
+MAX_COLUMNS = 60  #: of her model's input, and of the columns that features are made from
+MAX_SPARSE_COLUMNS = 500
+MAX_CORRELATION = 0.9995  #: with the label, beyond which a feature is the label's own formula
+WIRING_SECONDS = 30.0
+NO_ROUTE = "a new column does not reach the model. Choose the columns by name, in code that may change"
+
+
+def find_features(pipeline: OwnerPipeline, roles: Mapping[str, str], limit: int) -> Recipe:
+    """Return at most `limit` features. `roles` has those of the table's columns, as the plan names them."""
+    with (
+        redirect_stdout(io.StringIO()),
+        redirect_stderr(io.StringIO()),
+        warnings.catch_warnings(action="ignore"),
+        threadpool_limits(1),  # the other cores run experiments
+    ):
+        unchanged = pipeline.run_to_fit(pipeline.regions)
+        if unchanged is None or len(unchanged.labels) < MIN_ROWS:
+            return Recipe()
+        return _Search(pipeline, roles, unchanged).run(limit)
+
+
+def _plain_name(name: object) -> str:
+    """She may have tidied the names of her columns."""
+    return re.sub(r"[\W_]", "", str(name)).lower()
+
+
+class _Search:
+    def __init__(self, pipeline: OwnerPipeline, roles: Mapping[str, str], unchanged: FitInput) -> None:
+        self._pipeline = pipeline
+        self._unchanged = unchanged
+        self._roles = {_plain_name(name): role for name, role in roles.items()}
+        self._roles |= dict.fromkeys(getattr(unchanged.features, "columns", ()), "used")  # her own features
+        self._roles |= roles
+
+    def _columns(self, seen: SeenSite, *roles: str) -> list[str]:
+        names = (name for name in seen.frames[0].columns if isinstance(name, str))
+        return [name for name in names if self._roles.get(name, self._roles.get(_plain_name(name))) in roles]
+
+    def run(self, limit: int) -> Recipe:
+        sites = [seen for seen in SiteWatcher(self._pipeline).sites() if self._columns(seen, "used", "unused")]
+        if not sites:
+            return Recipe()
+        for call, functions in predictions_of_new_rows(self._pipeline.later):
+            sites = [seen for seen in sites if seen.callers & functions]
+            if not sites:
+                fix = "Prepare those rows and the table with one function"
+                return Recipe(obstacle=f"`{call[:60]}` below the score would lack the new columns. {fix}")
+        deadline = time.monotonic() + WIRING_SECONDS
+        for seen in sorted(sites, key=self._merit)[::-1]:
+            wiring = Wiring(self._pipeline, seen, self._unchanged)
+            positions = wiring.trace()
+            if positions is not None:
+                recipe = Recipe(seen.site, self._screen(seen, wiring, positions, limit))
+                if not recipe.features or (wiring.delivers(recipe.features) and self._serves_test_rows(seen, recipe)):
+                    return recipe
+            if time.monotonic() > deadline:
+                return Recipe(obstacle=f"{WIRING_SECONDS:.0f} seconds were too few to get a new column to the model")
+        return Recipe(obstacle=NO_ROUTE)
+
+    def _merit(self, seen: SeenSite) -> tuple[int, ...]:
+        """The best site is the last at which her table still has the unused columns, and is not yet divided."""
+        frame = seen.frames[0]
+        unused = sum(not ID_NAME.search(name) for name in self._columns(seen, "unused"))
+        only_shows = isinstance(seen.statement, ast.Expr) and "inplace" not in ast.unparse(seen.statement)
+        has_label = bool(self._columns(seen, "label"))
+        is_largest = len(frame) == max(map(len, seen.frames))
+        return unused, len(frame) >= self._pipeline.rows, has_label, is_largest, not only_shows
+
+    def _serves_test_rows(self, seen: SeenSite, recipe: Recipe) -> bool:
+        """This takes a fit, which is saved where the test rows are still in the frame."""
+        if len(seen.frames[0]) >= self._pipeline.rows:
+            return True
+        return self._pipeline.reaches_score(write_recipe(self._pipeline.regions, recipe) or {})
+
+    def _screen(self, seen: SeenSite, wiring: Wiring, positions: Array, limit: int) -> tuple[Feature, ...]:
+        # In the table's order, and each row once, although she may have oversampled.
+        _, taken = np.unique(positions, return_index=True)
+        taken = taken[np.sort(np.random.default_rng(0).permutation(len(taken))[:MAX_ROWS])]
+        rows = seen.frames[0].iloc[positions[taken]]
+        sample = self._sample(taken)
+
+        @cache
+        def finish(feature: Feature) -> Feature | None:
+            safe = _make_safe(feature, seen, rows)
+            return safe and wiring.connect(safe)
+
+        screening = Screening(sample, self._candidates(seen, rows, sample.targets))
+        chosen = screening.select(limit, lambda feature: finish(feature) is not None)
+        return tuple(filter(None, map(finish, chosen)))
+
+    def _sample(self, taken: Array) -> Sample:
+        fit = self._unchanged
+        kind = type(fit.estimator)
+        are_classes = hasattr(kind, "predict_proba") or hasattr(kind, "decision_function")
+        targets = as_targets(fit.labels[taken], are_classes=are_classes)
+        features = fit.features
+        if hasattr(features, "tocsc"):
+            features = features.tocsc()
+            features = features[:, np.diff(features.indptr).argsort()[-MAX_SPARSE_COLUMNS:]]
+        columns = [as_matrix(values) for _, values in take_rows(features, taken).items()]
+        columns.sort(key=lambda values: -association(values, targets))
+        is_linear = "linear" in f"{kind.__module__}.{kind.__name__}".lower()
+        return Sample(
+            np.hstack(columns[:MAX_COLUMNS]), targets, fit.groups[taken], self._pipeline.is_ordered, is_linear
+        )
+
+    def _candidates(self, seen: SeenSite, rows: pd.DataFrame, targets: Array) -> dict[Feature, Array]:
+        names = [name for name in self._columns(seen, "used", "unused") if rows[name].notna().any()]
+        names.sort(key=lambda name: (rows[name].dtype.kind in "biuf", -association(as_matrix(rows[name]), targets)))
+        sources = [name for name in names[:MAX_COLUMNS] if not is_id(rows[name])]
+        unused = self._columns(seen, "unused")
+        taken = {*rows.columns, *self._roles}
+        candidates = {}
+        for feature in make_candidates(rows[sources], unused, seen.dialect):
+            if not feature.expression or feature.name not in taken:
+                taken.add(feature.name)
+                with suppress(TypeError, ValueError, AttributeError, SyntaxError):  # such as dates in mixed time zones
+                    candidates[feature] = as_matrix(seen.dialect.evaluate(feature, rows))
+        telling = _sources_of_label(candidates.items(), targets).intersection(unused)
+        return {feature: values for feature, values in candidates.items() if telling.isdisjoint(feature.sources)}
+
+
+def _sources_of_label(candidates: Iterable[tuple[Feature, Array]], targets: Array) -> set[str]:
+    """A price per square meter does not tell the price alone, so it is not hidden. With the area, it does."""
+    ranks = pd.Series(targets[:, 0]).rank()
+    sources: set[str] = set()
+    for feature, values in candidates:
+        if len(feature.sources) > 1 and abs(pd.Series(values[:, 0]).rank().corr(ranks)) > MAX_CORRELATION:
+            sources.update(feature.sources)
+    return sources
+
+
+def _make_safe(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Feature | None:
+    """Return a feature whose line gives a finite number for every row that it will run on; None if there is none."""
+    try:
+        values = pd.concat([pd.Series(seen.dialect.evaluate(feature, frame)) for frame in seen.frames])
+    except (KeyError, TypeError, ValueError, AttributeError):
+        return None
+    if values.dtype.kind not in "biuf":
+        return None if feature.expression else feature
+    if values.isin([np.inf, -np.inf]).any():
+        return None
+    if values.isna().any():
+        return fill_gaps(feature, float(pd.Series(seen.dialect.evaluate(feature, rows)).median()), seen.dialect)
+    return feature

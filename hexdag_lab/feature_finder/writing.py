@@ -1,0 +1,137 @@
+"""Writes a recipe into her text, and leaves every other character as it is."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Collection, Iterator, Sequence
+from itertools import count
+
+from ..core.dag.code.syntax import lines_of, name_nodes
+from ..core.dag.regions import RegionKey
+from ..tuner.reading import nodes_in, statements_in
+from ..tuner.writing import WIDTH, TextEdit, edited, span
+from .reading import ColumnList, Regions, column_lists, dropped_by, keyed_statements, margin_of, quotation_mark, text_in
+from .recipe import FRAME, Feature, Recipe, Site, quote
+
+
+def write_recipe(regions: Regions, recipe: Recipe) -> dict[RegionKey, str] | None:
+    """Return the regions with the features; None if the statement or a list that these need is gone."""
+    site = recipe.site
+    if site is None:
+        return None
+    statement = keyed_statements(regions.get(site.region, "")).get(site.statement)
+    lists = column_lists(regions)
+    needed = {key for feature in recipe.features for key in feature.lists}
+    if statement is None or not needed <= {columns.key for columns in lists}:
+        return None
+
+    mark = quotation_mark(regions)
+    kept = {feature.name for feature in recipe.features if not feature.expression}
+    edits = {region: list(_remove_drops(text, kept)) for region, text in regions.items()}
+    for columns in lists:
+        text = regions[columns.region]
+        added = [quote(feature.name, mark) for feature in recipe.features if columns.key in feature.lists]
+        start, _ = span(text, columns.node)
+        is_gone = any(edit.start <= start < edit.end for edit in edits[columns.region])
+        if added:
+            edits[columns.region].append(_extend(text, columns, added))
+        elif columns.is_dropped and kept.intersection(columns.names) and not is_gone:
+            edits[columns.region] += _shorten(text, columns, kept)
+    lines = [feature.setup for feature in recipe.features if feature.setup]
+    lines += _assignments(regions, site, recipe.features)
+    edits[site.region].append(insert_above(regions[site.region], statement, lines))
+    return {region: edited(text, edits[region]) for region, text in regions.items()}
+
+
+def _assignments(regions: Regions, site: Site, features: Sequence[Feature]) -> list[str]:
+    mark = quotation_mark(regions)
+    computed = sorted((feature for feature in features if feature.expression), key=lambda feature: feature.sources)
+    lines = [f"{FRAME}[{quote(feature.name, mark)}] = {feature.expression}" for feature in computed]
+    if len(site.frames) == 1 or len(lines) <= 1:
+        return [line.replace(FRAME, frame) for line in lines for frame in site.frames]
+    taken = {name.id for text in regions.values() for name in name_nodes(*statements_in(text))}
+    variable = next(name for number in count() if (name := f"frame{number or ''}") not in taken)
+    body = [f"    {line.replace(FRAME, variable)}" for line in lines]
+    return [f"for {variable} in ({', '.join(site.frames)}):", *body]
+
+
+def insert_above(text: str, statement: ast.stmt, new_lines: Sequence[str]) -> TextEdit:
+    """Return the edit that puts lines above a statement and its comment, and next to her own new columns."""
+    lines = lines_of(text)
+    index = statement.lineno - 1
+    margin = margin_of(lines[index])
+    while index and _is_comment(lines[index - 1]):
+        index -= 1
+    last_filled = len(lines_of("".join(lines[:index]).rstrip()))
+    for node in nodes_in(text):
+        match node:
+            case ast.Assign(targets=[ast.Subscript()]) if node.end_lineno == last_filled:
+                index = last_filled
+    offset = sum(map(len, lines[:index]))
+    return TextEdit(offset, offset, "".join(f"{margin}{line}\n" for line in new_lines))
+
+
+def _is_comment(line: str) -> bool:
+    line = line.replace(" ", "").lstrip()
+    return line.startswith("#") and not line.startswith(("#%%", "#In[", "#|", "#@"))  # these head a cell
+
+
+def _extend(text: str, columns: ColumnList, items: Sequence[str]) -> TextEdit:
+    """New names get a line each if hers have, and else fill the line."""
+    elements = columns.node.elts
+    start, end = span(text, elements[-1])
+    line_start = text.rfind("\n", 0, start) + 1
+    first_in_line = next(element for element in elements if element.lineno == elements[-1].lineno)
+    margin = " " * (span(text, first_in_line)[0] - line_start)
+    rest = text[end:].partition("\n")[0]
+    if not text[line_start:start].strip() and rest.partition("#")[0].strip() == ",":
+        return TextEdit(end + len(rest), end + len(rest), "".join(f"\n{margin}{item}," for item in items))
+    added = ""
+    width = end - line_start
+    can_break = isinstance(columns.node, ast.List) and len(margin) < WIDTH // 2
+    for item in items:
+        width += len(item) + 2
+        if width >= WIDTH and can_break:
+            added += f",\n{margin}{item}"
+            width = len(margin) + len(item)
+        else:
+            added += f", {item}"
+    return TextEdit(end, end, added)
+
+
+def _shorten(text: str, columns: ColumnList, names: Collection[str]) -> Iterator[TextEdit]:
+    spans = [span(text, element) for element in columns.node.elts]
+    staying = [index for index, name in enumerate(columns.names) if name not in names]
+    if len(staying) < 2:  # a tuple would need a comma
+        yield TextEdit(*span(text, columns.node), f"[{''.join(text[slice(*spans[index])] for index in staying)}]")
+        return
+    for index in range(staying[-1]):
+        if index not in staying:
+            yield TextEdit(spans[index][0], spans[index + 1][0], "")
+    yield TextEdit(spans[staying[-1]][1], spans[-1][1], "")
+
+
+def _remove_drops(text: str, names: Collection[str]) -> Iterator[TextEdit]:
+    """Remove the calls that would have nothing left to drop."""
+    statements = {node.value: node for node in nodes_in(text) if isinstance(node, ast.Assign | ast.Expr)}
+    for node in nodes_in(text):
+        match node:
+            case ast.Delete(targets=[ast.Subscript(slice=column)]) if text_in(column) in names:
+                yield _remove_lines(text, node)
+            case ast.Call(func=ast.Attribute(attr="drop", value=frame)) if _drops_only(node, names):
+                statement = statements.get(node)
+                target = statement.targets[0] if isinstance(statement, ast.Assign) else frame
+                if statement is not None and ast.unparse(target) == ast.unparse(frame):
+                    yield _remove_lines(text, statement)
+                else:
+                    yield TextEdit(span(text, frame)[1], span(text, node)[1], ".copy()" if statement else "")
+
+
+def _drops_only(call: ast.Call, names: Collection[str]) -> bool:
+    items = [item for argument in dropped_by(call) for item in getattr(argument, "elts", [argument])]
+    return bool(items) and all(text_in(item) in names for item in items)
+
+
+def _remove_lines(text: str, statement: ast.stmt) -> TextEdit:
+    lengths = [len(line) for line in lines_of(text)]
+    return TextEdit(sum(lengths[: statement.lineno - 1]), sum(lengths[: statement.end_lineno]), "")

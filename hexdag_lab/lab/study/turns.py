@@ -1,0 +1,32 @@
+"""Whose turn it is among the built-in agents of a study."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ...core.machine.state import RunState
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.state import StudyState
+
+HEAD_START = 0.25  #: the share of the experiments that an agent may use before its teammates have a first result
+
+
+def built_in_teammates(state: RunState, agent: str) -> list[str]:
+    """Return the other built-in agents of a study; none for an agent that is not built in."""
+    seated = (name for name in study_of(state).terms.agents if name in state.seats)
+    names = [name for name in seated if state.seats[name].no_foreign_code]
+    return [name for name in names if name != agent] if agent in names else []
+
+
+def gives_way(study: StudyState, agent: str, starting: Collection[str], *, goes_second: bool) -> bool:
+    """Return whether an agent waits for some teammates, which have not run out of ideas so far.
+
+    Otherwise the tuner would use up a small limit while the finder screens, and none would be left to build on that."""
+    if not starting:
+        return False
+    if not study.tried:
+        return goes_second
+    records = [record for record in study.in_order() if not record.look]
+    with_result = {record.by for record in records if record.id not in study.queue}
+    used = sum(record.by == agent for record in records)
+    return used >= max(1, int(HEAD_START * study.terms.experiments)) and not with_result.issuperset(starting)

@@ -1,0 +1,200 @@
+"""What the finder writes into scripts that choose their columns in different ways. They run here, without a study."""
+
+import ast
+from contextlib import suppress
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from hexdag_lab.feature_finder.pipeline import FitInput
+from hexdag_lab.feature_finder.recipe import Recipe
+from hexdag_lab.feature_finder.screening import Sample
+from hexdag_lab.feature_finder.search import NO_ROUTE, find_features
+from hexdag_lab.feature_finder.writing import write_recipe
+
+ROWS = 400
+HEAD = """import pandas as pd
+from sklearn.compose import make_column_transformer
+from sklearn.linear_model import LogisticRegression, Ridge
+from sklearn.model_selection import train_test_split
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import OneHotEncoder, StandardScaler
+from sklearn.tree import DecisionTreeRegressor
+model = Ridge()
+"""
+SPLIT = 'X_train, X_test, y_train, y_test = train_test_split(X, df["y"], random_state=0)\n'
+BY_LIST = 'X = df[["a", "b"]]\n' + SPLIT
+IN_FUNCTION = 'def prepare(rows):\n    rows = rows.copy()\n    return rows[["a", "b"]]\n'
+HALVES = 'train, test = df[:300].copy(), df[300:].copy()\ny_train, y_test = train["y"], test["y"]\n'
+TRANSFORMER = """numbers, texts = ["a", "b"], ["size"]
+X = df[numbers + texts]
+model = make_pipeline(make_column_transformer((OneHotEncoder(), texts), (StandardScaler(), numbers)), Ridge())
+"""
+
+
+def orders(effect, seed=0):
+    rng = np.random.default_rng(seed)
+    table = pd.DataFrame(rng.normal(size=(ROWS, 3)), columns=["a", "b", "c"])
+    table["day"] = rng.permutation(pd.date_range("2020", periods=ROWS).astype(str))
+    table["shop"] = rng.choice(["north", "south", "o'clock"], ROWS)
+    table["size"] = rng.choice(["S", "L"], ROWS)
+    table["y"] = table.a + effect(table) + rng.normal(size=ROWS) / 10
+    return table
+
+
+def weekend(table):
+    return 2 * (pd.to_datetime(table["day"]).dt.day_of_week >= 5)
+
+
+class Script:
+    """An `OwnerPipeline` of one cell."""
+
+    rows = ROWS
+    is_ordered = False
+
+    def __init__(self, text, table, later="", above=""):
+        self.regions = {1: text}
+        self.statements = ast.parse(text).body
+        self.later = ast.parse(later).body
+        self.table = table
+        self.above = above
+
+    def names(self, regions):
+        names = {"df": self.table.copy()}
+        exec(HEAD + self.above + regions[1], names)
+        return names
+
+    def run_to_fit(self, regions):
+        with suppress(KeyError, ValueError):
+            names = self.names(regions)
+            model, given, labels = names["model"], names["X_train"], np.asarray(names["y_train"])
+            if hasattr(model, "steps"):
+                return FitInput(given, model[:-1].fit_transform(given), labels, model[-1], np.arange(len(labels)))
+            return FitInput(given, given, labels, model, np.arange(len(labels)))
+
+    def score(self, regions):
+        names = self.names(regions)
+        return names["model"].fit(names["X_train"], names["y_train"]).score(names["X_test"], names["y_test"])
+
+    def reaches_score(self, regions):
+        with suppress(KeyError, ValueError):
+            return np.isfinite(self.score(regions))
+
+    def search(self, **roles):
+        roles = dict.fromkeys(self.table, "unused") | {"a": "used", "b": "used", "y": "label"} | roles
+        return Recipe.from_json(find_features(self, roles, 6).to_json())
+
+    def improve(self):
+        regions = write_recipe(self.regions, self.search())
+        assert self.score(regions) > 0.9 > self.score(self.regions)
+        return regions[1]
+
+
+WAYS = {
+    "list": BY_LIST,
+    "drop": 'df = df.drop(columns=["day", "c", "shop", "size"])\nX = df.drop(columns="y")\n' + SPLIT,
+    "by type": 'del df["c"]\nX = df.select_dtypes("number").drop(columns="y")\n' + SPLIT,
+    "not in": 'X = df[[n for n in df if n not in ("y", "c", "day", "shop", "size")]]\n' + SPLIT,
+    "transformer": TRANSFORMER + SPLIT,
+    "scaled array": 'X = StandardScaler().fit_transform(df[["a", "b"]].values)\n' + SPLIT,
+    "shown above": 'F = ["a", "b"]\ndf[F].describe()\nX = df[F]\n' + SPLIT,
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_new_and_an_unused_column_reach_the_model_with_one_new_line(way):
+    text = Script(WAYS[way], orders(lambda table: weekend(table) + table.c)).improve()
+    [line] = [line for line in text.splitlines() if line.startswith('df["')]
+    assert line == 'df["day_weekend"] = (pd.to_datetime(df["day"]).dt.day_of_week >= 5).astype(int)'
+
+
+def test_given_training_and_test_frames_both_get_the_lines():
+    text = 'X_train = train[["a", "b"]]\nX_test = test[["a", "b"]]\n'
+    table = orders(lambda table: weekend(table) + table.a * table.b)
+    assert Script(text, table, above=HALVES).improve().startswith("for frame in (train, test):\n    frame[")
+
+
+def test_rows_that_are_predicted_later_need_a_function_that_prepares_them():
+    table = orders(weekend)
+    later = 'new = pd.read_csv("new.csv")\nmodel.predict({})'
+    recipe = Script(BY_LIST, table, later.format("new")).search()
+    assert "`model.predict(new)` below the score would lack the new columns" in recipe.obstacle
+    text = Script(f"{IN_FUNCTION}X = prepare(df)\n{SPLIT}", table, later.format("prepare(new)")).improve()
+    assert '    rows = rows.copy()\n    rows["day_weekend"] = ' in text
+
+
+def test_a_category_goes_to_her_encoder_if_she_has_one():
+    table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
+    assert Script(TRANSFORMER + SPLIT, table).improve() == TRANSFORMER.replace('"size"', '"size", "shop"') + SPLIT
+    assert 'df["shop"].isin([' in Script(BY_LIST, table).improve()
+
+
+def test_counts_of_many_categories_are_kept_for_new_rows():
+    sizes = np.random.default_rng(1).permutation(np.repeat(np.arange(1, 29), np.arange(1, 29)))[:ROWS]
+    table = orders(lambda table: sizes / 4).assign(agent=[f"agent {size:02}" for size in sizes])
+    lines = 'agent_counts = df["agent"].value_counts()\ndf["agent_count"] = df["agent"].map(agent_counts).fillna(0)\n'
+    assert Script(BY_LIST, table).improve().startswith(lines)
+
+
+def test_gaps_are_marked_and_filled():
+    table = orders(lambda table: table.c.where(table.index % 4 > 0, 3))
+    table.loc[::4, "c"] = None
+    assert {feature.name for feature in Script(BY_LIST, table).search().features} == {"c_missing", "c_filled"}
+
+
+def test_a_text_gives_its_length_and_a_date_keeps_its_format():
+    lengths = np.random.default_rng(1).integers(1, 200, ROWS)
+    table = orders(lambda table: lengths / 50 + weekend(table)).assign(review=["x" * length for length in lengths])
+    table["day"] = pd.to_datetime(table["day"]).dt.strftime("%d/%m/%Y")
+    text = Script(BY_LIST, table).improve()
+    assert 'df["review"].str.len()' in text
+    assert 'format="%d/%m/%Y"' in text
+
+
+def test_classes_and_trees_get_features_too():
+    table = orders(lambda table: 2 * weekend(table))
+    assert "day_of_week" in Script(f"model = DecisionTreeRegressor(random_state=0)\n{BY_LIST}", table).improve()
+    table["y"] = np.where(table["y"] > 1, "high", "low")
+    assert "day_weekend" in Script(f"model = LogisticRegression()\n{BY_LIST}", table).improve()
+
+
+def test_ids_hidden_columns_and_forms_of_the_label_are_left_alone():
+    table = orders(lambda table: table.c + np.arange(ROWS) / 100)
+    table = table.assign(number=np.arange(ROWS), shop_id=np.arange(ROWS) // 50, y_per_b=table.y / table.b)
+    recipe = Script(f'df["twice"] = 2 * df["y"]\n{BY_LIST}', table).search(c="hidden")
+    assert recipe.site is not None
+    assert recipe.features == ()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_noise_gives_no_feature(seed):
+    assert Script(BY_LIST, orders(lambda table: 0, seed)).search().features == ()
+
+
+def test_one_useful_column_is_found_among_two_thousand():
+    noise = pd.DataFrame(np.random.default_rng(1).normal(size=(ROWS, 2000))).add_prefix("n")
+    recipe = Script(BY_LIST, noise.join(orders(lambda table: table.c))).search()
+    assert recipe.features[0].name == "c"
+
+
+def test_columns_that_are_chosen_by_position_are_an_obstacle():
+    text = "X = df.values[:, :2]\n" + SPLIT.replace('df["y"]', "df.iloc[:, -1]")
+    assert Script(text, orders(weekend)).search() == Recipe(obstacle=NO_ROUTE)
+
+
+def test_lines_join_her_features_in_her_style_also_after_the_model_has_changed():
+    text = "df['d'] = df['b'].abs()\n\n# the inputs\nX = df[[\n    'a',\n    'd',  # new\n]]\n" + SPLIT
+    recipe = Script(text, orders(lambda table: table.a * table.b)).search()
+    expected = text.replace("abs()\n", "abs()\ndf['a_times_b'] = df['a'] * df['b']\n")
+    expected = expected.replace("# new\n", "# new\n    'a_times_b',\n")
+    assert write_recipe({1: f"model = Ridge(3)\n{text}"}, recipe) == {1: f"model = Ridge(3)\n{expected}"}
+    assert write_recipe({1: BY_LIST}, recipe) is None
+
+
+def test_the_screening_keeps_groups_together_and_never_looks_ahead():
+    groups = np.arange(100) % 10
+    sample = Sample(np.zeros((100, 1)), np.zeros((100, 1)), groups)
+    assert [set(groups[train]) & set(groups[scored]) for train, scored in sample.folds()] == [set()] * 3
+    in_time = sample._replace(is_ordered=True).folds()
+    assert [(groups[train].max(), groups[scored].min()) for train, scored in in_time] == [(5, 6), (7, 8)]
