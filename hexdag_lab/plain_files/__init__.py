@@ -1,6 +1,6 @@
 """Studies of an ordinary notebook or script: `hx.improve`.
 
-A process of its own runs the file once, finds its split and its score, and pickles what the model's cells get, for each
-fold and for the test rows (`preparation`). These become the inputs of a small run (`nodes`), whose one changeable node
-has the cells' text. From there on it is a study like any other.
+One process runs the file once, and finds its split and its score (`planning`, `splitters`). Another finds where the
+labels can be hidden (`preparing`). The results are the inputs of a small run (`graph`), whose one changeable node has
+her text, and whose other nodes run her program on dealt rows (`replaying`).
 """

@@ -26,7 +26,7 @@ from .private_copy import enter_private_copy, project_folders
 from .request import FileRequest
 
 if TYPE_CHECKING:
-    from .planning import PlanDraft
+    from .planning.planner import PlanDraft
 
 Reporter = Callable[[str], None]
 
@@ -49,8 +49,8 @@ def run_file(
     """Run a file in a private copy of its project, and plan its study. Raises `Refused` if it does not fit.
 
     `sandbox` is that of the later runs. `report` gets the progress, in place of a bar."""
-    from .planning import run_first  # pandas takes a while to load
-    from .preparation import prepare
+    from .planning.planner import run_first  # pandas takes a while to load
+    from .preparing.preparation import prepare
 
     folders = () if in_place else project_folders(Path(request.path), Path(request.directory), request.file.text())
     began = time.time_ns()

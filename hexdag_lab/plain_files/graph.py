@@ -26,13 +26,13 @@ from ..worker import context
 from ..worker.sandbox.confine import obstacle
 from ..worker.scores.score import ordered_score
 from ..worker.scores.score import score as score_with_interval
-from .attempts import enter_attempt, seed_of
 from .child import Sender, cell_process
-from .experiment import FileExperiment, Result
-from .inputs import FitsInput, LabelsInput, LeaksInput, ProgramInput
 from .isolation import Isolation, isolate
 from .labels import Array
-from .leak_checks import USES_FUTURE, USES_LABELS, USES_ORDER, agree, source_leak
+from .replaying.attempts import enter_attempt, seed_of
+from .replaying.experiment import FileExperiment, Result
+from .replaying.inputs import FitsInput, LabelsInput, LeaksInput, ProgramInput
+from .replaying.leak_checks import USES_FUTURE, USES_LABELS, USES_ORDER, agree, source_leak
 from .scorers import Scorer
 
 # The result of the checks has to fit into an event.

@@ -116,7 +116,7 @@ def columns_like(value: Any, labels: Array) -> list[int | None]:
 
 def _surely_unlike(value: Any, labels: Array) -> set[int]:
     """Rule out most columns of a wide table at once: labels repeat together, and numbers also rise or fall."""
-    shape = getattr(value, "shape", ())
+    shape: tuple[int, ...] = getattr(value, "shape", ())
     if len(shape) != 2 or shape[1] < MIN_WIDE_COLUMNS or not (hasattr(value, "iloc") or isinstance(value, np.ndarray)):
         return set()
     dtypes = getattr(value, "dtypes", None)

@@ -18,24 +18,24 @@ from ..core.base.errors import SchemaError
 from ..core.dag.cells import after_fixed, numbered, place, statements_of
 from ..worker import context
 from ..worker.sandbox.confine import obstacle
-from .attempts import enter_attempt, seed_of
 from .child import Sender, cell_process
-from .experiment import Result, silence
 from .generators import seed_unseeded
 from .graph import MAX_REMARKS, scores_of
-from .inputs import LabelsInput
 from .isolation import Isolation, isolate
 from .labels import Array, are_equal
-from .leak_checks import USES_LABELS, agree, source_leak
 from .namespace import FrozenNames
-from .own_modules import OwnModule, module_finder
 from .private_files import private_files
-from .replay import prepare_process
+from .replaying.attempts import enter_attempt, seed_of
+from .replaying.experiment import Result, silence
+from .replaying.inputs import LabelsInput
+from .replaying.leak_checks import USES_LABELS, agree, source_leak
+from .replaying.replay import prepare_process
+from .replaying.whole_run import broken_cells
 from .running import Names, evaluate, execute
 from .scorers import LibraryScorer
 from .source import CellStatement, PlainFile, cell_statements, remember_lines
-from .watching import MetricCall, watcher
-from .whole_run import broken_cells
+from .tracing.own_modules import OwnModule, module_finder
+from .tracing.watching import MetricCall, watcher
 
 
 class CellProgram(NamedTuple):

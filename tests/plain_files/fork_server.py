@@ -17,7 +17,7 @@ PRELOAD = (
     "IPython.core.interactiveshell",
     "hexdag_lab.plain_files.improve",
     "hexdag_lab.plain_files.graph",
-    "hexdag_lab.plain_files.preparation",
+    "hexdag_lab.plain_files.preparing.preparation",
 )
 
 

@@ -7,10 +7,10 @@ from typing import Any, NamedTuple, Self
 
 import numpy as np
 
-from ..deal import Deal
 from ..labels import Array, RowNumbers
-from ..trace import Division, Trace
+from ..tracing.trace import Division, Trace
 from .arrangement import Arrangement, Fold
+from .deal import Deal
 from .splitter import ScoredLabels, Splitter, all_labels, seed_caveats
 from .time_order import by_position
 

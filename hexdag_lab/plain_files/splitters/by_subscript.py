@@ -8,10 +8,10 @@ from typing import Any, Self
 import numpy as np
 
 from ...core.base.errors import Refused
-from ..deal import Deal
 from ..labels import Array, RowNumbers, length
-from ..trace import RowSelection, Trace
+from ..tracing.trace import RowSelection, Trace
 from .arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
+from .deal import Deal
 from .splitter import ScoredLabels, Splitter, all_labels, seed_caveats
 from .time_order import InTime, find_time
 

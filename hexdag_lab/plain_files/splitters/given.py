@@ -8,11 +8,11 @@ from typing import Any, NamedTuple, Self
 import numpy as np
 import pandas as pd
 
-from ..deal import Deal
 from ..labels import RowNumbers, column_of, length, places_of
 from ..tables import ValuePath, as_frame, column_names, tables_in
-from ..trace import Moment, Trace
+from ..tracing.trace import Moment, Trace
 from .arrangement import Arrangement, Fold, find_groups
+from .deal import Deal
 from .splitter import ScoredLabels, Splitter
 from .time_order import find_time
 

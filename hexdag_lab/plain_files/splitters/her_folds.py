@@ -9,11 +9,11 @@ from typing import Any, ClassVar, Self
 import numpy as np
 
 from ...core.base.errors import Refused
-from ..deal import Deal
 from ..labels import Array, RowNumbers, length
-from ..trace import Division, Trace
-from ..watching import Pair
+from ..tracing.trace import Division, Trace
+from ..tracing.watching import Pair
 from .arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
+from .deal import Deal
 from .splitter import ScoredLabels, Splitter, all_labels, seed_caveats
 from .time_order import by_position, find_time
 

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple, Self
 
 from ...core.votes.caveat import Caveat
-from ..deal import Deal
 from ..labels import Array, RowNumbers, column_of, length, places_of, take
 from ..tables import ValuePath
-from ..trace import Division, Moment, SeenScore, Trace
+from ..tracing.trace import Division, Moment, SeenScore, Trace
 from .arrangement import Arrangement, Fold
+from .deal import Deal
 
 
 class ScoredLabels(NamedTuple):

@@ -1,0 +1,1 @@
+"""The first run of her file, and the choice of its score."""

@@ -1,0 +1,254 @@
+"""Follows her code through the hooks, and tells its kinds of calls apart. The first run and the replays extend it."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from types import FrameType
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...core.dag.code.own_code import package_of
+from ..labels import RowNumbers, as_array, length
+from ..running import PLOTTING, Names
+from ..scorers import OwnCall
+from . import hooks
+from .hooks import CallSite, CodeListener, Function, RawSite
+from .readers import is_reader
+from .watching import MetricCall, Pair, is_metric, units_at, watcher
+
+CROSS_VALIDATIONS = ("cross_val_score", "cross_validate", "cross_val_predict")
+PREDICTIONS = ("predict", "predict_proba", "decision_function", "score", "forecast")
+MAX_ITEM_PARTS = 10
+
+
+class OwnerCall(NamedTuple):
+    """A call in her code."""
+
+    site: CallSite
+    function: Any
+    args: tuple[Any, ...]
+    keywords: dict[str, Any]
+
+    def run(self) -> Any:
+        """Make it as she wrote it."""
+        return self.function(*self.args, **self.keywords)
+
+    @property
+    def receiver(self) -> Any:
+        """The object whose method it calls."""
+        return getattr(self.function, "__self__", None)
+
+    def argument(self, position: int, name: str) -> Any:
+        """Return an argument, however it was passed; None if it was not."""
+        return self.args[position] if position < len(self.args) else self.keywords.get(name)
+
+    def by_name(self) -> dict[str, Any]:
+        """Return its arguments by the names of their parameters."""
+        return dict(inspect.signature(self.function).bind(*self.args, **self.keywords).arguments)
+
+
+class CallRoute(NamedTuple):
+    """How a metric is known in changed code: the calls that lead to it, and the names and numbers of her loops."""
+
+    calls: tuple[str, ...]
+    names: tuple[str, ...]
+    numbers: tuple[float, ...]
+
+
+class _FunctionListener(CodeListener):
+    def __init__(self, outer: CodeListener) -> None:
+        super().__init__()
+        self._outer = outer
+
+    def on_function(self, file: str, name: str) -> None:
+        self._outer.on_function(file, name)
+
+
+class CodeFollower(CodeListener):
+    """Has a method for each kind of call. Here, each makes the call as she wrote it.
+
+    Attributes:
+        calls: The calls that are under way, the outermost first.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.calls: list[CallSite] = []
+
+    @contextmanager
+    def following(self) -> Iterator[None]:
+        """Get what her code does in this block."""
+        with hooks.listening(self), watcher().reporting(self.on_metric, self.on_split):
+            yield
+
+    def unheard(self, function: Function, *args: Any) -> Any:
+        """Call a function without following the code of hers that it runs, such as her scorer on each fold."""
+        with hooks.listening(_FunctionListener(self)), watcher().reporting(lambda call: None):
+            return function(*args)
+
+    def wrap(self, site: RawSite, function: Function) -> Function:
+        """Return what is called in place of a function."""
+        handler = self._handler(function)
+        return function if handler is None else partial(self._handle, handler, site, function)
+
+    def _handler(self, function: Any) -> Function | None:
+        if isinstance(function, type):
+            is_followed = hasattr(function, "predict") or is_hers(inspect.getattr_static(function, "__init__"))
+            return self.on_creation if is_followed else None
+        if not inspect.isroutine(function):
+            return self.on_plot if type(function).__name__ == "PlotAccessor" else None
+        name = getattr(function, "__name__", "")
+        receiver = getattr(function, "__self__", None)
+        if name == "fit" and hasattr(type(receiver), "predict"):
+            return self.on_fit
+        if name in PREDICTIONS and hasattr(type(receiver), "predict"):
+            return self.on_prediction
+        if name == "split" and hasattr(receiver, "get_n_splits"):
+            return self.on_splitter
+        if is_hers(function):
+            return self._call_her_function
+        return self.library_handler(getattr(function, "__module__", None) or "", name)
+
+    def library_handler(self, module: str, name: str) -> Function | None:
+        """Return the method for a library's function; None if it needs none."""
+        package = package_of(module)
+        if is_reader(package, name):
+            return self.on_read
+        if package in PLOTTING or module.startswith("pandas.plotting"):
+            return self.on_plot
+        if package == "pandas" and name in ("head", "tail"):
+            return self._call_head_or_tail
+        if package != "sklearn":
+            return None
+        if name in CROSS_VALIDATIONS:
+            return self.on_cross_validation
+        if name == "classification_report":
+            return self._call_report
+        return OwnerCall.run if name == "train_test_split" or is_metric(name) else None
+
+    def _handle(self, handler: Function, raw: RawSite, function: Any, /, *args: Any, **keywords: Any) -> Any:
+        self.calls.append(CallSite(*raw))
+        try:
+            return handler(OwnerCall(self.calls[-1], function, args, keywords))
+        finally:
+            self.calls.pop()
+
+    def route(self) -> CallRoute:
+        """Return how her code has come to the present call."""
+        names: list[str] = []
+        numbers: list[float] = []
+        for index, item in self.loop_items.values():
+            parts = list(_parts_of(item))
+            if any(isinstance(part, np.ndarray) and part.dtype.kind == "i" for part in parts) and not _names(parts):
+                continue  # a fold, of which an experiment gets only one
+            counters = [float(part) for part in parts if isinstance(part, int | float | np.number)]
+            numbers += counters
+            if len(counters) < len(parts):
+                names += _names(parts) or [f"item {index + 1}"]
+        return CallRoute(tuple(site.outline for site in self.calls), tuple(names), tuple(numbers))
+
+    # -- scores that call no metric of scikit-learn
+
+    def _call_her_function(self, call: OwnerCall) -> Any:
+        own = OwnCall.of(call.function, call.args, call.keywords)
+        if own is None:
+            return self.on_own_function(call)
+        arrays = own.arrays()  # she may change them in place
+        result = self.on_own_function(call)
+        if isinstance(result, int | float | np.number) and not isinstance(result, bool):
+            name = call.function.__name__.replace("<lambda>", "own_metric")
+            self.on_metric(MetricCall(name, arrays, own.settings(), float(result), call.site.text, own=own))
+        return result
+
+    def _call_report(self, call: OwnerCall) -> Any:
+        result = call.run()
+        self._imply(call.site, "accuracy_score", call.argument(0, "y_true"), call.argument(1, "y_pred"))
+        return result
+
+    def on_formula(self, site: RawSite, metric: str, left: Any, right: Any) -> None:
+        """Get the operands of a formula that spells out a metric."""
+        if length(left) == length(right) > 1:
+            self._handle(lambda call: self._imply(call.site, metric, left, right), site, None)
+
+    def _imply(self, site: CallSite, metric: str, left: Any, right: Any) -> None:
+        with suppress(TypeError, ValueError):  # they are no labels and predictions
+            arrays = as_array(left), as_array(right)
+            value = getattr(sys.modules["sklearn.metrics"], metric).__wrapped__(*arrays)
+            units = units_at(metric, site.file, site.end)
+            self.on_metric(MetricCall(metric, arrays, {}, float(value), units.wrap(site.text), units, is_implied=True))
+
+    def _call_head_or_tail(self, call: OwnerCall) -> Any:
+        count = call.argument(0, "n")
+        if not count or not hasattr(type(call.receiver), "iloc"):
+            return call.run()
+        rows = slice(count) if call.function.__name__ == "head" else slice(-count, None)
+        return self.select(call.site, call.receiver.iloc, rows)
+
+    # -- the kinds of calls
+
+    def on_metric(self, call: MetricCall) -> None:
+        """Get a score."""
+
+    def on_split(self, arrays: list[Any], options: dict[str, Any], split: Function) -> Pair:
+        """Return the rows of both sides of a `train_test_split`. `split()` gives hers, and `arrays` may be changed."""
+        rows: tuple[RowNumbers, RowNumbers] = split()
+        return rows
+
+    def as_written(self, call: OwnerCall) -> Any:
+        """Make a call, and return its result."""
+        return call.run()
+
+    on_read = on_own_function = on_creation = on_fit = on_prediction = as_written
+    on_splitter = on_cross_validation = on_plot = as_written
+
+
+def plain_options(options: Any) -> dict[str, Any]:
+    """Return the options of a split or a splitter. Of one that is no plain value, only that it is there."""
+    named = options if isinstance(options, dict) else {"kind": type(options).__name__, **vars(options)}
+    given = {name: value for name, value in named.items() if value is not None}
+    return {name: value if isinstance(value, str | int | float) else True for name, value in given.items()}
+
+
+def is_hers(function: Any) -> bool:
+    """Return whether a function or method is instrumented code of hers."""
+    return inspect.isroutine(function) and hooks.NAME in getattr(function, "__globals__", ())
+
+
+def frames_above() -> Iterator[FrameType]:
+    """Yield the frames that lead to the present call, the innermost first."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None:
+        yield frame
+        frame = frame.f_back
+
+
+def her_frames() -> list[FrameType]:
+    """Return the frames of her code that lead to the present call, the outermost first."""
+    return [frame for frame in frames_above() if hooks.NAME in frame.f_globals][::-1]
+
+
+def her_variables() -> dict[tuple[str, str], Any]:
+    """Return the variables that her code has at the present call, by the function ("" for none) and their name."""
+    scopes: list[tuple[str, Names]] = []
+    for frame in her_frames():
+        scopes.append((frame.f_globals.get("__name__", "").replace("__main__", ""), frame.f_globals))
+        if frame.f_code.co_name != "<module>":
+            scopes.append((frame.f_code.co_name, dict(frame.f_locals)))
+    return {(scope, name): value for scope, names in scopes for name, value in names.items() if name[:2] != "__"}
+
+
+def _parts_of(item: Any) -> Iterator[Any]:
+    if isinstance(item, tuple | list) and len(item) <= MAX_ITEM_PARTS:
+        for part in item:
+            yield from _parts_of(part)
+    else:
+        yield item
+
+
+def _names(parts: list[Any]) -> list[str]:
+    return [part for part in parts if isinstance(part, str)]
