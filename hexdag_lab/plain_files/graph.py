@@ -38,7 +38,7 @@ from .scorers import Scorer
 # The result of the checks has to fit into an event.
 MAX_REMARKS = 5
 MAX_NEW_COLUMNS = 20
-Work = Callable[[FileExperiment, FitsInput], Any]
+ExperimentMethod = Callable[[FileExperiment, FitsInput], Any]
 
 
 def graph(file: str, texts: Mapping[int, str], files: Mapping[str, str]) -> Dag:
@@ -138,7 +138,7 @@ def _text_of(cells: Result) -> str:
     return "".join([*cells["texts"].values(), *cells["files"].values()])
 
 
-def _run(work: Work, cells: Result, given: ProgramInput, rows: FitsInput) -> Any:
+def _run(work: ExperimentMethod, cells: Result, given: ProgramInput, rows: FitsInput) -> Any:
     program = given.program
     texts = numbered(cells["texts"])
     code = program.all_text() + _text_of(cells) + cells["look"]
@@ -155,7 +155,9 @@ def _run(work: Work, cells: Result, given: ProgramInput, rows: FitsInput) -> Any
         return process.receive()
 
 
-def _run_apart(send: Sender, _: Isolation, work: Work, cells: Result, given: ProgramInput, rows: FitsInput) -> None:
+def _run_apart(
+    send: Sender, _: Isolation, work: ExperimentMethod, cells: Result, given: ProgramInput, rows: FitsInput
+) -> None:
     send(work(FileExperiment(given, numbered(cells["texts"]), cells["files"], None), rows))
 
 

@@ -11,7 +11,7 @@ from ..scorers import Scorer
 from ..source import CellStatement
 from ..splitters import Splitter
 from ..tracing.hooks import CallSite
-from ..tracing.trace import FunctionName, Moment, SeenResult
+from ..tracing.trace import FunctionName, RunMoment, SeenResult
 from .plain_run import SplitSnapshot
 from .statement_facts import StatementFacts
 
@@ -53,12 +53,12 @@ class FirstRun(NamedTuple):
     clocks: list[int]
     written_modules: set[str]
     module_paths: dict[str, str]
-    score: Moment
+    score: RunMoment
     scored: tuple[Array, Array] | None
     scorers: list[Scorer]
     own_metric: FunctionName | None
     model_site: CallSite | None
-    resampling: Moment | None
+    resampling: RunMoment | None
     settings: dict[str, bytes]
     later_files: dict[str, bytes]
     sources: list[str]

@@ -24,14 +24,14 @@ from ..child import CellProgress, Sender
 from ..labels import are_equal, repeated_rows, take
 from ..namespace import PickledValue
 from ..private_copy import PrivateCopy
-from ..replaying.program import Program, ScoreMatch, SideStatement, statement_keys
+from ..replaying.program import FileProgram, ScoreMatch, SideStatement, statement_keys
 from ..replaying.replay import installed_modules
 from ..request import FileRequest
 from ..running import Names, NestedImprove, passed_over
 from ..scorers import Scorer
 from ..source import PlainFile
 from ..tracing.own_modules import module_finder
-from ..tracing.trace import Moment
+from ..tracing.trace import RunMoment
 from ..tracing.watching import watcher
 from .choosing import ScoreChoice
 from .first_record import FirstRun
@@ -53,7 +53,7 @@ class PlanDraft(NamedTuple):
 
     plan: FilePlan
     copy: PrivateCopy
-    program: Program
+    program: FileProgram
     reads: list[FileRead]
     first_run: PickledValue
 
@@ -197,14 +197,14 @@ class Planner:
 
     # -- for the later runs
 
-    def _program(self) -> Program:
+    def _program(self) -> FileProgram:
         run = self._run
         everything = self._file.statements()
         broken = {run.statements[index].cell for index in run.failures()}
         never_run = [one for one in everything if one.cell in broken] + everything[len(run.statements) :]
         needed = {ast.dump(one.node) for one in run.statements[: self._model.stop]}
         earlier_splits = reversed(run.trace.divisions_before(self._split, "call"))
-        return Program(
+        return FileProgram(
             file=self._without_secrets(),
             path=self._request.path,
             directory=self._directory,
@@ -322,7 +322,7 @@ class Planner:
             scorers.setdefault(other.scorer.name, other.scorer)
         return list(scorers.values())
 
-    def _resampling(self) -> Moment | None:
+    def _resampling(self) -> RunMoment | None:
         for moment, rows in self._run.trace.resamplings:
             has_made_rows = rows == len(self._splitter.labels) or self._duplicates > 0
             if moment.clock < self._split.clock and has_made_rows and not self._run.facts[moment.statement].shows:

@@ -20,10 +20,10 @@ from ..splitters.time_order import as_times
 from ..tables import is_table, keep, selected_rows, tables_in
 from ..tracing.cross_validation import CrossValidation
 from ..tracing.following import CodeFollower, OwnerCall, frames_above, her_frames, her_variables, plain_options
-from ..tracing.hooks import CallSite, Function, RawSite
+from ..tracing.hooks import AnyFunction, CallSite, RawSite
 from ..tracing.models import describe_input, is_search
 from ..tracing.readers import path_of, read_at_once, read_key, source_of_call
-from ..tracing.trace import Division, Moment, RowKey, RowSelection, SeenResult, SeenScore, Trace
+from ..tracing.trace import Division, RowKey, RowSelection, RunMoment, SeenResult, SeenScore, Trace
 from ..tracing.watching import MetricCall, Pair
 from ..units import Units
 
@@ -71,7 +71,7 @@ class Recorder(CodeFollower):
         self._clock += 1
         self.trace.clocks.append(self._clock)
 
-    def _now(self, site: RawSite | None = None) -> Moment:
+    def _now(self, site: RawSite | None = None) -> RunMoment:
         self._clock += 1
         frames = her_frames()
         functions = {
@@ -81,13 +81,13 @@ class Recorder(CodeFollower):
         if site is None:
             unseen = ("a call", "", frames[-1].f_code.co_filename, frames[-1].f_lineno, (0, 0), False)
             site = self.calls[-1] if self.calls else unseen
-        return Moment(self._clock, self.statement, CallSite(*site), functions, generator_states())
+        return RunMoment(self._clock, self.statement, CallSite(*site), functions, generator_states())
 
     def _has_room_at(self, site: object, limit: int) -> bool:
         self._visits[self.statement, site] += 1
         return self._visits[self.statement, site] <= limit
 
-    def library_handler(self, module: str, name: str) -> Function | None:
+    def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
         if name in _SAVES:
             return self._on_save
@@ -165,7 +165,7 @@ class Recorder(CodeFollower):
         self.trace.divisions.append(division)
         return division
 
-    def on_split(self, arrays: list[Any], options: dict[str, Any], split: Function) -> Pair:
+    def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
         """Note a `train_test_split`."""
         division = self._divide("call", "train_test_split", arrays, options, None)
         division.pairs.append(split())

@@ -17,8 +17,8 @@ from ..isolation import Isolation
 from ..labels import Array, RowNumbers, determines
 from ..planning.first_record import FirstRun
 from ..planning.plain_run import error_text
-from ..replaying.program import DealtFit, Program, SideStatement, Start
-from ..replaying.replay import Predicted, Replay
+from ..replaying.program import DealtFit, FileProgram, SideStatement, Start
+from ..replaying.replay import Predicted, ProgramReplay
 from ..running import Leniency
 from ..source import CellStatement
 from ..splitters.arrangement import Fold
@@ -42,7 +42,7 @@ class BaselineFailure(NamedTuple):
         return any(denial.kind == "network" for denial in self.denials)
 
 
-class BaselineRun(Replay):
+class BaselineRun(ProgramReplay):
     """A run of her unchanged code. It goes on after a failure above the model, since its predictions are checked.
 
     Attributes:
@@ -123,7 +123,7 @@ class Baseline:
         program: Hers, with the failures that `accept` has excused.
     """
 
-    def __init__(self, first: FirstRun, program: Program, isolation: Isolation, root: str) -> None:
+    def __init__(self, first: FirstRun, program: FileProgram, isolation: Isolation, root: str) -> None:
         self.first = first
         self.program = program
         self.isolation = isolation

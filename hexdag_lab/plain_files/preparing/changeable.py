@@ -13,7 +13,7 @@ from ...core.dag.code.syntax import Function, lines_of, name_nodes
 from ...core.votes.file_plan import CodePlace
 from ..planning.first_record import FirstRun
 from ..replaying.frozen_code import FrozenBody, freeze_body, functions_in, statement_at, statements_within
-from ..replaying.program import Program
+from ..replaying.program import FileProgram
 from ..replaying.scheduling import bodies_of
 from ..tracing.hooks import CallSite
 from .openings import LabelOpening
@@ -28,7 +28,7 @@ class ChangeableCode:
         frozen: The code that must stay.
     """
 
-    def __init__(self, first: FirstRun, program: Program, opening: LabelOpening) -> None:
+    def __init__(self, first: FirstRun, program: FileProgram, opening: LabelOpening) -> None:
         self._first = first
         self._file = first.request.file
         self._start = opening.start

@@ -38,7 +38,7 @@ CALENDAR_NAME = re.compile(
 )
 
 
-class _Column(NamedTuple):
+class _SampledColumn(NamedTuple):
     """The values of a column in some training rows, and where these are among the training rows."""
 
     dtype: str
@@ -68,11 +68,11 @@ class ColumnSurvey:
         self._check_allowed()
         self._sort()
 
-    def _read_columns(self) -> dict[str, _Column]:
+    def _read_columns(self) -> dict[str, _SampledColumn]:
         opening = self._survey.opening
         train = self._splitter.holdout.train
         sample = np.unique(np.linspace(0, len(train) - 1, MAX_ROWS).astype(int))
-        columns: dict[str, _Column] = {}
+        columns: dict[str, _SampledColumn] = {}
         own_first = sorted(opening.layout.rows, key=lambda path: opening.table is None or path[0] != opening.table.key)
         for path in own_first:
             table = opening.tables[path]
@@ -84,7 +84,7 @@ class ColumnSurvey:
             for number, (name, dtype) in enumerate(zip(column_names(table), dtypes, strict=False)):
                 if name not in columns:
                     values = pd.Series(read_column(table, number)[at[order]], name=name)
-                    columns[name] = _Column(str(dtype), values, sample[positions[order]])
+                    columns[name] = _SampledColumn(str(dtype), values, sample[positions[order]])
         return columns
 
     def _check_allowed(self) -> None:
@@ -139,7 +139,7 @@ class ColumnSurvey:
             explained = max(explained, _explained_by_means(values, targets, halves))
         return explained > MAX_EXPLAINED
 
-    def _halves(self, column: _Column) -> Array:
+    def _halves(self, column: _SampledColumn) -> Array:
         """Which rows test what the others have taught. Groups stay together, or a patient's id would tell."""
         groups = self._splitter.arrangement.groups(self._splitter.holdout.train[column.positions])
         units = np.arange(len(column.positions)) if groups is None else codes_of(groups)

@@ -19,7 +19,7 @@ from ..replaying.replay import Predicted
 from ..splitters.time_order import InTime
 from ..tables import as_frame, hash_values
 from ..tracing.hooks import CallSite, RawSite
-from ..tracing.trace import Moment
+from ..tracing.trace import RunMoment
 from .baseline import Baseline, BaselineRun
 from .openings import LabelOpening
 
@@ -72,7 +72,7 @@ def _with_extremes(baseline: Baseline, order: InTime, donors: RowNumbers) -> Row
     return donors
 
 
-def resampling_leak(first: FirstRun, moment: Moment) -> Caveat:
+def resampling_leak(first: FirstRun, moment: RunMoment) -> Caveat:
     """Return the caveat for rows that are drawn above the split."""
     text = (
         f"The score is too good: {first.place_of(moment.site)} (`{masked_code(moment.site.text)}`) resamples above the "

@@ -29,10 +29,10 @@ from ..tables import (
     write_column,
 )
 from ..tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
-from ..tracing.hooks import Function, RawSite
+from ..tracing.hooks import AnyFunction, RawSite
 from ..tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
 from ..tracing.watching import Pair
-from .program import ARGUMENTS, VARIABLES, DealtFit, Program, Start
+from .program import ARGUMENTS, VARIABLES, DealtFit, FileProgram, Start
 
 
 class Dealer(CodeFollower):
@@ -51,7 +51,7 @@ class Dealer(CodeFollower):
 
     deals = True  #: False lets her own split run
 
-    def __init__(self, program: Program, start: Start, fit: DealtFit, root: str, seed: int | None = None) -> None:
+    def __init__(self, program: FileProgram, start: Start, fit: DealtFit, root: str, seed: int | None = None) -> None:
         super().__init__()
         self.program = program
         self.start = start
@@ -66,7 +66,7 @@ class Dealer(CodeFollower):
         self.times_read = Counter[ReadKey]()
         self._own_reads = {key.function: read for key, read in start.reads.items() if read.is_own}
 
-    def library_handler(self, module: str, name: str) -> Function | None:
+    def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
         if name == "open":
             return self._on_open
@@ -228,7 +228,7 @@ class Dealer(CodeFollower):
             seed_unseeded(self.seed)
         self.dealt_at = self.dealt_at or time.perf_counter()
 
-    def on_split(self, arrays: list[Any], options: dict[str, Any], split: Function) -> Pair:
+    def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
         """Return the dealt rows. Her split runs too, so that the random generators move on as they do for her."""
         rows = length(arrays[0]) or len(arrays[0])
         is_hers = rows == self._deal.rows and rows in self._deal.cuts

@@ -23,7 +23,7 @@ from .inputs import FitsInput, ProgramInput
 from .leak_checks import agree
 from .probes import ColumnProbe, Inspection
 from .program import VERSION, DealtFit, Start
-from .replay import Predicted, Replay, prepare_process
+from .replay import Predicted, ProgramReplay, prepare_process
 from .scheduling import check_code, latest_start
 from .whole_run import WholeRun
 
@@ -56,7 +56,7 @@ class FileExperiment:
 
     def _predict(self, start: Start, fit: DealtFit, number: int = 0) -> Predicted:
         seed = None if self._seed is None else self._seed + number
-        replay = Replay(self._program, self._code, start, fit, self._root, seed)
+        replay = ProgramReplay(self._program, self._code, start, fit, self._root, seed)
         predicted = replay.predict()
         self._loaded |= replay.loaded
         if predicted.own_value is not None:
@@ -92,7 +92,7 @@ class FileExperiment:
         with suppress(Exception):  # her code sorts the rows, or they come from several files
             changed = self._predict(start, fit).predictions[back]
             if not agree(in_place, [changed]):
-                hers = Replay(self._program, self._program.edit({}, {}), start, fit, self._root).predict()
+                hers = ProgramReplay(self._program, self._program.edit({}, {}), start, fit, self._root).predict()
                 return [hers.predictions[back], changed]
         return []
 

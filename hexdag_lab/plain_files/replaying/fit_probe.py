@@ -15,7 +15,7 @@ from ..tracing.models import wrapped_by
 from .inputs import ProgramInput
 from .probes import InputProbe
 from .program import DealtFit, EditedProgram
-from .replay import Replay
+from .replay import ProgramReplay
 
 
 class FitProbe:
@@ -69,7 +69,7 @@ class FitProbe:
         """Return whether other code fits and predicts without an error."""
         given = self._given
         try:
-            Replay(given.program, self._edit(regions), given.starts[0], self._fit, self._root).predict()
+            ProgramReplay(given.program, self._edit(regions), given.starts[0], self._fit, self._root).predict()
         except Exception:  # her code does not take the change
             return False
         return True

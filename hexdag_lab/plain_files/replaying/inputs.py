@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ..labels import Array, RowNumbers
 from ..scorers import Scorer
 from ..tracing.readers import ReadKey
-from .program import DealtFit, Program, Start
+from .program import DealtFit, FileProgram, Start
 
 
 class TableView(NamedTuple):
@@ -36,7 +36,7 @@ class ProgramInput(NamedTuple):
     """
 
     version: int
-    program: Program
+    program: FileProgram
     starts: Sequence[Start]
     scorer: Scorer
     table: TableView

@@ -11,11 +11,11 @@ from ..source import CellStatement
 from ..tables import digest_tables
 from ..tracing.following import OwnerCall, her_variables
 from ..tracing.models import wrapped_by
-from .program import DealtFit, EditedProgram, Program, SideStatement, Start
-from .replay import Replay
+from .program import DealtFit, EditedProgram, FileProgram, SideStatement, Start
+from .replay import ProgramReplay
 
 
-class InputProbe(Replay):
+class InputProbe(ProgramReplay):
     """Ends at the model's `fit`.
 
     Attributes:
@@ -59,7 +59,7 @@ class ColumnProbe:
     """Finds the columns that reach a model: a column does if shuffling it changes what the model gets."""
 
     def __init__(
-        self, program: Program, code: EditedProgram, start: Start, fit: DealtFit, root: str, fit_number: int | None
+        self, program: FileProgram, code: EditedProgram, start: Start, fit: DealtFit, root: str, fit_number: int | None
     ) -> None:
         def probe(columns: Sequence[str]) -> InputProbe:
             replay = InputProbe(program, code, start, fit._replace(shuffled=frozenset(columns)), root)
@@ -88,7 +88,7 @@ class ColumnProbe:
             return True
 
 
-class Inspection(Replay):
+class Inspection(ProgramReplay):
     """Ends where the model's code begins, or at the first `fit` after a split in a function or loop."""
 
     _local_names: Names | None = None

@@ -1,4 +1,4 @@
-"""What a study stores of her file: the `Program`, the `Start`s from which it can run, and its `DealtFit`s.
+"""What a study stores of her file: the `FileProgram`, the `Start`s from which it can run, and its `DealtFit`s.
 
 Stores hold these records by name, so a new field needs a default. Any other change needs a new `VERSION`.
 """
@@ -62,7 +62,7 @@ class SideStatement(NamedTuple):
     is_essential: bool
 
 
-class Program(NamedTuple):
+class FileProgram(NamedTuple):
     """Her code, and what is known of it.
 
     Attributes:

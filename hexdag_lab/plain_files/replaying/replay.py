@@ -1,4 +1,4 @@
-"""`Replay`: one run of her program on dealt rows, down to the call of her metric, which hands over the predictions."""
+"""`ProgramReplay`: one run of her program on dealt rows, down to the call of her metric, which hands over the predictions."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from ..tracing.models import is_search
 from ..tracing.own_modules import module_finder
 from ..tracing.watching import MetricCall, watcher
 from .dealing import Dealer
-from .program import NAMES, DealtFit, EditedProgram, Program, SideStatement, Start, statement_keys
+from .program import NAMES, DealtFit, EditedProgram, FileProgram, SideStatement, Start, statement_keys
 from .scheduling import indexes_from, needed_statements
 
 
@@ -66,13 +66,13 @@ def installed_modules(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(name for name, file in files.items() if file and is_library_file(file)))
 
 
-class Replay(Dealer):
+class ProgramReplay(Dealer):
     """Runs once. Its subclasses stop elsewhere, or treat failures otherwise."""
 
     traces_assignments = False
 
     def __init__(
-        self, program: Program, code: EditedProgram, start: Start, fit: DealtFit, root: str, seed: int | None = None
+        self, program: FileProgram, code: EditedProgram, start: Start, fit: DealtFit, root: str, seed: int | None = None
     ) -> None:
         super().__init__(program, start, fit, root, seed)
         self.code = code

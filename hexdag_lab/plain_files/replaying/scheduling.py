@@ -9,7 +9,7 @@ from ...core.base.errors import SchemaError
 from ...core.dag.code.slicing import backward_slice, bound_by, flows_of, read_by
 from ...core.dag.code.syntax import Function, ImportStatement, body_of, name_nodes, single_imports
 from .frozen_code import Bodies, check_frozen
-from .program import EditedProgram, Program, Start, statement_keys
+from .program import EditedProgram, FileProgram, Start, statement_keys
 
 
 def bodies_of(code: EditedProgram) -> Bodies:
@@ -18,7 +18,7 @@ def bodies_of(code: EditedProgram) -> Bodies:
     return {"": [statement.node for statement in code.statements[: code.end]], **modules}
 
 
-def check_code(program: Program, code: EditedProgram) -> None:
+def check_code(program: FileProgram, code: EditedProgram) -> None:
     """Raise `SchemaError` if changed code would not run for her as it does in an experiment."""
     if program.frozen:
         check_frozen(program.frozen, bodies_of(code))
@@ -26,7 +26,7 @@ def check_code(program: Program, code: EditedProgram) -> None:
         raise SchemaError(f"{min(unseen)} is local to the main function; pass it, or import it where it is used")
 
 
-def latest_start(program: Program, starts: Sequence[Start], code: EditedProgram) -> Start:
+def latest_start(program: FileProgram, starts: Sequence[Start], code: EditedProgram) -> Start:
     """Return the last of some starts above which nothing has changed, and else the first."""
     for start in starts[:0:-1]:
         try:
@@ -38,14 +38,14 @@ def latest_start(program: Program, starts: Sequence[Start], code: EditedProgram)
     return starts[0]
 
 
-def _needs_more(program: Program, start: Start, nodes: list[ast.stmt]) -> bool:
+def _needs_more(program: FileProgram, start: Start, nodes: list[ast.stmt]) -> bool:
     unchanged = program.edit({}, {})
     known = {ast.dump(statement.node) for statement in unchanged.statements[start.statement : unchanged.end]}
     new = [node for node in nodes if ast.dump(node) not in known]
     return not start.lacking.isdisjoint(read_by(new)) or not (start.lacking - start.dropped).isdisjoint(read_by(nodes))
 
 
-def indexes_from(program: Program, start: Start, code: EditedProgram) -> list[int]:
+def indexes_from(program: FileProgram, start: Start, code: EditedProgram) -> list[int]:
     """Return the statements from a start to the score, after the new imports and definitions above it.
 
     Raises:
@@ -78,7 +78,7 @@ def _is_open(node: ast.stmt, start: Start) -> bool:
     return isinstance(node, ImportStatement) or (is_definition and bound_by(node) <= start.open_code)
 
 
-def _imports_hers(node: ast.stmt, program: Program) -> bool:
+def _imports_hers(node: ast.stmt, program: FileProgram) -> bool:
     return isinstance(node, ast.ImportFrom) and node.module in program.modules
 
 
@@ -96,7 +96,7 @@ def _imports(nodes: list[ast.stmt]) -> set[tuple[str, str]]:
     return {pair for node in nodes if isinstance(node, ImportStatement) for pair in single_imports(node).items()}
 
 
-def needed_statements(program: Program, code: EditedProgram, indexes: list[int]) -> set[int]:
+def needed_statements(program: FileProgram, code: EditedProgram, indexes: list[int]) -> set[int]:
     """Return those of some statements that are no side statements, and those that lead to them."""
     flows = flows_of([statement.node for statement in code.statements[: code.end]])
     keys = statement_keys(code.statements[: code.end])

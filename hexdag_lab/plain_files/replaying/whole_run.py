@@ -8,10 +8,10 @@ from ...core.dag.cells import is_notebook
 from ..running import Leniency, Names, attempt
 from ..source import CellStatement, PlainFile
 from .program import SideStatement
-from .replay import Replay
+from .replay import ProgramReplay
 
 
-class WholeRun(Replay):
+class WholeRun(ProgramReplay):
     """A run on the true labels. An error's text may quote them, so its sentences name only the kind of error.
 
     Attributes:

@@ -10,7 +10,7 @@ import pandas as pd
 
 from ..labels import RowNumbers, column_of, length, places_of
 from ..tables import ValuePath, as_frame, column_names, tables_in
-from ..tracing.trace import Moment, Trace
+from ..tracing.trace import RunMoment, Trace
 from .arrangement import Arrangement, Fold, find_groups
 from .deal import Deal
 from .splitter import ScoredLabels, Splitter
@@ -20,7 +20,7 @@ from .time_order import find_time
 class _ReadTable(NamedTuple):
     path: ValuePath
     table: Any
-    moment: Moment
+    moment: RunMoment
 
 
 @dataclass(kw_only=True)

@@ -10,7 +10,7 @@ from typing import Any, ClassVar, NamedTuple, Self
 from ...core.votes.caveat import Caveat
 from ..labels import Array, RowNumbers, column_of, length, places_of, take
 from ..tables import ValuePath
-from ..tracing.trace import Division, Moment, SeenScore, Trace
+from ..tracing.trace import Division, RunMoment, SeenScore, Trace
 from .arrangement import Arrangement, Fold
 from .deal import Deal
 
@@ -22,7 +22,7 @@ class ScoredLabels(NamedTuple):
     position: int
 
     @property
-    def moment(self) -> Moment:
+    def moment(self) -> RunMoment:
         """That of the last call."""
         return self.scores[-1].moment
 
@@ -48,7 +48,7 @@ class Splitter(ABC):
 
     is_cross_validation: ClassVar[bool] = False
 
-    moment: Moment
+    moment: RunMoment
     last_statement: int
     labels: Array
     tables: list[Any]

@@ -17,7 +17,7 @@ from ..labels import RowNumbers, as_array, length
 from ..running import PLOTTING, Names
 from ..scorers import OwnCall
 from . import hooks
-from .hooks import CallSite, CodeListener, Function, RawSite
+from .hooks import AnyFunction, CallSite, CodeListener, RawSite
 from .readers import is_reader
 from .watching import MetricCall, Pair, is_metric, units_at, watcher
 
@@ -86,17 +86,17 @@ class CodeFollower(CodeListener):
         with hooks.listening(self), watcher().reporting(self.on_metric, self.on_split):
             yield
 
-    def unheard(self, function: Function, *args: Any) -> Any:
+    def unheard(self, function: AnyFunction, *args: Any) -> Any:
         """Call a function without following the code of hers that it runs, such as her scorer on each fold."""
         with hooks.listening(_FunctionListener(self)), watcher().reporting(lambda call: None):
             return function(*args)
 
-    def wrap(self, site: RawSite, function: Function) -> Function:
+    def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
         """Return what is called in place of a function."""
         handler = self._handler(function)
         return function if handler is None else partial(self._handle, handler, site, function)
 
-    def _handler(self, function: Any) -> Function | None:
+    def _handler(self, function: Any) -> AnyFunction | None:
         if isinstance(function, type):
             is_followed = hasattr(function, "predict") or is_hers(inspect.getattr_static(function, "__init__"))
             return self.on_creation if is_followed else None
@@ -114,7 +114,7 @@ class CodeFollower(CodeListener):
             return self._call_her_function
         return self.library_handler(getattr(function, "__module__", None) or "", name)
 
-    def library_handler(self, module: str, name: str) -> Function | None:
+    def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
         package = package_of(module)
         if is_reader(package, name):
@@ -131,7 +131,7 @@ class CodeFollower(CodeListener):
             return self._call_report
         return OwnerCall.run if name == "train_test_split" or is_metric(name) else None
 
-    def _handle(self, handler: Function, raw: RawSite, function: Any, /, *args: Any, **keywords: Any) -> Any:
+    def _handle(self, handler: AnyFunction, raw: RawSite, function: Any, /, *args: Any, **keywords: Any) -> Any:
         self.calls.append(CallSite(*raw))
         try:
             return handler(OwnerCall(self.calls[-1], function, args, keywords))
@@ -194,7 +194,7 @@ class CodeFollower(CodeListener):
     def on_metric(self, call: MetricCall) -> None:
         """Get a score."""
 
-    def on_split(self, arrays: list[Any], options: dict[str, Any], split: Function) -> Pair:
+    def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
         """Return the rows of both sides of a `train_test_split`. `split()` gives hers, and `arrays` may be changed."""
         rows: tuple[RowNumbers, RowNumbers] = split()
         return rows

@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 NAME = "__hexdag__"  #: of this module among her globals
-Function = Callable[..., Any]
+AnyFunction = Callable[..., Any]
 RawSite = tuple[str, str, str, int, tuple[int, int], bool]
 
 
@@ -41,7 +41,7 @@ class CodeListener:
     def __init__(self) -> None:
         self.loop_items: dict[object, tuple[int, Any]] = {}
 
-    def wrap(self, site: RawSite, function: Function) -> Function:
+    def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
         """Return what is called in place of a function."""
         return function
 
@@ -83,7 +83,7 @@ def listening(listener: CodeListener) -> Iterator[None]:
         _current.listener = outer
 
 
-def call(site: RawSite, function: Function) -> Function:
+def call(site: RawSite, function: AnyFunction) -> AnyFunction:
     """`f(x)` becomes `call(site, f)(x)`, so that most functions still have her frame as their caller."""
     return _current.listener.wrap(site, function)
 

@@ -18,7 +18,7 @@ FunctionName = tuple[str, str]
 """What tracebacks call the cell, script or module of a function, and its qualified name."""
 
 
-class Moment(NamedTuple):
+class RunMoment(NamedTuple):
     """A point of the run.
 
     Attributes:
@@ -50,7 +50,7 @@ class Division(NamedTuple):
 
     kind: Literal["call", "splitter", "validation"]
     name: str
-    moment: Moment
+    moment: RunMoment
     rows: int
     arrays: list[Any]
     pairs: list[Pair]
@@ -62,7 +62,7 @@ class Division(NamedTuple):
 class RowSelection(NamedTuple):
     """A subscript that has taken some rows of a table."""
 
-    moment: Moment
+    moment: RunMoment
     table: Any
     rows: RowNumbers
     nearby: list[Any]
@@ -87,7 +87,7 @@ class SeenResult(NamedTuple):
     """
 
     key: ReadKey
-    moment: Moment
+    moment: RunMoment
     began: int
     value: PickledValue
     is_own: bool
@@ -109,7 +109,7 @@ class SeenScore:
     """
 
     call: MetricCall
-    moment: Moment
+    moment: RunMoment
     sites: tuple[CallSite, ...]
     route: CallRoute
     model: SeenModel | None
@@ -138,9 +138,9 @@ class Trace:
     models: SeenModels = field(default_factory=SeenModels)
     functions: dict[FunctionName, set[int]] = field(default_factory=dict)
     clocks: list[int] = field(default_factory=list)
-    resamplings: list[tuple[Moment, int]] = field(default_factory=list)
-    evaluators: list[tuple[Moment, str]] = field(default_factory=list)
+    resamplings: list[tuple[RunMoment, int]] = field(default_factory=list)
+    evaluators: list[tuple[RunMoment, str]] = field(default_factory=list)
 
-    def divisions_before(self, moment: Moment, kind: str) -> list[Division]:
+    def divisions_before(self, moment: RunMoment, kind: str) -> list[Division]:
         """Return the divisions of a kind before a moment, the latest first."""
         return [one for one in reversed(self.divisions) if one.kind == kind and one.moment.clock < moment.clock]
