@@ -20,7 +20,7 @@ from ..lab.study.turns import built_in_teammates
 from ..tuner.families import BY_CLASS
 from ..tuner.reading import called_name, nodes_in
 from .reading import Regions
-from .recipe import Recipe
+from .recipe import FeatureRecipe
 from .writing import write_recipe
 
 MAX_FEATURES = 6  #: in one proposal
@@ -99,11 +99,11 @@ def _was_rejected(study: Study, experiment: Experiment) -> bool:
     return experiment.id in excluded and experiment.record.parent not in excluded
 
 
-def _recipe_of(search: Experiment) -> Recipe:
+def _recipe_of(search: Experiment) -> FeatureRecipe:
     try:
-        return Recipe.from_json(search.output.strip().rpartition("\n")[2])
+        return FeatureRecipe.from_json(search.output.strip().rpartition("\n")[2])
     except (ValueError, TypeError):  # it has failed, or was stopped
-        return Recipe()
+        return FeatureRecipe()
 
 
 def _report_obstacle(study: Study, search: Experiment) -> None:
@@ -144,7 +144,9 @@ def _next_trial(study: Study, search: Experiment) -> dict[str, Any] | None:
     return None
 
 
-def _options(study: Study, search: Experiment, trials: Sequence[Experiment]) -> Iterator[tuple[Recipe, Experiment]]:
+def _options(
+    study: Study, search: Experiment, trials: Sequence[Experiment]
+) -> Iterator[tuple[FeatureRecipe, Experiment]]:
     recipe = _recipe_of(search)
     screened = search.parent or study.baseline
     if not trials or (trials[-1].gain or 0.0) > 0:  # it has helped, but another model has taken the lead meanwhile

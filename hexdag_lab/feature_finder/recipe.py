@@ -1,4 +1,4 @@
-"""`Recipe`: new columns and their place in her code. It still applies after another agent has changed the model."""
+"""`FeatureRecipe`: new columns and their place in her code. It still applies after the model has changed."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Feature(NamedTuple):
     setup: str = ""
 
 
-class Site(NamedTuple):
+class FeatureSite(NamedTuple):
     """The statement above which new lines go, and the variables that get them. The first has the training rows."""
 
     region: RegionKey
@@ -37,10 +37,10 @@ class Site(NamedTuple):
     frames: tuple[str, ...]
 
 
-class Recipe(NamedTuple):
+class FeatureRecipe(NamedTuple):
     """Features in the order in which they were chosen. Without a site, `obstacle` may say why there is none."""
 
-    site: Site | None = None
+    site: FeatureSite | None = None
     features: tuple[Feature, ...] = ()
     obstacle: str = ""
 
@@ -56,13 +56,13 @@ class Recipe(NamedTuple):
         return json.dumps(self)
 
     @classmethod
-    def from_json(cls, text: str) -> Recipe:
+    def from_json(cls, text: str) -> FeatureRecipe:
         """Read what `to_json` has written. Raises `ValueError` or `TypeError`."""
         site, rows, obstacle = json.loads(text)
         features = tuple(
             Feature(name, code, tuple(sources), tuple(lists), setup) for name, code, sources, lists, setup in rows
         )
-        return cls(site and Site(site[0], site[1], tuple(site[2])), features, obstacle)
+        return cls(site and FeatureSite(site[0], site[1], tuple(site[2])), features, obstacle)
 
 
 def quote(value: object, mark: str) -> str:

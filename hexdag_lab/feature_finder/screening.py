@@ -16,7 +16,7 @@ from sklearn.linear_model import Ridge
 
 from .recipe import Feature
 
-Array = NDArray[Any]
+Matrix = NDArray[Any]
 FOLDS = 3
 MAX_TARGETS = 4
 MAX_MISSES = 6  #: candidates that are fitted in vain
@@ -26,7 +26,7 @@ MIN_PROMISE = 1.0  #: standard deviations above what chance gives
 PAIR_HANDICAP = 2.0  #: among hundreds of pairs, some look good by chance
 
 
-class Sample(NamedTuple):
+class TrainingSample(NamedTuple):
     """Training rows as numbers.
 
     Attributes:
@@ -35,13 +35,13 @@ class Sample(NamedTuple):
         groups: Which rows stay together. If `is_ordered`, they rise with time.
     """
 
-    features: Array
-    targets: Array
-    groups: Array
+    features: Matrix
+    targets: Matrix
+    groups: Matrix
     is_ordered: bool = False
     is_linear: bool = False
 
-    def folds(self) -> list[tuple[Array, Array]]:
+    def folds(self) -> list[tuple[Matrix, Matrix]]:
         """Return pairs of masks: the rows to fit on, and those to score."""
         ranks = np.unique(self.groups, return_inverse=True)[1]
         if self.is_ordered:
@@ -53,7 +53,7 @@ class Sample(NamedTuple):
         return [(train, scored) for train, scored in pairs if train.any() and scored.any()]
 
 
-def as_matrix(values: Any) -> Array:
+def as_matrix(values: Any) -> Matrix:
     """Return a column as standardized numbers without gaps; one of texts as an indicator for each common value."""
     column = pd.Series(values).infer_objects()
     if column.dtype.kind not in "biuf":
@@ -65,7 +65,7 @@ def as_matrix(values: Any) -> Array:
     return np.asarray((numbers - numbers.mean()) / (numbers.std() or 1.0))[:, None]
 
 
-def as_targets(labels: Array, *, are_classes: bool) -> Array:
+def as_targets(labels: Matrix, *, are_classes: bool) -> Matrix:
     """Return labels as the targets of a regression."""
     columns = labels.reshape(len(labels), -1).T
     if are_classes and len(columns) == 1:
@@ -73,7 +73,7 @@ def as_targets(labels: Array, *, are_classes: bool) -> Array:
     return np.hstack([as_matrix(column) for column in columns])[:, :MAX_TARGETS]
 
 
-def association(values: Array, targets: Array) -> float:
+def association(values: Matrix, targets: Matrix) -> float:
     """Return by how many standard deviations the bins of a column explain more of some targets than chance does."""
     column = values[:, 0] if values.shape[1] == 1 else values.argmax(axis=1)
     _, codes, counts = np.unique(column, return_inverse=True, return_counts=True)
@@ -86,7 +86,7 @@ def association(values: Array, targets: Array) -> float:
     return _above_chance(explained, centered, len(counts) - 1)
 
 
-def _above_chance(explained: float, targets: Array, freedom: int) -> float:
+def _above_chance(explained: float, targets: Matrix, freedom: int) -> float:
     variance = targets.var(axis=0).sum()
     if not freedom or not variance:
         return -np.inf
@@ -96,16 +96,16 @@ def _above_chance(explained: float, targets: Array, freedom: int) -> float:
 class Screening:
     """One forward selection. `candidates` has the result of `as_matrix` for each."""
 
-    def __init__(self, sample: Sample, candidates: Mapping[Feature, Array]) -> None:
+    def __init__(self, sample: TrainingSample, candidates: Mapping[Feature, Matrix]) -> None:
         self._sample = sample
         self._folds = sample.folds()
         self._candidates = self._distinct(candidates)
         self._scored = np.flatnonzero(np.any([scored for _, scored in self._folds], axis=0))
 
-    def _distinct(self, candidates: Mapping[Feature, Array]) -> dict[Feature, Array]:
+    def _distinct(self, candidates: Mapping[Feature, Matrix]) -> dict[Feature, Matrix]:
         """Leave out what the model has already. To a tree, columns with the same order are the same."""
 
-        def fingerprint(values: Array) -> bytes:
+        def fingerprint(values: Matrix) -> bytes:
             if self._sample.is_linear:
                 return bytes((values.round(6) + 0.0).tobytes())
             return np.unique(values, return_inverse=True)[1].tobytes()
@@ -141,7 +141,7 @@ class Screening:
                 misses += 1
         return self._prune(chosen, residuals)
 
-    def _prune(self, chosen: list[Feature], residuals: Array) -> list[Feature]:
+    def _prune(self, chosen: list[Feature], residuals: Matrix) -> list[Feature]:
         for feature in chosen[:-1]:
             others = [other for other in chosen if other != feature]
             without = self._residuals(others)
@@ -150,10 +150,10 @@ class Screening:
                 residuals = without
         return chosen
 
-    def _matrix(self, features: Sequence[Feature]) -> Array:
+    def _matrix(self, features: Sequence[Feature]) -> Matrix:
         return np.hstack([self._sample.features, *(self._candidates[feature] for feature in features)])
 
-    def _rank(self, features: Iterable[Feature], chosen: Sequence[Feature], residuals: Array) -> list[Feature]:
+    def _rank(self, features: Iterable[Feature], chosen: Sequence[Feature], residuals: Matrix) -> list[Feature]:
         basis = None
         if self._sample.is_linear:
             basis = _basis_of(np.c_[self._matrix(chosen)[self._scored], np.ones(len(residuals))])
@@ -172,7 +172,7 @@ class Screening:
         promising = (feature for feature in promise if promise[feature] > MIN_PROMISE)
         return sorted(promising, key=lambda feature: -promise[feature])
 
-    def _residuals(self, features: Sequence[Feature]) -> Array:
+    def _residuals(self, features: Sequence[Feature]) -> Matrix:
         matrix = self._matrix(features)
         residuals = self._sample.targets.copy()
         model = Ridge()
@@ -186,7 +186,7 @@ class Screening:
                 residuals[scored, number] -= model.fit(matrix[train], target[train]).predict(matrix[scored])
         return residuals[self._scored]
 
-    def _helps(self, before: Array, after: Array, standard_errors: float = MIN_STANDARD_ERRORS) -> bool:
+    def _helps(self, before: Matrix, after: Matrix, standard_errors: float = MIN_STANDARD_ERRORS) -> bool:
         # Squared errors of a quantity would let a few outliers decide.
         power = 2 if len(np.unique(self._sample.targets)) == 2 else 1
         losses = (np.abs(before) ** power).sum(axis=1)
@@ -197,6 +197,6 @@ class Screening:
         return bool(gains.sum() > max(MIN_GAIN * losses.sum(), standard_errors * noise))
 
 
-def _basis_of(matrix: Array) -> Array:
+def _basis_of(matrix: Matrix) -> Matrix:
     vectors, lengths, _ = np.linalg.svd(matrix, full_matrices=False)
     return np.asarray(vectors[:, lengths > 1e-6])

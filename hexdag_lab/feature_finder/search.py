@@ -18,8 +18,8 @@ from threadpoolctl import threadpool_limits
 from .candidates import ID_NAME, fill_gaps, is_id, make_candidates
 from .pipeline import FitInput, OwnerPipeline
 from .reading import predictions_of_new_rows
-from .recipe import Feature, Recipe
-from .screening import Array, Sample, Screening, as_matrix, as_targets, association
+from .recipe import Feature, FeatureRecipe
+from .screening import Matrix, Screening, TrainingSample, as_matrix, as_targets, association
 from .sites import MIN_ROWS, SeenSite, SiteWatcher
 from .wiring import Wiring, take_rows
 from .writing import write_recipe
@@ -32,7 +32,7 @@ WIRING_SECONDS = 30.0
 NO_ROUTE = "a new column does not reach the model. Choose the columns by name, in code that may change"
 
 
-def find_features(pipeline: OwnerPipeline, roles: Mapping[str, str], limit: int) -> Recipe:
+def find_features(pipeline: OwnerPipeline, roles: Mapping[str, str], limit: int) -> FeatureRecipe:
     """Return at most `limit` features. `roles` has those of the table's columns, as the plan names them."""
     with (
         redirect_stdout(io.StringIO()),
@@ -42,7 +42,7 @@ def find_features(pipeline: OwnerPipeline, roles: Mapping[str, str], limit: int)
     ):
         unchanged = pipeline.run_to_fit(pipeline.regions)
         if unchanged is None or len(unchanged.labels) < MIN_ROWS:
-            return Recipe()
+            return FeatureRecipe()
         return _Search(pipeline, roles, unchanged).run(limit)
 
 
@@ -63,26 +63,28 @@ class _Search:
         names = (name for name in seen.frames[0].columns if isinstance(name, str))
         return [name for name in names if self._roles.get(name, self._roles.get(_plain_name(name))) in roles]
 
-    def run(self, limit: int) -> Recipe:
+    def run(self, limit: int) -> FeatureRecipe:
         sites = [seen for seen in SiteWatcher(self._pipeline).sites() if self._columns(seen, "used", "unused")]
         if not sites:
-            return Recipe()
+            return FeatureRecipe()
         for call, functions in predictions_of_new_rows(self._pipeline.later):
             sites = [seen for seen in sites if seen.callers & functions]
             if not sites:
                 fix = "Prepare those rows and the table with one function"
-                return Recipe(obstacle=f"`{call[:60]}` below the score would lack the new columns. {fix}")
+                return FeatureRecipe(obstacle=f"`{call[:60]}` below the score would lack the new columns. {fix}")
         deadline = time.monotonic() + WIRING_SECONDS
         for seen in sorted(sites, key=self._merit)[::-1]:
             wiring = Wiring(self._pipeline, seen, self._unchanged)
             positions = wiring.trace()
             if positions is not None:
-                recipe = Recipe(seen.site, self._screen(seen, wiring, positions, limit))
+                recipe = FeatureRecipe(seen.site, self._screen(seen, wiring, positions, limit))
                 if not recipe.features or (wiring.delivers(recipe.features) and self._serves_test_rows(seen, recipe)):
                     return recipe
             if time.monotonic() > deadline:
-                return Recipe(obstacle=f"{WIRING_SECONDS:.0f} seconds were too few to get a new column to the model")
-        return Recipe(obstacle=NO_ROUTE)
+                return FeatureRecipe(
+                    obstacle=f"{WIRING_SECONDS:.0f} seconds were too few to get a new column to the model"
+                )
+        return FeatureRecipe(obstacle=NO_ROUTE)
 
     def _merit(self, seen: SeenSite) -> tuple[int, ...]:
         """The best site is the last at which her table still has the unused columns, and is not yet divided."""
@@ -93,13 +95,13 @@ class _Search:
         is_largest = len(frame) == max(map(len, seen.frames))
         return unused, len(frame) >= self._pipeline.rows, has_label, is_largest, not only_shows
 
-    def _serves_test_rows(self, seen: SeenSite, recipe: Recipe) -> bool:
+    def _serves_test_rows(self, seen: SeenSite, recipe: FeatureRecipe) -> bool:
         """This takes a fit, which is saved where the test rows are still in the frame."""
         if len(seen.frames[0]) >= self._pipeline.rows:
             return True
         return self._pipeline.reaches_score(write_recipe(self._pipeline.regions, recipe) or {})
 
-    def _screen(self, seen: SeenSite, wiring: Wiring, positions: Array, limit: int) -> tuple[Feature, ...]:
+    def _screen(self, seen: SeenSite, wiring: Wiring, positions: Matrix, limit: int) -> tuple[Feature, ...]:
         # In the table's order, and each row once, although she may have oversampled.
         _, taken = np.unique(positions, return_index=True)
         taken = taken[np.sort(np.random.default_rng(0).permutation(len(taken))[:MAX_ROWS])]
@@ -115,7 +117,7 @@ class _Search:
         chosen = screening.select(limit, lambda feature: finish(feature) is not None)
         return tuple(filter(None, map(finish, chosen)))
 
-    def _sample(self, taken: Array) -> Sample:
+    def _sample(self, taken: Matrix) -> TrainingSample:
         fit = self._unchanged
         kind = type(fit.estimator)
         are_classes = hasattr(kind, "predict_proba") or hasattr(kind, "decision_function")
@@ -127,11 +129,11 @@ class _Search:
         columns = [as_matrix(values) for _, values in take_rows(features, taken).items()]
         columns.sort(key=lambda values: -association(values, targets))
         is_linear = "linear" in f"{kind.__module__}.{kind.__name__}".lower()
-        return Sample(
+        return TrainingSample(
             np.hstack(columns[:MAX_COLUMNS]), targets, fit.groups[taken], self._pipeline.is_ordered, is_linear
         )
 
-    def _candidates(self, seen: SeenSite, rows: pd.DataFrame, targets: Array) -> dict[Feature, Array]:
+    def _candidates(self, seen: SeenSite, rows: pd.DataFrame, targets: Matrix) -> dict[Feature, Matrix]:
         names = [name for name in self._columns(seen, "used", "unused") if rows[name].notna().any()]
         names.sort(key=lambda name: (rows[name].dtype.kind in "biuf", -association(as_matrix(rows[name]), targets)))
         sources = [name for name in names[:MAX_COLUMNS] if not is_id(rows[name])]
@@ -147,7 +149,7 @@ class _Search:
         return {feature: values for feature, values in candidates.items() if telling.isdisjoint(feature.sources)}
 
 
-def _sources_of_label(candidates: Iterable[tuple[Feature, Array]], targets: Array) -> set[str]:
+def _sources_of_label(candidates: Iterable[tuple[Feature, Matrix]], targets: Matrix) -> set[str]:
     """A price per square meter does not tell the price alone, so it is not hidden. With the area, it does."""
     ranks = pd.Series(targets[:, 0]).rank()
     sources: set[str] = set()

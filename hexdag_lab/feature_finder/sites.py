@@ -19,7 +19,7 @@ from ..tuner.writing import edited
 from .candidates import Dialect
 from .pipeline import OwnerPipeline
 from .reading import keyed_statements, quotation_mark, whole_uses
-from .recipe import Site
+from .recipe import FeatureSite
 from .writing import insert_above
 
 MIN_ROWS = 40
@@ -35,7 +35,7 @@ class SeenSite(NamedTuple):
         shown: The variables with which she has shown a frame above, as in `df[FEATURES].describe()`.
     """
 
-    site: Site
+    site: FeatureSite
     statement: ast.stmt
     frames: list[pd.DataFrame]
     dialect: Dialect
@@ -49,7 +49,7 @@ class SiteWatcher:
     def __init__(self, pipeline: OwnerPipeline) -> None:
         self._pipeline = pipeline
         self._statements = {region: keyed_statements(text) for region, text in pipeline.regions.items()}
-        self._seen: dict[Site, SeenSite] = {}
+        self._seen: dict[FeatureSite, SeenSite] = {}
         self._names = frozenset(name.id for name in name_nodes(*pipeline.statements, *pipeline.later))
         self._shown: set[str] = set()
 
@@ -74,7 +74,7 @@ class SiteWatcher:
         used = [name for name in whole_uses(statement) if name in frames]
         for name in used:
             twins = dict(self._twins(name, frames, statement))
-            site = Site(region, key, (name, *twins))
+            site = FeatureSite(region, key, (name, *twins))
             fewest = len(self._seen[site].frames[0]) + 1 if site in self._seen else MIN_ROWS
             if len(frames[name]) < fewest:  # of two calls of a function, the larger has the training rows
                 continue

@@ -11,8 +11,8 @@ import pandas as pd
 
 from .pipeline import FitInput, OwnerPipeline
 from .reading import ColumnList, column_lists
-from .recipe import FRAME, Feature, Recipe
-from .screening import Array
+from .recipe import FRAME, Feature, FeatureRecipe
+from .screening import Matrix
 from .sites import SeenSite
 from .writing import write_recipe
 
@@ -21,7 +21,7 @@ COMPARED_ROWS = 40
 _PRIME = 10_007
 
 
-def take_rows(table: Any, rows: Array | slice) -> pd.DataFrame:
+def take_rows(table: Any, rows: Matrix | slice) -> pd.DataFrame:
     """Return some rows of a frame, an array or a sparse matrix."""
     if hasattr(table, "tocsr"):
         return pd.DataFrame(table.tocsr()[rows].toarray())
@@ -42,7 +42,7 @@ class Wiring:
         self._frame = seen.frames[0]
         self._numeric_lists: tuple[str, ...] = ()
 
-    def trace(self) -> Array | None:
+    def trace(self) -> Matrix | None:
         """Return for each row that the model gets its position in the frame; None if no new column arrives."""
         lists = next(filter(self._carries_numbers, self._routes(is_numeric=True)), None)
         if lists is None:
@@ -75,7 +75,7 @@ class Wiring:
         return not after.equals(before) and _count_texts(after) <= _count_texts(before)
 
     def _run(self, features: Sequence[Feature]) -> FitInput | None:
-        regions = write_recipe(self._pipeline.regions, Recipe(self._seen.site, tuple(features)))
+        regions = write_recipe(self._pipeline.regions, FeatureRecipe(self._seen.site, tuple(features)))
         changed = self._pipeline.run_to_fit(regions) if regions else None
         # With `y = df.iloc[:, -1]`, a new column would become the label.
         if changed is None or not np.array_equal(changed.labels, self._unchanged.labels):
@@ -122,7 +122,7 @@ def _count_texts(frame: pd.DataFrame) -> int:
     return sum(dtype.kind not in "biuf" for dtype in frame.dtypes)
 
 
-def _positions_in(table: Any, count: int) -> Array | None:
+def _positions_in(table: Any, count: int) -> Matrix | None:
     """Read the two tracers, which she may have scaled. The first gives the distances of rows, the second the offset."""
     if isinstance(table, pd.DataFrame) and "tracer_a" in table and "tracer_b" in table:
         table = table[["tracer_a", "tracer_b"]]

@@ -11,10 +11,10 @@ from ..core.dag.regions import RegionKey
 from ..tuner.reading import nodes_in, statements_in
 from ..tuner.writing import WIDTH, TextEdit, edited, span
 from .reading import ColumnList, Regions, column_lists, dropped_by, keyed_statements, margin_of, quotation_mark, text_in
-from .recipe import FRAME, Feature, Recipe, Site, quote
+from .recipe import FRAME, Feature, FeatureRecipe, FeatureSite, quote
 
 
-def write_recipe(regions: Regions, recipe: Recipe) -> dict[RegionKey, str] | None:
+def write_recipe(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, str] | None:
     """Return the regions with the features; None if the statement or a list that these need is gone."""
     site = recipe.site
     if site is None:
@@ -43,7 +43,7 @@ def write_recipe(regions: Regions, recipe: Recipe) -> dict[RegionKey, str] | Non
     return {region: edited(text, edits[region]) for region, text in regions.items()}
 
 
-def _assignments(regions: Regions, site: Site, features: Sequence[Feature]) -> list[str]:
+def _assignments(regions: Regions, site: FeatureSite, features: Sequence[Feature]) -> list[str]:
     mark = quotation_mark(regions)
     computed = sorted((feature for feature in features if feature.expression), key=lambda feature: feature.sources)
     lines = [f"{FRAME}[{quote(feature.name, mark)}] = {feature.expression}" for feature in computed]

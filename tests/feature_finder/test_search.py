@@ -8,8 +8,8 @@ import pandas as pd
 import pytest
 
 from hexdag_lab.feature_finder.pipeline import FitInput
-from hexdag_lab.feature_finder.recipe import Recipe
-from hexdag_lab.feature_finder.screening import Sample
+from hexdag_lab.feature_finder.recipe import FeatureRecipe
+from hexdag_lab.feature_finder.screening import TrainingSample
 from hexdag_lab.feature_finder.search import NO_ROUTE, find_features
 from hexdag_lab.feature_finder.writing import write_recipe
 
@@ -83,7 +83,7 @@ class Script:
 
     def search(self, **roles):
         roles = dict.fromkeys(self.table, "unused") | {"a": "used", "b": "used", "y": "label"} | roles
-        return Recipe.from_json(find_features(self, roles, 6).to_json())
+        return FeatureRecipe.from_json(find_features(self, roles, 6).to_json())
 
     def improve(self):
         regions = write_recipe(self.regions, self.search())
@@ -180,7 +180,7 @@ def test_one_useful_column_is_found_among_two_thousand():
 
 def test_columns_that_are_chosen_by_position_are_an_obstacle():
     text = "X = df.values[:, :2]\n" + SPLIT.replace('df["y"]', "df.iloc[:, -1]")
-    assert Script(text, orders(weekend)).search() == Recipe(obstacle=NO_ROUTE)
+    assert Script(text, orders(weekend)).search() == FeatureRecipe(obstacle=NO_ROUTE)
 
 
 def test_lines_join_her_features_in_her_style_also_after_the_model_has_changed():
@@ -194,7 +194,7 @@ def test_lines_join_her_features_in_her_style_also_after_the_model_has_changed()
 
 def test_the_screening_keeps_groups_together_and_never_looks_ahead():
     groups = np.arange(100) % 10
-    sample = Sample(np.zeros((100, 1)), np.zeros((100, 1)), groups)
+    sample = TrainingSample(np.zeros((100, 1)), np.zeros((100, 1)), groups)
     assert [set(groups[train]) & set(groups[scored]) for train, scored in sample.folds()] == [set()] * 3
     in_time = sample._replace(is_ordered=True).folds()
     assert [(groups[train].max(), groups[scored].min()) for train, scored in in_time] == [(5, 6), (7, 8)]
