@@ -78,7 +78,7 @@ def improve(
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
 
-    It runs the file once in a private copy of its project, and shows the plan. Experiments change the model's cells,
+    It runs the file once in a private copy of its project, and shows the plan. Experiments change its code,
     and are scored on folds of the training rows. The test rows give the verdict. The file changes only by your button
     in the cell, or by `study.run.pull(file)`.
 
@@ -86,11 +86,12 @@ def improve(
     last one shows its result; `wait`, `submit`, `propose`, `cells` and `inspect` then open the next study.
 
     Args:
-        file: A `.ipynb` or `.py` file that calls `train_test_split` and a metric of scikit-learn. In a notebook, it
+        file: A `.ipynb` or `.py` file that scores a model on rows that it holds out. In a notebook, it
             defaults to the saved cells above this one.
-        score: The score to improve: a cell, a line of a script, a metric, or "7:f1_score". Defaults to the last.
-        cells: The cells that may change, as 7 or "6-7"; in a script, lines. Defaults to those from the model's creation
-            down to the score.
+        score: The score to improve: a cell, a line of a script, a metric, or "7:f1_score". Defaults to the first
+            metric of the model that the file goes on to use, or else of the best.
+        cells: The cells that may change, as 7 or "6-7"; in a script, lines. Defaults to all between the table and
+            the score.
         lab: The lab that keeps the study. Defaults to `Lab()`.
         agents: Who may experiment besides you. Defaults to a `FeatureFinder` and a `Tuner`.
         goal: What the agents should know and try.
@@ -191,7 +192,7 @@ def file_request(
     running: RunningCell | None = None,
 ) -> FileRequest:
     """Read a file, and check the options. Raises `Refused`, or `ValueError` for an option."""
-    named = re.fullmatch(r"\s*(\d*)\s*:?\s*([A-Za-z]\w*|)\s*", "" if score is None else str(score))
+    named = re.fullmatch(r"\s*(\d*)\s*:?\s*([A-Za-z]\w*(?::\w+)?|)\s*", "" if score is None else str(score))
     if named is None:
         raise ValueError(f'score must be a cell, a metric or both, as in 7 or "7:f1_score", not {score!r}')
     if folds is not None and (type(folds) is not int or not 1 <= folds <= 20):

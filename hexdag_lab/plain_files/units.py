@@ -38,6 +38,7 @@ class Units(NamedTuple):
 
 def names_metric(start: str, label: str) -> bool:
     """Return whether a user means a score. She may name a root by the metric that her file calls."""
+    start = start.partition(":")[0]  # the rest names a turn of her loop
     return label.startswith((start, f"root_{start}"))
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
 KnobValue = int | float | str | None
-Settings = Mapping[str, KnobValue]
+StartingPoint = Mapping[str, KnobValue]
 ModelTask = Literal["classifier", "regressor"]
 
 
@@ -53,8 +53,8 @@ class Family(NamedTuple):
     classifier: str
     regressor: str
     knobs: Mapping[str, Knob]
-    starts: tuple[Settings, ...] = ({},)
-    large_starts: tuple[Settings, ...] = ()
+    starts: tuple[StartingPoint, ...] = ({},)
+    large_starts: tuple[StartingPoint, ...] = ()
     aliases: tuple[str, ...] = ()
     if_new: Mapping[str, int] = {}
     offers: str = ""

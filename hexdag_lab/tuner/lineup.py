@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ..core.votes.file_plan import ModelInput
 from . import families
-from .families import Family, ModelTask, Settings
+from .families import Family, ModelTask, StartingPoint
 from .usage import ModelUsage
 
 MAX_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too long
@@ -44,7 +44,7 @@ class Lineup(NamedTuple):
         names = (family.class_for(self.task) for family in (*suited, self.present))
         return list(dict.fromkeys(filter(None, names)))
 
-    def starts(self, family: Family) -> tuple[Settings, ...]:
+    def starts(self, family: Family) -> tuple[StartingPoint, ...]:
         """Return the arguments to try first with a family."""
         if self.rows >= MIN_LARGE_ROWS and family.large_starts:
             return family.large_starts

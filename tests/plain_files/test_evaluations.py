@@ -69,6 +69,8 @@ RANDOM = {
     "text labels": f"{READ}df['cost'] = np.where(df.cost > 2, 'hi', 'lo')\nX, y = df[FEATURES], df.cost.values\n"
     "fit, held = next(ShuffleSplit(random_state=0).split(X))\n"
     "score = LogisticRegression().fit(X.iloc[fit], y[fit]).score(X.iloc[held], y[held])\n",
+    "a threshold": f"{READ}df['high'] = df.cost > 2\nX, y = df[FEATURES], df.high\n{SPLIT}"
+    "score = LogisticRegression().fit(X_train, y_train).score(X_test, y_test)\n",
     "a report": f"{READ}X, y = df[FEATURES], df.cost > 2\n{SPLIT}model = LogisticRegression().fit(X_train, y_train)\n"
     "score = classification_report(y_test, model.predict(X_test), output_dict=True)['accuracy']\n",
     "her function": f"def hits(guess, truth, margin):\n    return ((truth - guess).abs() < margin).mean()\n"
@@ -193,6 +195,12 @@ for name, model in models.items():
 def test_the_default_is_the_model_that_she_uses_or_else_the_best_by_its_first_metric(tmp_path, then, chosen):
     plan = prepare_own(tmp_path, f"{READ}{XY}{SPLIT}{RIVALS}{then}score = errors['{chosen}']\n").plan
     assert (plan.metric, len(plan.others)) == ("mean_absolute_error", 5)
+
+
+def test_each_model_of_her_loop_can_be_chosen_as_the_plan_says(tmp_path):
+    text = f"{READ}{XY}{SPLIT}{RIVALS}score = errors['line']\n"
+    plan = prepare_own(tmp_path, text, cell=14, metric="mean_absolute_error:line").plan
+    assert "--score 14:mean_absolute_error:tree" in str(plan)
 
 
 def test_a_script_gets_its_arguments_and_its_settings_without_their_secrets(tmp_path):

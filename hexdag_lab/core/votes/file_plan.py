@@ -51,12 +51,19 @@ class FoundScore:
         metric: The name of scikit-learn's function.
         value: What it gave when the file was run.
         call: Its text.
+        name: In a loop over models, a word for its turn; else "".
     """
 
     cell: int
     metric: str
     value: float
     call: str
+    name: str = ""
+
+    @property
+    def option(self) -> str:
+        """What chooses it, as in `--score 7:f1_score`."""
+        return f"{self.cell}:{self.metric}:{self.name}".removesuffix(":")
 
 
 @record
@@ -283,7 +290,7 @@ class FilePlan:
         shown = self.others if len(self.others) <= MOST_OTHERS + 1 else self.others[-MOST_OTHERS:]
         for other in shown:
             text = f"{self.on_screen(other.cell)}   {other.call} = {rounded_as_printed(other.value)}"
-            rows.append(("Also found", f"{text}   (--score {other.cell}:{other.metric})"))
+            rows.append(("Also found", f"{text}   (--score {other.option})"))
         if hidden := self.others[: len(self.others) - len(shown)]:
             rows.append(("Also found", f"{len(hidden)} more, from {self.on_screen(hidden[0].cell)} on"))
         changeable = self.on_screen(*self.may_change) + (", below the split" if self.fixed else "")

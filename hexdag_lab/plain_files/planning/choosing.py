@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterable
 from statistics import mean
 from typing import Any, NamedTuple
@@ -174,7 +175,7 @@ class ScoreChoice:
         return next(one for one in rivals if one is best or _have_same_model(one, best))
 
     def _matches(self, score: SeenScore, number: int | None, metric: str) -> bool:
-        if not names_metric(metric, score.call.label):
+        if not names_metric(metric, score.call.label) or metric.partition(":")[2] not in ("", _turn_of(score)):
             return False
         statements = [self._run.statements[score.moment.statement]]
         if score.call.text.endswith("best_score_"):
@@ -213,7 +214,7 @@ class ScoreChoice:
         text = seen.call.text if len(candidate.calls) == 1 else f"the mean of {seen.call.text}"
         if seen.route.names:
             text += f" for {', '.join(seen.route.names)[:60]}"
-        return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text)
+        return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text, _turn_of(seen))
 
     def _no_score(self, cell: int | None, metric: str) -> Exception:
         run = self._run
@@ -227,9 +228,13 @@ class ScoreChoice:
         if not self.candidates:
             return why_no_score(run)
         asked = (metric or "score") + ("" if cell is None else f" in {place(run.file.name, cell)}")
-        choices = dict.fromkeys(f"{score.cell}:{score.metric}" for score in map(self.describe, self.candidates))
+        choices = dict.fromkeys(score.option for score in map(self.describe, self.candidates))
         text = f"{run.file.name} has no {asked} that gets test labels"
         return Refused(text, rule="no-score", fix=f"choose from {', '.join(choices)}")
+
+
+def _turn_of(score: SeenScore) -> str:
+    return "_".join(re.findall(r"\w+", " ".join(score.route.names)))[:40]
 
 
 def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:

@@ -109,7 +109,9 @@ class Planner:
     def _plan(self) -> FilePlan:
         run, score = self._run, self._score
         found = self._choice.describe(score)
-        others = (self._choice.describe(other) for other in self._choice.candidates if other is not score)
+        # A long list shows only its end, where the other metrics of her model belong.
+        candidates = sorted(self._choice.candidates, key=score.has_same_predictions)
+        others = (self._choice.describe(other) for other in candidates if other is not score)
         model = score.seen.model
         is_script = not is_notebook(self._file.name)
         calls = (self._split.site.text, *(site.text for site in score.seen.sites))

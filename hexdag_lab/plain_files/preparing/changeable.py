@@ -117,7 +117,9 @@ class ChangeableCode:
         if self._table is None or index not in self._feeding or not isinstance(node, ast.Assign | ast.AnnAssign):
             return False
         if index == self._table.moment.statement:  # as in `df = add_features(pd.read_csv(path))`
-            return node.value is not None and ast.unparse(node.value)[:80] != self._table.moment.site.text[:80]
+            return (
+                node.value is not None and (node.value.end_lineno, node.value.end_col_offset) != self._moment.site.end
+            )
         reading = {result.moment.statement for result in self._first.results}
         is_setting = index not in reading and not self._first.facts[index].makes_data
         return is_setting and not bound_by(node).isdisjoint(self._read_by_changeable())

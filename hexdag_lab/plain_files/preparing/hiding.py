@@ -123,12 +123,18 @@ class LabelFinder:
 
     def have_true_labels(self, tables: Tables) -> list[ValuePath]:
         """Return the tables in which the scored rows have their true labels."""
-        exposed = []
-        for path, table in tables.items():
-            matches = (np.where(np.isin(rows, self._scored), rows, -1) for rows, _ in self._row_matches(path, table))
-            if any(self._label_columns(table, rows, sure_only=True) for rows in matches):
-                exposed.append(path)
-        return exposed
+        return [path for path, table in tables.items() if self._has_true_labels(path, table)]
+
+    def _has_true_labels(self, path: ValuePath, table: Any) -> bool:
+        for rows, is_sure in self._row_matches(path, table):
+            is_scored = np.isin(rows, self._scored)
+            if is_scored.sum() < MIN_MATCHED_SHARE * len(self._scored):  # a few duplicates among other rows
+                continue
+            if self._label_columns(table, np.where(is_scored, rows, -1), sure_only=True):
+                return True
+            if is_sure:  # a match by values could follow a column that has moved with the labels
+                break
+        return False
 
     def _row_matches(self, path: ValuePath, table: Any) -> Iterator[tuple[RowNumbers, bool]]:
         """Yield ways to match the rows, the cheapest first, each with whether it holds without a label column."""

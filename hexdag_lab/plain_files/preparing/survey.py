@@ -52,7 +52,7 @@ class Survey:
 
     def choose(self) -> SurveyResult:
         """Return the first opening that works. Raises `Refused` if none does."""
-        exposed = None
+        exposed: tuple[LabelOpening, BaselineRun, list[Caveat]] | None = None
         for candidate in self._candidates():
             if candidate.table is not None and (self._dependence or self._first.resampling):
                 continue
@@ -63,8 +63,8 @@ class Survey:
             exposure = self.exposure(opening, run)
             if not exposure:
                 return self._result(opening, run, [])
-            if opening.table is None:
-                exposed = exposed or (opening, run, [exposure])
+            if exposed is None or exposed[0].table is not None:
+                exposed = (opening, run, [exposure])
         if exposed is None:
             raise self._refusal()
         return self._result(*exposed)

@@ -1,4 +1,4 @@
-"""`ProgramReplay`: one run of her program on dealt rows, down to the call of her metric, which hands over the predictions."""
+"""`ProgramReplay`: one run of her program on dealt rows, until her metric hands over the predictions."""
 
 from __future__ import annotations
 

@@ -44,7 +44,9 @@ class _Instrumenter(ast.NodeTransformer):
     def _site(self, node: ast.expr | ast.stmt) -> ast.expr:
         text = ast.unparse(node)
         if len(text) > MAX_CALL_LENGTH:
-            text = f"{text[: MAX_CALL_LENGTH - 1]}…"
+            start = text[: MAX_CALL_LENGTH - 4]
+            start = start[: start.rfind(", ") + 2] if ", " in start else start
+            text = f"{start}…{')' * (start.count('(') - start.count(')'))}"
         end = (node.end_lineno or 0, node.end_col_offset or 0)
         return _constant((text, _outline(node), self._file, node.lineno, end, node is self._unused))
 

@@ -207,5 +207,5 @@ def _call_text(frame: FrameType) -> str:
     if lines and not lines[0].lstrip().startswith(b"%"):
         lines[-1] = lines[-1][:end]
         lines[0] = lines[0][start:]
-    text = " ".join(b" ".join(lines).decode(errors="replace").split())
+    text = " ".join(b" ".join(lines).decode(errors="replace").split()).replace("( ", "(").replace(" )", ")")
     return text if len(text) <= MAX_CALL_LENGTH else f"{text[: MAX_CALL_LENGTH - 1]}…"

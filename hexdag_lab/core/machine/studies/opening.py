@@ -210,7 +210,7 @@ def take_over(step: Step, proposal: Proposal) -> None:
     for name in sorted(made.keys() & dag.nodes.keys(), key=lambda name: (dag.level(name), name)):
         state, one = step.state, made[name]
         rec = state.nodes[name]
-        if rec.state is not NodeState.READY or rec.submitted or one.result is None or one.wrote:
+        if rec.state is not NodeState.READY or rec.submitted or one.result is None or _lacks_files(terms, one.wrote):
             continue
         results = {up: _digest(state, terms, up) for up in state.dag.dependencies(name) if not state.nodes[up].void}
         if key_of(state.dag.entries[name], results, state.inputs) == one.key:
@@ -248,11 +248,17 @@ def _handover(state: RunState, proposal: Proposal) -> tuple[list[str], list[str]
         ups, one = dag.dependencies(name), made.get(name)
         results = {up: taken[up] for up in ups if up in taken}
         results |= {up: _digest(state, terms, up) for up in ups if up not in affected and not state.nodes[up].void}
-        if one and one.result and not one.wrote and key_of(dag.entries[name], results, state.inputs) == one.key:
+        is_whole = one is not None and one.result is not None and not _lacks_files(terms, one.wrote)
+        if one and is_whole and key_of(dag.entries[name], results, state.inputs) == one.key:
             taken[name] = one.result.sha256
         else:
             running.append(name)
     return list(taken), running
+
+
+def _lacks_files(terms: StudyTerms, wrote: tuple[str, ...]) -> bool:
+    """What the cells of a notebook write is discarded outside the sandbox too, so running them again gains nothing."""
+    return bool(wrote) and not terms.subject.holdout.is_managed
 
 
 def _digest(state: RunState, terms: StudyTerms, name: str) -> str:
