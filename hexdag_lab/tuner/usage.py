@@ -39,6 +39,9 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
     fit_keywords = {word.arg for call in calls if called_name(call) == "fit" for word in call.keywords if word.arg}
 
     needs = {node.attr for node in uses if isinstance(node, ast.Attribute)} & ATTRIBUTES
+    needs = set(filter(model.family.has, needs))  # the others belong to an object around her model
+    checks = (call for call in calls if called_name(call) == "hasattr")
+    needs -= {_word(argument) for call in checks for argument in call.args[1:]}
     needs |= {keyword for keyword in fit_keywords if not _COMMON_TO_FIT.fullmatch(keyword)}
     needs |= model.arguments.keys() & {"cat_features", "text_features"}
     if not called.isdisjoint(_TAKES_A_TREE):

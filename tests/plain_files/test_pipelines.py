@@ -250,6 +250,15 @@ def test_few_rows_and_groups_of_one_get_a_warning(tmp_path, rows, text, said):
     assert said in doubt
 
 
+def test_a_tracker_hears_of_the_first_run_only(tmp_path, monkeypatch):
+    (library := tmp_path / "site-packages").mkdir()
+    (library / "mlflow.py").write_text("def log_metric(name, value):\n    open('visits.csv').close()\n")
+    monkeypatch.syspath_prepend(library)
+    tracked = f"for _ in 'a':\n    {FIT}    mlflow.log_metric('rows', len(X_train))\n    {SCORE}"
+    text = f"import sys\nsys.path.append({str(library)!r})\nimport mlflow\n{READ}{XY}{SPLIT}{tracked}"
+    assert prepare(write_script(tmp_path, text), folds=1).inputs["program"].program.excused == set()
+
+
 def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
     table = visits()
     table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]

@@ -147,3 +147,9 @@ def test_after_new_features_each_kind_comes_again_with_its_best_settings():
     for expected in [tuned[0], starts[0], *tuned[1:]]:
         assert next_candidate(space, history, 0)[0] == expected
         history.append(Attempted(expected, 2.0))
+
+
+def test_methods_of_her_own_class_and_attributes_behind_hasattr_restrict_nothing():
+    text = "job = Job(Ridge())\njob.save_model()\nif hasattr(job.model, 'coef_'):\n    print(job.model.coef_)\n"
+    assert space_of({5: text}).restrictions() == []
+    assert space_of({5: text.replace("hasattr", "wanted")}).restrictions() == ["coef_"]

@@ -270,6 +270,8 @@ class Planner:
         match = self._match()
         counted = {one.moment.statement for one in run.trace.scores if one.route == match.route}
         needed = {self._scoring, self._split.statement, *(result.written_by for result in run.trace.results)}
+        # A read is replayed only as often as she makes it, so a skipped one would be left for changed code.
+        needed |= {result.moment.statement for result in run.trace.results if not result.is_own}
         needed |= {index for index in counted if self._file.number(run.statements[index]) >= match.cell}
         for index, key in enumerate(statement_keys(run.statements[: self._model.stop])):
             facts = run.facts[index]

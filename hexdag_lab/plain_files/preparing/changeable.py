@@ -181,7 +181,8 @@ class ChangeableCode:
         lines = lines_of(self._file.texts[1])
         blocks: list[list[int]] = []
         for index in indexes:
-            above, statement = statements[index - 1], statements[index]
+            above = statements[index - 1]
+            statement = statements[index]
             between = lines[above.last : statement.first - 1]
             follows = above.last <= statement.first and all(line.strip()[:1] in ("", "#") for line in between)
             is_level = _margin(lines[above.first - 1]) == _margin(lines[statement.first - 1])

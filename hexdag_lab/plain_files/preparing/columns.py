@@ -106,6 +106,7 @@ class ColumnSurvey:
         plainly_used = self._plainly_used(self.features) if names else set()
         names = [name for name in names if name not in plainly_used]
         telling = [name for name in names if name not in baseline.first.request.allow_columns and self._tells(name)]
+        # These get all the time that they need: one that is missed would be a leak.
         self.hidden = probe.unused_among(telling)
         if survey.opening.table is not None:
             rest = [name for name in names if name not in telling]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -14,6 +15,7 @@ import numpy as np
 import pandas as pd
 
 from ...core.base.errors import SchemaError
+from ...core.dag.code.own_code import package_of
 from ..generators import restore_some_generators, seed_unseeded
 from ..labels import RowNumbers, length, take
 from ..splitters.arrangement import ID_NAME
@@ -33,6 +35,9 @@ from ..tracing.hooks import AnyFunction, RawSite
 from ..tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
 from ..tracing.watching import Pair
 from .program import ARGUMENTS, VARIABLES, DealtFit, FileProgram, Start
+
+TRACKERS = ("mlflow", "wandb")
+_TRACKING_CALL = re.compile(r"(auto)?log(_\w+)?|set_(tags?|tracking_uri|experiment)|(save|register)_model")
 
 
 class Dealer(CodeFollower):
@@ -68,6 +73,8 @@ class Dealer(CodeFollower):
 
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
+        if package_of(module) in TRACKERS and _TRACKING_CALL.fullmatch(name):
+            return self._on_tracking
         if name == "open":
             return self._on_open
         if name == "connect" and "sqlite3" in module and self.start.reads:
@@ -278,6 +285,10 @@ class Dealer(CodeFollower):
                 self._note_dealt()
                 return select_instead(source, key, dealt) if self.deals else source[key]
         return source[key]
+
+    def _on_tracking(self, call: OwnerCall) -> Any:
+        """Scores of hidden labels must not reach her server, and to log a model takes longer than to fit it."""
+        return None if call.site.is_statement else call.run()
 
     def on_plot(self, call: OwnerCall) -> Any:
         """Draw nothing, unless her code uses the result."""
