@@ -137,11 +137,16 @@ def score(fit: int) -> int:
 
 IN_A_STUDY = ("experiments", "submit", "stop-study", "finish-study", "stop_study", "propose_experiment")
 IN_A_STUDY += ("extend-study", "extend_study", "stop-experiment", "stop_experiment", "discard", "discard_experiment")
+IN_A_STUDY += ("note", "write_note", "flag", "flag_experiment", "invite", "invite_agent")
+IN_A_STUDY += ("unflag", "unflag_experiment", "leave-study")
 
 
 def progress_of_studies(run: hx.Run) -> list[tuple[object, ...]]:
     states = [study.state for study in run.studies if study.state]
-    return [(state.tried, state.ended, state.excluded, state.queue) for state in states]
+    return [
+        (state.ended, state.excluded, state.queue, state.notes, state.left, [e.flags for e in state.in_order()])
+        for state in states
+    ]
 
 
 @contextmanager
@@ -159,8 +164,17 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
             if verb in IN_A_STUDY:
                 study = run.improve("score", may_change="fit", agents=list(CALLERS)[:-1], sandbox=False)
                 study.opening.wait(30)
-                if verb in ("finish-study", "propose_experiment", "discard", "discard_experiment"):
+                if verb in (
+                    "finish-study",
+                    "propose_experiment",
+                    "discard",
+                    "discard_experiment",
+                    "flag",
+                    "flag_experiment",
+                ):
                     study.submit(params={"fit": {"depth": 2}}).wait(30)
+                elif verb in ("unflag", "unflag_experiment"):
+                    flag_by_all(study.submit(params={"fit": {"depth": 2}}).wait(30))
                 elif verb in ("stop-experiment", "stop_experiment"):
                     study.submit(code={"fit": "def fit(load):\n    import time\n    time.sleep(600)\n"})
         elif verb == "prune":
@@ -183,6 +197,12 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
         if verb == "resume":
             run.pause()
         yield lab, run
+
+
+def flag_by_all(experiment: hx.Experiment) -> None:
+    for name, (role, _) in CALLERS.items():
+        if role in ("orchestrator", "executor"):
+            experiment.flag("a leak", by=name)
 
 
 def is_quiet(run: hx.Run) -> bool:
@@ -219,6 +239,10 @@ ON_A_PAGE: dict[str, list[dict[str, Any]]] = {
     "stop_experiment": [{"study": "r~s1", "experiment": "e1"}],
     "discard_experiment": [{"study": "r~s1", "experiment": "e1"}],
     "propose_experiment": [{"study": "r~s1", "experiment": "e1"}],
+    "write_note": [{"study": "r~s1", "text": "hello"}],
+    "flag_experiment": [{"study": "r~s1", "experiment": "e1", "reason": "leak"}],
+    "unflag_experiment": [{"study": "r~s1", "experiment": "e1"}],
+    "invite_agent": [{"study": "r~s1", "agent": "bot"}],
     "drain": [{"worker": "inline"}],
     "choose": [{"draft": "next", "choice": 0}],
 }
@@ -257,6 +281,11 @@ IN_A_TERMINAL = {
     "extend-study": ["r --experiments 5 --pool inline"],
     "stop-experiment": ["r e1 --pool inline"],
     "discard": ["r e1 --pool inline"],
+    "note": ["r hello --pool inline"],
+    "flag": ["r e1 --reason leak --pool inline"],
+    "unflag": ["r e1 --pool inline"],
+    "leave-study": ["r --pool inline"],
+    "invite": ["r~s1 bot --pool inline"],
     "finish-study": ["r --pool inline"],
     "retry": ["r --pool inline"],
     "rerun": ["r fit --pool inline"],

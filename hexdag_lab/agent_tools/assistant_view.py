@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
+from ..core.base.errors import HexdagError
 from ..core.base.frozen import FrozenDict
 from ..core.base.persistent.overlay import Overlay
 from ..core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
@@ -22,7 +23,7 @@ from ..core.runs.run import Failure, NodeState
 from ..lab import Run
 from ..runtime.publish.run_view import Read, RunView
 from ..worker.metrics import VALUE
-from ..worker.results.preview import TEXT, Preview, parts_of
+from ..worker.results.preview import TEXT, Preview, parts_of, preview_of
 
 #: a word that marks the key of a dict as the name of a metric
 _METRIC = re.compile(
@@ -30,6 +31,7 @@ _METRIC = re.compile(
     r"|score)(?:$|[_./@-])",
     re.IGNORECASE,
 )
+MAX_WHOLE_BYTES = 1_000_000
 _NAME = re.compile(r"[^\W\d][\w./@-]*")
 _SPLIT = re.compile(r"train|training|val|valid|validation|dev|eval|test|holdout|metrics|scores")
 _CONSTANTS = ("True", "False", "None", "nan", "inf", "-inf")
@@ -69,6 +71,25 @@ class AssistantView:
     def preview(self, node: str) -> Preview:
         """The preview of a node's result."""
         return self._shown(node, self.view.result_preview(node))
+
+    def whole_text(self, node: str, read: Read) -> str:
+        """A result of plain data, with the texts that its preview cuts; "" for others, or if it may not be seen."""
+        record = self.view.state.nodes.get(node)
+        spec = self.view.dag.nodes.get(node)
+        if not self._rows or node in self.hidden or record is None or spec is None or spec.preview is False:
+            return ""
+        result = record.result
+        if result is None or result.codec != "json" or result.size > MAX_WHOLE_BYTES:  # a pickle would run code
+            return ""
+        if self.preview(node).kind != "text":
+            return ""
+        try:
+            value = read(node, record.fence, result)
+        except (HexdagError, OSError):  # it was pruned, and its preview is all that is left
+            return ""
+        if preview_of(value).text != self.preview(node).text:  # her own `preview=` decides what is shown
+            return ""
+        return value if isinstance(value, str) else repr(value)
 
     def figures(self, node: str, read: Read) -> list[str]:
         """The pictures that a node has returned or displayed, as PNG files in base64. They show data."""

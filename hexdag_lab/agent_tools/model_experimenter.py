@@ -27,9 +27,7 @@ MOST_REMINDERS = 5  #: in a row, after answers without a call
 FIRST_PAUSE, LONGEST_PAUSE = 1.0, 120.0  #: seconds before another try; they double during an outage
 FAILURES_UNTIL_IDLE = 3  #: in a row, after which the owner hears of an outage
 POLL_INTERVAL = 0.2  #: seconds between two checks whether a pause is still needed
-REMINDER = (
-    "Nobody reads this text. Go on with a call of `experiment`, or call `finish_study` if you have no more ideas."
-)
+REMINDER = "Nobody reads this text. Go on with a call of `experiment`, or call `leave_study` if you have no more ideas."
 _PASSING = frozenset(
     {CallOutcome.DOWN, CallOutcome.SLOW, CallOutcome.RATE_LIMITED, CallOutcome.SERVER_ERROR, CallOutcome.MALFORMED}
 )

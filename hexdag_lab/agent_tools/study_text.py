@@ -18,7 +18,8 @@ from ..core.dag.node import SOURCE
 from ..core.machine.explain.diffs import experiment_diff
 from ..core.machine.studies.control import control_finding
 from ..core.machine.studies.evolve_studies import study_of
-from ..core.machine.studies.intervening import why_excluded
+from ..core.machine.studies.intervening import describe_flags, why_excluded
+from ..core.machine.studies.notes import latest_notes
 from ..core.machine.studies.scope import chain, readable
 from ..core.machine.studies.state import StudyState
 from ..core.runs.experiment import CONTROL
@@ -38,6 +39,8 @@ from .pages import WHOLE
 ERROR, LINE, PRINTS = 200, 100, 120  #: characters of each in the short answer about an experiment
 REASON, VALUE = 120, 40  #: characters of each in a list of experiments
 LATEST = 3  #: experiments whose short answers `study` repeats
+MAX_LISTED = 8  #: experiments in the `study` of a file
+MAX_NOTES = 10  #: in `study`
 INPUT = 600  #: tokens of the description of one input
 METRICS = 6  #: other numbers in the short answer about an experiment
 _ADVICE = {
@@ -89,6 +92,35 @@ def requests(study: StudyState) -> dict[str, Any]:
         "score is lower, and before your experiments are used up: at the limit only a better score is proposed."
     )
     return {"requests": lines, "task": task}
+
+
+def notes(study: Study, count: int) -> dict[str, str]:
+    """Return the latest notes as part of an answer; nothing if there are none."""
+    shown = latest_notes(study.notes, count)
+    if not shown:
+        return {}
+    # One line each, so that no note can pose as somebody else's.
+    lines = [f"{note.byline(study.id)}: {' '.join(note.text.split())}" for note in shown]
+    return {"notes": framed_lines("\n".join(lines), "notes", WHOLE) + _omitted(len(study.notes) - len(shown))}
+
+
+def history(study: Study) -> dict[str, Any]:
+    """Return what was tried as part of an answer. A file's code is long, so its study lists only a selection."""
+    tried = study.experiments
+    if not tried:
+        return {"tried": tried_text(tried)}
+    if study.plan is None or len(tried) <= MAX_LISTED:
+        return {"tried": tried_text(tried), "latest": [summary(study, latest) for latest in tried[-LATEST:]]}
+    state = study_of(study.feed.state)
+    steps = {record.id for record in state.lineage(state.best)}
+    notable = [experiment for experiment in tried if experiment.id in steps or experiment.record.flags]
+    kept = notable[-(MAX_LISTED - LATEST) :]
+    kept += [experiment for experiment in tried if experiment not in kept][len(kept) - MAX_LISTED :]
+    return {"tried": tried_text(sorted(kept, key=tried.index)) + _omitted(len(tried) - len(kept))}
+
+
+def _omitted(count: int) -> str:
+    return f"\n`experiments` lists {count:,} more" if count else ""
 
 
 def _node_rules(dag: Dag, terms: StudyTerms) -> list[str]:
@@ -180,7 +212,8 @@ def summary(study: Study, experiment: Experiment) -> dict[str, Any]:
         found["discarded"] = framed(why, experiment.id)
     if experiment.same_as is not None:
         return found | {"note": f"same as {experiment.same_as}"}
-    found |= _last_prints(experiment, PRINTS if experiment.error is None else PRINTS // 2)
+    if study.plan is None or experiment.error is not None:  # a file prints a score on shuffled labels
+        found |= _last_prints(experiment, PRINTS if experiment.error is None else PRINTS // 2)
     if count := len(figures_of(experiment)):
         found["figures"] = count
     return found
@@ -234,6 +267,8 @@ def details(study: Study, experiment: Experiment, shipping: Shipping) -> dict[st
         "output": experiment.output,
     }
     found |= {key: framed_lines(text, record.by, WHOLE) for key, text in texts.items() if text.strip()}
+    if experiment.flags:
+        found["flags"] = [framed_lines(reason, by, WHOLE) for by, reason in experiment.flags.items()]
     return found | {"images": figures_of(experiment)}
 
 
@@ -260,6 +295,8 @@ def _line(experiment: Experiment) -> str:
         outcome += f", same as {record.same_as}"
     if record.discarded:
         outcome += f", discarded ({_cut(record.discarded, REASON // 2)})"
+    if record.flags:
+        outcome += f", {'set aside, ' * record.is_set_aside}{_cut(describe_flags(record), REASON)}"
     said = f" | {_cut(record.reason, REASON)}" if record.reason.strip() else ""
     by = safe_line(record.by)
     return f"{record.id} on {record.parent} by {by}: {outcome} | {_cut(_change(experiment), 2 * REASON)}{said}"

@@ -13,7 +13,7 @@ from typing import Any
 from pydantic import BaseModel, ConfigDict, ValidationError
 
 from ..agents.prompt_context import framed_lines
-from ..core.base.errors import DagError, HexdagError, Refused
+from ..core.base.errors import DagError, HexdagError, NotAllowed, Refused
 from ..core.base.wording import number
 from ..core.dag.cells import CELLS
 from ..core.dag.regions import regions_in
@@ -54,17 +54,16 @@ class Idea(BaseModel):
 
 
 def study(toolbox: Toolbox, run: str = "", study: str = "", tokens: int = STUDY_TOKENS) -> dict[str, Any]:
-    """Read this first to improve a score: goal, limits, rules, the best code, its inputs, and everything tried."""
+    """Read this first to improve a score: goal, limits, rules, the best code, its inputs, notes, and what was tried."""
     found = toolbox.study_of(run, study)
-    best, tried = found.best, found.experiments
+    best = found.best
     toolbox.requests_read[found.id] = len(found.requests)
     answer = study_text.overview(found)
     answer["code"] = experiment_text(found, best, "", connection_of(toolbox.lab).shipping)
     answer["inputs"] = study_text.inputs_text(found, best)
-    answer["tried"] = study_text.tried_text(tried)
-    if tried:
-        answer["latest"] = [study_text.summary(found, one) for one in tried[-study_text.LATEST :]]
-    return answer | {"next": "try new ideas with `experiment`, then call `finish_study`" if found.open else _ENDED}
+    answer |= study_text.history(found) | study_text.notes(found, study_text.MAX_NOTES)
+    toolbox.notes_read[found.id] = len(found.notes)
+    return answer | {"next": "try new ideas with `experiment`, then call `leave_study`" if found.open else _ENDED}
 
 
 def experiment(
@@ -91,10 +90,13 @@ def experiment(
     `reason`: the idea, in a line. `experiments`: several such objects, run side by side. `wait`: ids still running.
     `stop`, `discard`: your ids, if hopeless or faulty."""
     found = toolbox.study_of(run, study)
-    for id_ in stop or ():
-        found.experiment(id_).stop(by=toolbox.agent)
-    for id_ in discard or ():
-        found.experiment(id_).discard(reason, by=toolbox.agent)
+    try:
+        for id_ in stop or ():
+            found.experiment(id_).stop(by=toolbox.agent)
+        for id_ in discard or ():
+            found.experiment(id_).discard(reason, by=toolbox.agent)
+    except NotAllowed as error:  # the usual fix for its rule is about proposals
+        raise NotAllowed(error.message, rule="not-your-experiment", fix="object to it with `flag`") from error
     wait = list(dict.fromkeys([*(stop or ()), *(discard or ()), *(wait or ())]))
     ideas = [{"base": base, "reason": reason, **one} for one in experiments or ()]
     change = {"code": code, "cells": cells, "files": files, "edits": edits, "params": params, "remove": remove}
@@ -120,6 +122,8 @@ def experiment(
             said["control"] = study_text.control_text(state)
         if not state.ended and len(state.requests) > toolbox.requests_read.get(found.id, 0):
             said["review"] = "a reviewer has asked for changes: call `study` to read the `requests`"
+        if any(note.by != toolbox.agent for note in state.notes[toolbox.notes_read.get(found.id, 0) :]):
+            said["team"] = "`study` has new notes"
         if toolbox.agent in state.finished and (why := state.errors.get(toolbox.agent)):
             return said | {"next": f"you are done: {why}"}
         if running := [one["id"] for one in told if one.get("state") == "RUNNING"]:
@@ -191,7 +195,8 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
     """List all experiments, or show one `experiment` with its diff, traceback, output and figures."""
     found = toolbox.study_of(run, study)
     if not experiment:
-        return {"study": found.id, "best": found.best.id, "tried": study_text.tried_text(found.experiments)}
+        tried = study_text.tried_text(found.experiments)
+        return {"study": found.id, "best": found.best.id, "tried": tried} | study_text.notes(found, len(found.notes))
     answer = study_text.details(found, found.experiment(experiment), connection_of(toolbox.lab).shipping)
     return answer | {"images": answer["images"][:MOST_FIGURES]}
 

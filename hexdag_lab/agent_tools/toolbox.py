@@ -83,6 +83,7 @@ class Toolbox:
         self._told: dict[str, OutcomeText] = {}  # its proposals whose end has not been reported to it yet
         self._requests: dict[str, tuple[Ballot, ...]] = {}  # the requests for changes that it has read
         self._read: dict[tuple[str, str], int] = {}  # by run and node, the version whose code it has read last
+        self.notes_read: dict[str, int] = {}  # by study
         self.requests_read: dict[str, int] = {}  # by study, how many of its requests for changes it has read
 
     def enter(self, *, counted: bool = True) -> None:
@@ -221,7 +222,10 @@ class Toolbox:
         answer = {"run": found.id, "node": node, "state": str(found.view.node(node).state), "text": text}
         if parts and "result" not in parts:
             return answer
-        figures = seen.figures(node, connection_of(self.lab).client.reader(found.id))
+        read = connection_of(self.lab).client.reader(found.id)
+        if parts and (whole := seen.whole_text(node, read)) not in text:
+            answer["whole_result"] = framed_lines(whole, f"result of {node}", WHOLE)
+        figures = seen.figures(node, read)
         return {**answer, "images": figures[:MOST_FIGURES]} if figures else answer
 
     def metrics(self, run: str = "") -> dict[str, Any]:

@@ -24,7 +24,7 @@ from typing import Any, NamedTuple, get_type_hints
 from pydantic import BaseModel, ConfigDict, ValidationError, create_model
 
 from ..core.base.errors import HexdagError, Refused
-from . import study_tools
+from . import study_tools, team_tools
 from .fixes import problem_of
 from .pages import Wait, as_text, compact, page_of, size_of
 from .toolbox import WAIT, Toolbox, problems, sentence
@@ -141,10 +141,24 @@ TOOLS: Mapping[str, Tool] = {
         Tool(study_tools.experiments, reads=True, counted=False),
         Tool(study_tools.inspect, reads=True, waits=True, counted=False, runs_code=True),
         Tool(study_tools.finish_study, waits=True, counted=False, runs_code=True),
+        Tool(team_tools.note),
+        Tool(team_tools.flag),
+        Tool(team_tools.leave_study, counted=False),
     )
 }
 #: all that an agent needs in a study
-STUDY_TOOLS = ("study", "experiment", "experiments", "inspect", "finish_study", "source", "withdraw")
+STUDY_TOOLS = (
+    "study",
+    "experiment",
+    "experiments",
+    "inspect",
+    "note",
+    "flag",
+    "leave_study",
+    "finish_study",
+    "source",
+    "withdraw",
+)
 
 
 def only(names: Iterable[str]) -> dict[str, Tool]:

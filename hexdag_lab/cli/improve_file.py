@@ -106,7 +106,7 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
     terms, run = study.terms, study.run.id
     print(safe(f"{study.plan}\n{continuing(study, request)}"))
     if absent := [name for name in map(name_of, options.agents or ()) if name not in terms.agents]:
-        print(safe(f"Its terms do not name {listed(absent)}. To change its agents, end it and start again."))
+        print(safe(f"Its terms do not name {listed(absent)}. `hexdag-lab invite {run} NAME` adds an agent."))
     if options.experiments not in (None, terms.experiments) or options.seconds not in (None, terms.seconds):
         print(f"Its limits stay {_describe_limits(terms.seconds, terms.experiments)}.")
         print(f"`hexdag-lab extend-study {run}` raises them, and `hexdag-lab finish-study {run}` ends it now.")

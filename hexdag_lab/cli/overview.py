@@ -13,6 +13,7 @@ DESCRIPTION = "Pull requests for a notebook or a running graph: agents propose, 
 TASKS = {
     "Improve a notebook or script": "improve demo experiments submit finish-study stop-study extend-study "
     "stop-experiment discard",
+    "Work in a team": "invite note flag unflag leave-study",
     "Review and decide": "serve inbox vote pull try answer judge trust simulate-votes",
     "Run a graph": "new run runs attach retry rerun run-stale set-result revert finish",
     "Look back": "diff compare code story replay audit",

@@ -8,9 +8,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..agents import Agent
+from ..core.base.wording import shortened
 from ..core.dag.cells import CELLS
 from ..core.dag.regions import regions_in
 from ..core.machine.studies.evolve_studies import study_of
+from ..core.machine.studies.team import MAX_TEXT_LENGTH
 from ..core.runs.experiment import STOPPED
 from ..core.runs.run import NodeState
 from ..core.votes.file_plan import FilePlan
@@ -110,7 +112,7 @@ def _report_obstacle(study: Study, search: Experiment) -> None:
     if search.error:
         study.report_error(f"its search for features has failed: {search.error}")
     elif obstacle := _recipe_of(search).obstacle:
-        study.report_error(f"it cannot add features: {obstacle}")
+        study.note(shortened(f"I cannot add features: {obstacle}", MAX_TEXT_LENGTH))
 
 
 def _regions(experiment: Experiment) -> Regions:

@@ -17,6 +17,7 @@ from ..core.dag.cells import CELLS, is_notebook
 from ..core.dag.code.syntax import lines_of
 from ..core.dag.regions import changed_regions, region_name
 from ..core.machine.state import RunState
+from ..core.machine.studies.notes import latest_notes
 from ..core.runs.files import Site
 from ..core.runs.sandbox import Sandbox
 from ..core.votes.proposal import ProposalState
@@ -269,12 +270,14 @@ def open_file_study(
     plan = replace(prepared.plan, gaps=gaps, options=_options_digest(request))
     if plan.sources is not None:
         plan = replace(plan, sources=replace(plan.sources, home=connection.site.home))
-    earlier = sum(study.proposal is not None for study in _studies_of(lab, plan.path))
+    studies = _studies_of(lab, plan.path)
+    earlier = sum(study.proposal is not None for study in studies)
     if run is None:
         run = start_file_run(lab, prepared, _free_run_id(lab, plan.file))
     terms = terms._replace(
         objective=f"score.{plan.metric}",
         holdout="test_score",
+        earlier_notes=latest_notes(studies[-1].notes) if studies else (),
         sandbox=seen_from(plan.directory, terms.sandbox),
         agents=agents_for(connection, run.id, default_agents() if agents is None else agents),
         plan=replace(plan, earlier_studies=earlier),

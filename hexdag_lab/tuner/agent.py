@@ -113,7 +113,7 @@ def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: S
     gains = {
         experiment.id: terms.gain(terms.baseline.mean, experiment.score)
         for experiment in (study.baseline, *study.experiments)
-        if experiment.score is not None and not experiment.discarded
+        if experiment.score is not None and not experiment.set_aside
     }
     # Scores on other features are on another level. They are shifted, so that the best of them equals `base`.
     levels: dict[str, float] = {}
@@ -134,7 +134,9 @@ def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: S
         if is_earlier and gain is not None:
             gain += gains.get(base.id, 0.0) - levels[experiment.record.parent]
         error = experiment.error or ""
-        has_failed = experiment.state is NodeState.FAILED or bool(experiment.discarded)
+        has_failed = (
+            experiment.state is NodeState.FAILED or bool(experiment.discarded) or experiment.record.is_set_aside
+        )
         is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
         history.append(Attempted(candidate, gain, has_failed, is_about_data, is_earlier))
     return history

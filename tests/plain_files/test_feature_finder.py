@@ -49,4 +49,4 @@ def test_it_says_once_why_it_cannot_write(lab, tmp_path):
     study = hx.improve(path, lab=lab, agents=[hx.FeatureFinder()])
     assert study.wait(120) is None
     assert (study.state.looks, study.experiments) == (1, [])
-    assert "`model.predict([[1, 2]])` below the score would lack the new columns" in study.errors["features"]
+    assert "`model.predict([[1, 2]])` below the score would lack the new columns" in study.notes[0].text

@@ -170,7 +170,7 @@ def test_a_large_table_is_mapped_and_no_experiment_changes_it_for_the_next(lab, 
     model = "Ridge().fit(A, a).score(B, b)"
     study = hx.improve(write_notebook(tmp_path, [table, model]), lab=lab, folds=1, agents=[])
     assert study.submit(cells={2: f"A[:] = 0\n{model}"}).wait().score < 0.01
-    assert study.submit(cells={2: f"{model}  # again"}).wait().score == pytest.approx(study.baseline.score)
+    assert study.submit(cells={2: f"{model}\nagain = True"}).wait().score == pytest.approx(study.baseline.score)
     assert "hexdag-result" in study.inspect("print(open('/proc/self/maps').read())").text
 
 

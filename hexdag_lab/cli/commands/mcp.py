@@ -13,7 +13,7 @@ from ...agents import hosts
 from ...core.base.errors import Refused
 from ...lab.agents.invitation import Guest, command_of, invite, with_password, withdraw
 from ...lab.connection.paths import address_of
-from ...lab.lab import connection_of
+from ...lab.lab import Lab, connection_of
 from ..loading import load
 from ..parser import Commands, watched
 
@@ -87,7 +87,7 @@ def _install(options: argparse.Namespace, agent: str) -> int:
             with contextlib.suppress(Refused, ValueError), watched(options.store) as lab:
                 withdraw(connection_of(lab), agent)
         return 0
-    with watched(options.store) as lab:
+    with Lab(store=options.store, leader=False) as lab:  # in a fresh folder, this creates it
         command = command_of(connection_of(lab), agent)
         if _agreed(options, edit := hosts.added(options.install, folder, agent, command, lab.address)):
             invite(connection_of(lab), agent, "executor", None, rows=False)

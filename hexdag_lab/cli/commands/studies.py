@@ -220,7 +220,7 @@ def _experiments(options: argparse.Namespace) -> None:
     from ..follow_study import follow_study, status
 
     with watched(options.store) as lab:
-        study = _chosen(lab.open_run(options.run), options.study)
+        study = chosen_study(lab.open_run(options.run), options.study)
         one = None if options.experiment is None else study.experiment(options.experiment)
         if options.follow:
             with redirect_stdout(sys.stderr) if options.json else nullcontext():
@@ -247,8 +247,8 @@ def _submit(options: argparse.Namespace) -> int:
     files = {path: read_text(Path(file)) for path, file in (pair(text, "--file") for text in options.file)}
     if not (code or cells or files or params or options.remove):
         raise ValueError("this experiment changes nothing; give --code, --param or --remove, or --cell or --file")
-    with _lab(options) as lab:
-        study = _chosen(lab.attach(options.run), options.study)
+    with leading_lab(options) as lab:
+        study = chosen_study(lab.attach(options.run), options.study)
         one = study.submit(
             code=code,
             cells=cells or None,
@@ -272,8 +272,8 @@ def _submit(options: argparse.Namespace) -> int:
 def _stop(options: argparse.Namespace) -> None:
     from ..follow_study import conclude
 
-    with _lab(options) as lab:
-        study = _chosen(lab.attach(options.run), options.study)
+    with leading_lab(options) as lab:
+        study = chosen_study(lab.attach(options.run), options.study)
         study.stop(options.by)
         conclude(lab, study)
         print(f"study {study.id}: {study.status}")
@@ -283,8 +283,8 @@ def _stop_experiment(options: argparse.Namespace) -> None:
     from ...views.render import terminal_study
     from ..follow_study import conclude
 
-    with _lab(options) as lab:
-        study = _chosen(lab.attach(options.run), options.study)
+    with leading_lab(options) as lab:
+        study = chosen_study(lab.attach(options.run), options.study)
         experiment = study.experiment(options.experiment)
         experiment.stop(by=options.by)
         conclude(lab, study)
@@ -292,8 +292,8 @@ def _stop_experiment(options: argparse.Namespace) -> None:
 
 
 def _discard(options: argparse.Namespace) -> None:
-    with _lab(options) as lab:
-        study = _chosen(lab.attach(options.run), options.study)
+    with leading_lab(options) as lab:
+        study = chosen_study(lab.attach(options.run), options.study)
         experiment = study.experiment(options.experiment)
         experiment.discard(options.reason, by=options.by)
         print(f"{experiment.id} is discarded, and the best is {study.best.id}")
@@ -302,9 +302,9 @@ def _discard(options: argparse.Namespace) -> None:
 def _extend(options: argparse.Namespace) -> int:
     from ..follow_study import print_proposal, status
 
-    with _lab(options) as lab:
+    with leading_lab(options) as lab:
         run = lab.attach(options.run)
-        study = _chosen(run, options.study)
+        study = chosen_study(run, options.study)
         proposal = study.extend(experiments=options.experiments, seconds=options.seconds, by=options.by)
         if proposal.state is not ProposalState.APPLIED:
             print_proposal(lab, run, proposal.id, screen())
@@ -317,9 +317,9 @@ def _extend(options: argparse.Namespace) -> int:
 def _finish(options: argparse.Namespace) -> None:
     from ..follow_study import print_proposal
 
-    with _lab(options) as lab:
+    with leading_lab(options) as lab:
         run = lab.attach(options.run)
-        study = _chosen(run, options.study)
+        study = chosen_study(run, options.study)
         proposal = study.propose(options.experiment, by=options.by)
         if options.json:
             _print_json(_as_data(lab, study))
@@ -327,14 +327,14 @@ def _finish(options: argparse.Namespace) -> None:
             print_proposal(lab, run, proposal.id, screen())
 
 
-def _lab(options: argparse.Namespace) -> Lab:
+def leading_lab(options: argparse.Namespace) -> Lab:
     """A lab that leads if no other process does."""
     must_exist(options.store)
     options.started = options.run
     return Lab(pool=options.pool, store=options.store)
 
 
-def _chosen(run: Run, name: str | None) -> Study:
+def chosen_study(run: Run, name: str | None) -> Study:
     """The study that `--study` names, or the latest."""
     studies = run.studies
     if not studies:
@@ -368,6 +368,8 @@ def _as_data(lab: Lab, study: Study) -> dict[str, Any]:
         "control": None if state is None else study.control.to_dict(),
         "warnings": study.warnings,
         "errors": study.errors,
+        "notes": [{"by": note.by, "text": note.text, "study": note.study} for note in study.notes],
+        "flags": {experiment.id: experiment.flags for experiment in study.experiments if experiment.flags},
         "proposal": None if proposal is None else proposal.id,
         "evidence": None if evidence is None else evidence.to_dict(),
     }

@@ -39,9 +39,13 @@ from .studies.events import ExperimentDiscarded as ExperimentDiscarded
 from .studies.events import ExperimentEnded as ExperimentEnded
 from .studies.events import ExperimenterFailed as ExperimenterFailed
 from .studies.events import ExperimenterFinished as ExperimenterFinished
+from .studies.events import ExperimenterLeft as ExperimenterLeft
 from .studies.events import ExperimenterPaused as ExperimenterPaused
+from .studies.events import ExperimentFlagged as ExperimentFlagged
 from .studies.events import ExperimentProposed as ExperimentProposed
 from .studies.events import ExperimentSubmitted as ExperimentSubmitted
+from .studies.events import ExperimentUnflagged as ExperimentUnflagged
+from .studies.events import NoteWritten as NoteWritten
 from .studies.events import StudyAttached as StudyAttached
 from .studies.events import StudyEnded as StudyEnded
 from .studies.events import StudyExtended as StudyExtended
@@ -783,6 +787,7 @@ AnyEvent = (
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
+    | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | VoterAdded | RequestAnswered

@@ -242,11 +242,14 @@ class SubmitExperiment(_Order):
 
 @record
 class EndStudy(_Order):
-    """Stop a study. `propose`: "best" or the id of an experiment; with `if_better`, only if it beats the baseline."""
+    """Stop a study. `propose`: "best" or the id of an experiment; with `if_better`, only if it beats the baseline.
+
+    `is_correction`: it takes the place of a proposal that was withdrawn."""
 
     propose: str = ""
     if_better: bool = False
     why: str = ""
+    is_correction: bool = False
 
 
 @record
@@ -262,6 +265,33 @@ class DiscardExperiment(_Order):
 
     experiment: str
     reason: str = ""
+
+
+@record
+class WriteNote(_Order):
+    """Tell the other members of a study something."""
+
+    text: str
+
+
+@record
+class FlagExperiment(_Order):
+    """Object to an experiment."""
+
+    experiment: str
+    reason: str
+
+
+@record
+class UnflagExperiment(_Order):
+    """Take back one's flag. The owner overrules all flags."""
+
+    experiment: str
+
+
+@record
+class LeaveStudy(_Order):
+    """End one's own work in a study."""
 
 
 @record
@@ -562,6 +592,7 @@ class Dispatch(_Sent):
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
+    | WriteNote | FlagExperiment | UnflagExperiment | LeaveStudy
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
@@ -578,5 +609,5 @@ DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
-    DiscardExperiment, ExperimenterIdle,
+    DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy,
 )  # fmt: skip

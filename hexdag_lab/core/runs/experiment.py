@@ -16,6 +16,7 @@ BASELINE = "baseline"  #: the id of the experiment that changes nothing
 CONTROL = "control"  #: the id of the baseline when it runs afresh in the sandbox
 STOPPED = "Stopped"  #: the kind of failure of an experiment that was not allowed to finish
 NO_METRICS: FrozenDict[float] = FrozenDict()
+NO_FLAGS: FrozenDict[str] = FrozenDict()
 
 ControlOutcome = Literal["faithful", "random", "changed"]
 
@@ -62,6 +63,8 @@ class ExperimentRecord:
     same_as  the earlier experiment that it repeats;  lines  how many it changes in the baseline, if that is known
     discarded  why somebody has struck it out
     replaces_model  a built-in agent has put another kind of model in the place of the owner's
+    code_key  the digest of its graph without comments and layout
+    flags    member -> objection;  is_set_aside  these prevail;  is_cleared  the owner has overruled them
     """
 
     id: str
@@ -84,6 +87,10 @@ class ExperimentRecord:
     lines: int | None = None
     discarded: str = ""
     replaces_model: bool = False
+    code_key: str = ""
+    flags: FrozenDict[str] = NO_FLAGS
+    is_set_aside: bool = False
+    is_cleared: bool = False
 
     @property
     def handicap(self) -> float:

@@ -21,7 +21,7 @@ from .digits import (
     rounded_score,
     rounded_share,
 )
-from .study import UNCONFINED, better
+from .study import UNCONFINED, StudyNote, better
 from .subject import TEST_ROWS
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
@@ -119,6 +119,7 @@ class Evidence:
         new_columns: The columns of a file's table that the change newly uses.
         is_ordered: Whether the holdout is a later period, so that the verdict is about that period.
         is_cross_validated: Whether the holdout is one of the folds of a file's cross-validation.
+        notes: The study's notes, and the flags on the steps and on experiments with a better score.
     """
 
     study: str
@@ -159,6 +160,7 @@ class Evidence:
     new_columns: tuple[str, ...] = ()
     is_ordered: bool = False
     is_cross_validated: bool = False
+    notes: tuple[StudyNote, ...] = ()
 
     @property
     def good(self) -> bool:

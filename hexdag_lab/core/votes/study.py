@@ -73,6 +73,25 @@ class Basis:
 
 
 @record
+class StudyNote:
+    """What a member has told the others in a study. Nobody has checked it.
+
+    Attributes:
+        by: Its author.
+        text: Its author's words.
+        study: The id of the study in which it was written.
+    """
+
+    by: str
+    text: str
+    study: str
+
+    def byline(self, study: str) -> str:
+        """Return its author, and its own study if it is shown in a later one, where "e3" is another experiment."""
+        return self.by if study == self.study else f"{self.by} (in {self.study})"
+
+
+@record
 class StudyTerms:
     """What a study may do. Approving them lets its agents run code in the sandbox without further votes.
 
@@ -90,6 +109,7 @@ class StudyTerms:
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
                holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
     plan       if the run was made from an ordinary notebook or script, the same in that file's words
+    earlier_notes  the latest notes of that file's previous study
     """
 
     id: str
@@ -123,6 +143,7 @@ class StudyTerms:
     baseline_seconds: float = 0.0
     old_doubts: tuple[str, ...] | None = field(default=None, metadata={STORED_AS: "doubts"})
     plan: FilePlan | None = None
+    earlier_notes: tuple[StudyNote, ...] = ()
     caveats: tuple[Caveat, ...] = ()
 
     @property
@@ -242,20 +263,25 @@ class StudyTerms:
 
 @record
 class StudyExtension:
-    """More experiments and more time for a study. One that has ended opens again."""
+    """More experiments, time or agents for a study. One that has ended opens again."""
 
     study: str
     experiments: int = 0
     seconds: float = 0.0
+    agents: tuple[str, ...] = ()
 
     def added_to(self, terms: StudyTerms) -> StudyTerms:
-        """Return the terms with the higher limits."""
+        """Return the terms with the higher limits and the new agents."""
+        terms = replace(terms, agents=tuple(dict.fromkeys((*terms.agents, *self.agents))))
         return replace(terms, experiments=terms.experiments + self.experiments, seconds=terms.seconds + self.seconds)
 
     def __str__(self) -> str:
         amounts = [f"{self.experiments:,} experiment{'s' * (self.experiments != 1)}"] if self.experiments else []
         if self.seconds:
             amounts.append(span(self.seconds))
+        if self.agents and not amounts:
+            return f"invite {listed(self.agents)} into study {self.study}"
+        amounts += self.agents
         return f"extend study {self.study} by {listed(amounts) if amounts else 'nothing'}"
 
 

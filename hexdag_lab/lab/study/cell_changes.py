@@ -47,10 +47,20 @@ def cell_change(
             raise _not_changeable(plan, baseline, name)
         regions[path] = _checked_module(path, text, old_files[path])
     if look:
-        _statements("the cell", look := _cleaned("the cell", look))
+        look = _with_call(_cleaned("the cell", look))
     new = with_regions(baseline, regions, look)
     nodes = {} if new.digest == baseline.digest else {CELLS: NodeChange(baseline.digest, new)}
     return Changeset(state.dag.digest, nodes)
+
+
+def _with_call(look: str) -> str:
+    """A cell that ends by defining `look(X_train)`, as for the study of a graph, means its result."""
+    match _statements("the cell", look):
+        case [*_, ast.FunctionDef(name="look", args=arguments)]:
+            names = [argument.arg for argument in (*arguments.posonlyargs, *arguments.args)]
+            required = names[: len(names) - len(arguments.defaults)]
+            return f"{dedent(look)}\nlook({', '.join(required)})"
+    return look
 
 
 def how_to_submit(baseline: NodeSpec) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Generator
 from typing import Any, Self
 
 from ...agents import Agent, name_of
-from ...core.base.errors import HexdagError
+from ...core.base.errors import HexdagError, NotAllowed
 from ...core.base.safe_text import safe, safe_line
 from ...core.dag.cells import CELLS, cells_in, files_in, has_regions
 from ...core.dag.code.display.text_diff import TextDiff
@@ -47,6 +47,14 @@ def send_to_study(connection: Connection, study: str, message: ms.Message) -> An
     return connection.command(study, message)
 
 
+def speaker(connection: Connection, holder: str, by: Agent | str | None) -> str:
+    """Return in whose name a handle speaks. The one that an agent's function gets speaks only for that agent."""
+    name = name_of(by or holder)
+    if holder not in (name, connection.owner.id):
+        raise NotAllowed(f"{holder} cannot speak for {name}", rule="other-name", fix="leave out by=")
+    return name
+
+
 class Experiment:
     """One change that a study has tried. Its figures are fixed when it ends. It is equal to its id.
 
@@ -58,7 +66,8 @@ class Experiment:
         >>> e.score
     """
 
-    def __init__(self, connection: Connection, study: str, id_: str) -> None:
+    def __init__(self, connection: Connection, study: str, id_: str, agent: str = "") -> None:
+        self._agent = agent or connection.owner.id  # who holds this handle
         self._connection, self._study, self.id = connection, study, id_
         self._pin = connection.feed(study).pin()  # keeps the study in memory
 
@@ -117,6 +126,17 @@ class Experiment:
         return self.record.discarded or None
 
     @property
+    def flags(self) -> dict[str, str]:
+        """The reason of each member who objects to it. A repeat has the flags of its original."""
+        record = self.record
+        return dict(study_of(self._state).experiments.get(record.same_as, record).flags)
+
+    @property
+    def set_aside(self) -> bool:
+        """Whether it cannot be the best, because it or one that it builds on is discarded, or has prevailing flags."""
+        return self.id in study_of(self._state).excluded
+
+    @property
     def lines(self) -> int:
         """The number of lines that its diff against the baseline adds or removes."""
         return lines_of(self._state, self.record)
@@ -155,7 +175,7 @@ class Experiment:
     def parent(self) -> Experiment | None:
         """The experiment that it was made from; None for the baseline."""
         parent = self.record.parent
-        return Experiment(self._connection, self._study, parent) if parent else None
+        return Experiment(self._connection, self._study, parent, self._agent) if parent else None
 
     @property
     def seconds(self) -> float:
@@ -318,6 +338,32 @@ class Experiment:
         """
         who = name_of(by or self._connection.owner)
         send_to_study(self._connection, self._study, ms.DiscardExperiment(time.time(), who, self.id, reason))
+        self._withdraw_excluded()
+
+    def flag(self, reason: str, *, by: Agent | str | None = None) -> None:
+        """Object to it. It is set aside, like a discarded one, while its flaggers' trust together exceeds its author's.
+
+        Args:
+            reason: What is wrong with it, in up to 1,000 characters.
+            by: A member, who has 20 flags in a study. Defaults to the lab's owner, whose flag decides.
+
+        Example:
+            >>> study.best.flag("it uses the row number", by="bob")
+        """
+        who = speaker(self._connection, self._agent, by)
+        send_to_study(self._connection, self._study, ms.FlagExperiment(time.time(), who, self.id, reason))
+        self._withdraw_excluded()
+
+    def unflag(self, *, by: Agent | str | None = None) -> None:
+        """Take back a flag. The owner removes all flags, and later ones of others no longer set it aside.
+
+        Args:
+            by: Defaults to the lab's owner.
+        """
+        who = speaker(self._connection, self._agent, by)
+        send_to_study(self._connection, self._study, ms.UnflagExperiment(time.time(), who, self.id))
+
+    def _withdraw_excluded(self) -> None:
         study, run = study_of(self._state), parent_of(self._study)
         for proposal in self._connection.feed(run).state.open_proposals():
             evidence = proposal.evidence

@@ -21,7 +21,7 @@ from ...core.base.errors import HexdagError, Refused, StoreUnavailable
 from ...core.base.safe_text import safe_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.opening import opened, terms_of
+from ...core.machine.studies.opening import extended_terms, opened
 from ...core.votes.agent import Seat
 from ...runtime.journal import store_schema
 from ...worker.failures import message_of
@@ -81,7 +81,7 @@ class Experimenters:
         """Start a thread for each agent that can be called here and has none."""
         for state in self._connection.held.states().values():
             for id_ in [id_ for id_ in opened(state) if not self._is_over(id_)]:
-                for name in terms_of(state, id_).agents:
+                for name in extended_terms(state, id_).agents:
                     thread = self._threads.get((id_, name))
                     if not (thread and thread.is_alive()) and self._function(id_, state.seats.get(name)) is not None:
                         work = threading.Thread(target=self._work, args=(id_, name), name=f"hexdag-{name}", daemon=True)
@@ -132,7 +132,10 @@ class Experimenters:
                 except StoreUnavailable:
                     raise
                 except Exception as error:  # an agent's own code
-                    if not (self._connection.open and study.open) or getattr(error, "rule", "") == "study-over":
+                    if not (self._connection.open and study.open) or getattr(error, "rule", "") in (
+                        "study-over",
+                        "left",
+                    ):
                         continue
                     failures += 1
                     why = message_of(error) if isinstance(error, Refused) else f"{type(error).__name__}: {error}"
@@ -194,9 +197,9 @@ def _goes_second(function: Experimenter | None) -> bool:
 
 
 def _ended(state: RunState) -> int:
-    """The number of experiments that have ended, and of extensions. Either may give an agent a new idea."""
+    """The number of experiments that have ended, extensions and flags. Each may give an agent a new idea."""
     study = study_of(state)
-    return study.tried + len(study.extensions) - sum(not study.experiments[id_].look for id_ in study.queue)
+    return study.news_count - sum(not study.experiments[id_].look for id_ in study.queue)
 
 
 def _asked(function: Experimenter, study: Study) -> bool:

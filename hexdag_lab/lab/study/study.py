@@ -26,11 +26,12 @@ from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.opening import extended_terms, openings
 from ...core.machine.studies.requests import answer_of, proposals_of
 from ...core.machine.studies.state import StudyState
+from ...core.machine.studies.team import check_invitation
 from ...core.runs.experiment import BASELINE, CONTROL
 from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState, Request
-from ...core.votes.study import StudyExtension, StudyTerms, parent_of
+from ...core.votes.study import StudyExtension, StudyNote, StudyTerms, parent_of
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
@@ -41,7 +42,7 @@ from ..kernel import public_names
 from ..proposal import ProposalHandle, submit
 from ..waiting import wait
 from .builders import ChangeBuilder, Submission, builder_for
-from .experiment import Experiment, send_to_study
+from .experiment import Experiment, send_to_study, speaker
 from .ideas import NodeIdea
 from .short_search import seconds_to_add
 
@@ -64,6 +65,7 @@ class Study:
     """
 
     run_type: ClassVar[Callable[[Connection, str], Any]]  #: :meta private:
+    seat_newcomer: ClassVar[Callable[[Connection, str, Agent | str], None]]  #: :meta private:
     find_lab: ClassVar[Callable[[Study], Any]]  #: :meta private:
 
     def __init__(self, connection: Connection, id_: str, by: str = "") -> None:
@@ -206,7 +208,7 @@ class Study:
         """All experiments in the order of their submission, without the baseline."""
         state = self.state
         count = 0 if state is None else state.tried
-        return [Experiment(self._connection, self.id, f"e{number}") for number in range(1, count + 1)]
+        return [Experiment(self._connection, self.id, f"e{number}", self._by) for number in range(1, count + 1)]
 
     @property
     def proposal(self) -> ProposalHandle | None:
@@ -249,7 +251,7 @@ class Study:
             return self.simplest
         study = study_of(self._started())
         name = study.best if id_ == "best" else id_.id if isinstance(id_, Experiment) else str(id_)
-        found = Experiment(self._connection, self.id, name)
+        found = Experiment(self._connection, self.id, name, self._by)
         if name not in study.experiments or found.record.look or (isinstance(id_, Experiment) and id_ != found):
             fix = 'use "best", "baseline"' + (f' or an id up to "e{study.tried}"' if study.tried else "")
             raise Refused(f"there is no experiment {id_!r} in study {self.id}", rule="unknown-experiment", fix=fix)
@@ -394,7 +396,54 @@ class Study:
         except OSError as error:
             raise Refused(f"its code cannot be stored: {error}", rule="disk", fix="free some space") from error
         id_ = self._command(ms.SubmitExperiment(time.time(), who, change, parent.id, reason, submission.look))
-        return Experiment(self._connection, self.id, id_)
+        return Experiment(self._connection, self.id, id_, self._by)
+
+    # -- the team
+
+    @property
+    def notes(self) -> list[StudyNote]:
+        """Its notes, oldest first, each with `by` and `text`. The latest of the file's previous study come first."""
+        state = self.state
+        return list(self.terms.earlier_notes if state is None else state.notes)
+
+    def note(self, text: str, *, by: Agent | str | None = None) -> None:
+        """Leave a finding for the other agents, the reviewers, and the next study of the file.
+
+        Args:
+            text: Up to 1,000 characters.
+            by: Its author. Defaults to the lab's owner. Everybody else has 20 notes in a study.
+        """
+        self._started()
+        self._command(ms.WriteNote(time.time(), speaker(self._connection, self._by, by), text))
+
+    def invite(self, agent: Agent | str, *, by: Agent | str | None = None) -> ProposalHandle:
+        """Let another agent work in the open study. The run's policy decides this like the opening.
+
+        Args:
+            agent: The name of a member of the lab, or an `Agent`.
+            by: The person who proposes it. Defaults to the lab's owner.
+
+        Returns:
+            The proposal.
+
+        Raises:
+            Refused: If the study is not open, or the lab has no such member.
+        """
+        who = speaker(self._connection, self._by, by)
+        self._reopen_short_search(who)
+        check_invitation(self._started(), who)
+        Study.seat_newcomer(self._connection, self._run, agent)
+        return self._propose_extension(StudyExtension(self.id, agents=(name_of(agent),)), who)
+
+    def leave(self, *, by: Agent | str | None = None) -> None:
+        """End one agent's work. When none is left, the study ends as it does at its limits.
+
+        Args:
+            by: The agent that leaves.
+        """
+        self._started()
+        self._command(ms.LeaveStudy(time.time(), speaker(self._connection, self._by, by)))
+        self.end_if_done()
 
     # -- the end
 
@@ -445,7 +494,7 @@ class Study:
         state, idle = self._started(), self._connection.idle_agents
         study = study_of(state)
         able = (name for name in study.terms.agents if name not in study.finished and barred(state, name) is None)
-        return [name for name in able if idle.get((self.id, name), -1) < study.tried + len(study.extensions)]
+        return [name for name in able if idle.get((self.id, name), -1) < study.news_count]
 
     def end_if_done(self) -> None:
         """End the study as at its limits, if nothing runs and no more experiments are to be expected.
@@ -496,8 +545,10 @@ class Study:
         Example:
             >>> study.extend(experiments=50, seconds=3600)
         """
-        study, connection = study_of(self._started()), self._connection
-        extension = _extension(study, experiments, seconds)
+        return self._propose_extension(_extension(study_of(self._started()), experiments, seconds), by)
+
+    def _propose_extension(self, extension: StudyExtension, by: Agent | str | None) -> ProposalHandle:
+        connection = self._connection
         connection.lead_if_free()
         connection.run(connection.client.adopt(self.id, connection.owner.id), 60)  # the leader may have let it go
         unchanged = Changeset.on(connection.feed(self._run).state.dag)
@@ -549,7 +600,9 @@ class Study:
                 return last
             _check_replaceable(last, study.proposed[-1][0])
         chosen = study.proposing if study.proposing and experiment is None else chosen
-        self._command(ms.EndStudy(time.time(), name_of(by or self._by), propose=chosen))
+        who = name_of(by or self._by)
+        is_correction = last is not None and last.state is ProposalState.WITHDRAWN and who in (last.by, study.chooser)
+        self._command(ms.EndStudy(time.time(), who, propose=chosen, is_correction=is_correction))
         wait(self.feed, lambda state: state.resting, timeout, lambda state: "")
         if (proposal := self.proposal) is None:
             raise AlreadyDecided(

@@ -35,7 +35,7 @@ from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
 from ...core.votes.caveat import Caveat, CaveatKind, caveats_of
 from ...core.votes.file_plan import FilePlan
-from ...core.votes.study import PAUSES, Basis, StudyTerms, better, study_id
+from ...core.votes.study import PAUSES, Basis, StudyNote, StudyTerms, better, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ...worker.sandbox.access import Readable
@@ -66,6 +66,7 @@ class StudyRequest(NamedTuple):
     sandbox: Sandbox | None
     repeats: int
     plan: FilePlan | None = None
+    earlier_notes: tuple[StudyNote, ...] = ()
     is_shown: bool = False  #: whether a view shows its warnings and its control, so that they are not printed
 
 
@@ -118,7 +119,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     )
     if asked.plan is not None:
         terms = replace(terms, plan=asked.plan, directory=asked.plan.directory, preload=asked.plan.packages)
-        terms = replace(terms, baseline_seconds=asked.plan.seconds)
+        terms = replace(terms, baseline_seconds=asked.plan.seconds, earlier_notes=asked.earlier_notes)
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
     terms = _add_caveats(terms, *caveats_of("exposure", _open_modules(withheld, terms)))

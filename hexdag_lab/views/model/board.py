@@ -24,6 +24,7 @@ from . import wording
 from .evidence import terms_data
 from .figures import best_figures, column_margin, figures
 from .study_data import ControlData, ExperimentRow, OutputData, StudyHead
+from .team import team_data
 
 LONGEST_CELL = 160  #: characters of a reason or an error in the ledger
 LONGEST_TEXT = 30_000  #: characters of one output, reason or traceback
@@ -72,6 +73,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "proposal": proposed.id if proposed else "",
         "proposal_state": proposed.state.value if proposed else "",
         "idle": wording.clean(why_idle(own), 600) if study else "",
+        "team": team_data(own, viewer, may_invite=may and is_person and is_open) if study else None,
         "extension": next((p.id for p in extensions_of(run, id_) if not p.terminal), ""),
         "may_stop": may and is_open,
         "may_extend": may and is_person and not is_applied and not run.finished,
@@ -106,7 +108,7 @@ def changed_rows(study: StudyState, before: StudyState | None) -> list[Experimen
     records: Iterable[ExperimentRecord] = study.experiments.values()
     if before is not None and spread_of(before.terms, before.control) == spread_of(study.terms, study.control):
         changed = {id_ for id_, _, _ in study.experiments.diff(before.experiments)}
-        changed |= study.excluded - before.excluded
+        changed |= study.excluded ^ before.excluded
         if not changed:
             return []
         if column_margin(before) == column_margin(study):

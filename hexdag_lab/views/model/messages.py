@@ -247,6 +247,39 @@ class DoDiscardExperiment(_Do):
     experiment: str
 
 
+class DoWriteNote(_Do):
+    """Leave a note in a study."""
+
+    act: Literal["write_note"]
+    study: str
+    text: str
+
+
+class DoFlagExperiment(_Do):
+    """Object to an experiment."""
+
+    act: Literal["flag_experiment"]
+    study: str
+    experiment: str
+    reason: str
+
+
+class DoUnflagExperiment(_Do):
+    """Take back a flag, or overrule all flags."""
+
+    act: Literal["unflag_experiment"]
+    study: str
+    experiment: str
+
+
+class DoInviteAgent(_Do):
+    """Invite a member of the lab into a study."""
+
+    act: Literal["invite_agent"]
+    study: str
+    agent: str
+
+
 class DoProposeExperiment(_Do):
     """End a study, and propose one of its experiments."""
 
@@ -276,6 +309,10 @@ DoMessage = (
     | DoExtendStudy
     | DoStopExperiment
     | DoDiscardExperiment
+    | DoWriteNote
+    | DoFlagExperiment
+    | DoUnflagExperiment
+    | DoInviteAgent
     | DoProposeExperiment
 )
 ToServer = (

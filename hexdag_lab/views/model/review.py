@@ -12,6 +12,7 @@ from . import wording
 from .decision import decision, expired
 from .evidence import steps_data
 from .review_data import CardData, RemarkData, ReviewData
+from .team import notes_data
 
 LONGEST_REMARK = 2000  #: characters; the card's full text has the rest
 
@@ -28,6 +29,7 @@ def review_data(
         "error": "",
         "base": proposal.base,
         "steps": [] if proposal.evidence is None else steps_data(proposal.evidence),
+        "notes": [] if proposal.evidence is None else notes_data(proposal.evidence.notes, proposal.evidence.study),
         "thread": _thread(state, proposal, viewer),
         "next": next(later, "") if proposal.terminal else "",
         "markdown": (markdown.head, markdown.tail),
@@ -42,6 +44,7 @@ def no_review(why: str) -> ReviewData:
         "error": why,
         "base": 0,
         "steps": [],
+        "notes": [],
         "thread": [],
         "next": "",
         "markdown": ("", ""),

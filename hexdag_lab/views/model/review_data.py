@@ -232,6 +232,13 @@ class StepData(TypedDict):
     noise: str
 
 
+class NoteData(TypedDict):
+    """A note of a study, in its author's words."""
+
+    by: str
+    text: str
+
+
 class RemarkData(TypedDict):
     """An earlier revision, or a request for changes to one."""
 
@@ -251,6 +258,7 @@ class ReviewData(TypedDict):
     error: str
     base: int
     steps: Sequence[StepData]
+    notes: Sequence[NoteData]
     thread: Sequence[RemarkData]
     next: str
     markdown: tuple[str, str]

@@ -5,7 +5,7 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-from .review_data import DiffData, TermsData
+from .review_data import DiffData, NoteData, TermsData
 
 
 class BestFigures(TypedDict):
@@ -24,6 +24,34 @@ class ControlData(TypedDict):
     outcome: Literal["running", "stopped", "faithful", "random", "changed"]
     text: str
     spread: float
+
+
+class FlagData(TypedDict):
+    """A member's objection to an experiment."""
+
+    experiment: str
+    reason: str
+    is_set_aside: bool
+    may_unflag: bool
+
+
+class LaneData(TypedDict):
+    """One member of a study, and what it has said."""
+
+    name: str
+    trust: float
+    status: str
+    notes: Sequence[str]
+    flags: Sequence[FlagData]
+
+
+class TeamData(TypedDict):
+    """The members of a study. `candidates` are those whom the viewer can invite."""
+
+    lanes: Sequence[LaneData]
+    earlier_notes: Sequence[NoteData]
+    may_invite: bool
+    candidates: Sequence[str]
 
 
 class StudyHead(TypedDict):
@@ -57,6 +85,7 @@ class StudyHead(TypedDict):
     proposal: str
     proposal_state: str
     idle: str
+    team: TeamData | None
     extension: str
     may_stop: bool
     may_extend: bool

@@ -14,7 +14,8 @@ from ...core.base.wording import span
 from ...core.machine.explain.checklist import lines_of
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.intervening import why_excluded
+from ...core.machine.studies.intervening import describe_flags, why_excluded
+from ...core.machine.studies.notes import latest_notes
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, STOPPED, ExperimentRecord
 from ...core.votes.digits import rounded
@@ -93,6 +94,8 @@ def _stacked(rows: list[_LedgerRow], widths: list[int]) -> Group:
 
 def _remark(study: StudyState, record: ExperimentRecord) -> str:
     """What sets a repeat or a discarded experiment apart, to stand before its reason."""
+    if record.flags and not record.discarded:
+        return f"({'set aside, ' * (record.id in study.excluded)}{describe_flags(record)}) "
     if why := why_excluded(study, record):
         return f"(discarded: {why}) "
     return f"(same as {record.same_as}) " if record.same_as else ""
@@ -181,6 +184,7 @@ def summary(study: Study, status: str) -> Group:
     count = study.terms.describe_use(0 if state is None else state.used)
     lines = [f"study {study.id}: {status}", f"{count}, {scores(study)}"]
     lines += [f"{agent} has failed: {wording.clean(why, LONGEST)}" for agent, why in study.errors.items()]
+    lines += [f"note of {note.byline(study.id)}: {note.text}" for note in latest_notes(study.notes)]
     if study.idle:
         lines.append(f"idle, because no agent can work: {study.idle}")
     if state is not None and (proposal is None or study.open) and (simplest := study.simplest) != state.best:

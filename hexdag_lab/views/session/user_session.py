@@ -324,6 +324,34 @@ def _discard_experiment(user: UserSession, m: messages.DoDiscardExperiment) -> s
     return user.act("discard an experiment", lambda by: study_named(user.lab, study).experiment(id_).discard(by=by))
 
 
+def _write_note(user: UserSession, m: messages.DoWriteNote) -> str:
+    def write(by: str) -> None:
+        study_named(user.lab, str(m["study"])).note(str(m["text"]), by=by)
+
+    return user.act("write a note", write)
+
+
+def _flag_experiment(user: UserSession, m: messages.DoFlagExperiment) -> str:
+    def flag(by: str) -> None:
+        study_named(user.lab, str(m["study"])).experiment(str(m["experiment"])).flag(str(m["reason"]), by=by)
+
+    return user.act("flag an experiment", flag)
+
+
+def _unflag_experiment(user: UserSession, m: messages.DoUnflagExperiment) -> str:
+    def unflag(by: str) -> None:
+        study_named(user.lab, str(m["study"])).experiment(str(m["experiment"])).unflag(by=by)
+
+    return user.act("unflag an experiment", unflag)
+
+
+def _invite_agent(user: UserSession, m: messages.DoInviteAgent) -> str:
+    def invite(by: str) -> None:
+        study_named(user.lab, str(m["study"])).invite(str(m["agent"]), by=by)
+
+    return user.act("invite an agent", invite)
+
+
 def _propose_experiment(user: UserSession, m: messages.DoProposeExperiment) -> str:
     study, experiment = str(m["study"]), str(m["experiment"])
     return user.act("propose an experiment", lambda by: study_named(user.lab, study).propose(experiment, by=by))
@@ -333,7 +361,8 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "vote": _vote, "vote_all": _vote_all, "try": _try, "answer": _answer, "edit": _edit, "again": _again,
     "drain": _drain, "choose": _choose, "stop_study": _stop_study, "propose_experiment": _propose_experiment,
     "extend_study": _extend_study, "stop_experiment": _stop_experiment, "discard_experiment": _discard_experiment,
-    "request_review": _request_review,
+    "request_review": _request_review, "write_note": _write_note, "flag_experiment": _flag_experiment,
+    "unflag_experiment": _unflag_experiment, "invite_agent": _invite_agent,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

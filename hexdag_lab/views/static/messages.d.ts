@@ -29,6 +29,10 @@ export type ToServer =
   | DoExtendStudy
   | DoStopExperiment
   | DoDiscardExperiment
+  | DoWriteNote
+  | DoFlagExperiment
+  | DoUnflagExperiment
+  | DoInviteAgent
   | DoProposeExperiment;
 export type ToPage =
   GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | BoardMessage | DoneMessage | ThereMessage;
@@ -308,6 +312,47 @@ export interface DoDiscardExperiment {
   act: "discard_experiment";
   study: string;
   experiment: string;
+}
+/**
+ * Leave a note in a study.
+ */
+export interface DoWriteNote {
+  t: "do";
+  n: number;
+  act: "write_note";
+  study: string;
+  text: string;
+}
+/**
+ * Object to an experiment.
+ */
+export interface DoFlagExperiment {
+  t: "do";
+  n: number;
+  act: "flag_experiment";
+  study: string;
+  experiment: string;
+  reason: string;
+}
+/**
+ * Take back a flag, or overrule all flags.
+ */
+export interface DoUnflagExperiment {
+  t: "do";
+  n: number;
+  act: "unflag_experiment";
+  study: string;
+  experiment: string;
+}
+/**
+ * Invite a member of the lab into a study.
+ */
+export interface DoInviteAgent {
+  t: "do";
+  n: number;
+  act: "invite_agent";
+  study: string;
+  agent: string;
 }
 /**
  * End a study, and propose one of its experiments.
@@ -590,6 +635,7 @@ export interface ReviewData {
   error: string;
   base: number;
   steps: StepData[];
+  notes: NoteData[];
   thread: RemarkData[];
   next: string;
   /**
@@ -806,6 +852,13 @@ export interface StepData {
   noise: string;
 }
 /**
+ * A note of a study, in its author's words.
+ */
+export interface NoteData {
+  by: string;
+  text: string;
+}
+/**
  * An earlier revision, or a request for changes to one.
  */
 export interface RemarkData {
@@ -958,6 +1011,7 @@ export interface StudyHead {
   proposal: string;
   proposal_state: string;
   idle: string;
+  team: TeamData | null;
   extension: string;
   may_stop: boolean;
   may_extend: boolean;
@@ -967,6 +1021,34 @@ export interface StudyHead {
   control: ControlData | null;
   warnings: string[];
   verdict: ("better" | "worse" | "unclear" | "unchecked") | null;
+}
+/**
+ * The members of a study. `candidates` are those whom the viewer can invite.
+ */
+export interface TeamData {
+  lanes: LaneData[];
+  earlier_notes: NoteData[];
+  may_invite: boolean;
+  candidates: string[];
+}
+/**
+ * One member of a study, and what it has said.
+ */
+export interface LaneData {
+  name: string;
+  trust: number;
+  status: string;
+  notes: string[];
+  flags: FlagData[];
+}
+/**
+ * A member's objection to an experiment.
+ */
+export interface FlagData {
+  experiment: string;
+  reason: string;
+  is_set_aside: boolean;
+  may_unflag: boolean;
 }
 /**
  * The baseline's score and the best one, as text. `is_clear`: they differ by more than their noise explains.

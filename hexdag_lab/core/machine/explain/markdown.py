@@ -46,6 +46,8 @@ def pull_request(
     below = ["### Votes", _list(_votes(state, proposal, viewer))]
     if evidence is not None:
         below += ["### Experiments that led to it", _list(map(as_text, checklist.steps_of(evidence)))]
+        if notes := [f"{note.byline(evidence.study)}: {note.text}" for note in evidence.notes]:
+            below += ["### Notes, in their authors' words", _list(map(as_text, notes))]
         method = _list(map(as_text, checklist.method_of(evidence)))
         below += ["<details><summary>How it was measured</summary>", method, "</details>"]
     head, tail = ("\n\n".join(filter(None, parts)) for parts in (above, below))

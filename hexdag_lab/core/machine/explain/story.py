@@ -134,6 +134,14 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.agent} is idle: {event.why}"
         case ev.ExperimentDiscarded():
             return f"{event.by} discards {event.experiment}" + (f": {event.reason}" if event.reason else "")
+        case ev.NoteWritten():
+            return f"{event.by} notes: {event.text}"
+        case ev.ExperimentFlagged():
+            return f"{event.by} flags {event.experiment}: {event.reason}"
+        case ev.ExperimentUnflagged():
+            return f"{event.by} unflags {event.experiment}"
+        case ev.ExperimenterLeft():
+            return f"{event.agent} leaves the study"
         case ev.StudyExtended():
             asked = "" if event.request is None else f"the request of {event.request.by} for changes to "
             return f"{asked}{event.approval} extends the study"

@@ -13,7 +13,7 @@ from ...votes.proposal import Proposal
 from ...votes.steer import Move
 from ...votes.trust import Earned
 from ..state import RunState
-from ..studies.opening import study_terms_in, terms_of
+from ..studies.opening import extended_terms, study_terms_in
 from .outcomes import trust_now
 
 
@@ -70,7 +70,7 @@ def _with_authors(state: RunState, electorate: Electorate, authors: tuple[str, .
 
 def _agents_of_study(state: RunState, proposal: Proposal) -> list[str]:
     """The proposal of a study belongs to all its agents. People among them still decide on it."""
-    names = () if proposal.evidence is None else terms_of(state, proposal.evidence.study).agents
+    names = () if proposal.evidence is None else extended_terms(state, proposal.evidence.study).agents
     return [name for name in names if name in state.seats and not state.seats[name].human]
 
 

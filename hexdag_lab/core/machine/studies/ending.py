@@ -34,7 +34,7 @@ def end_study(step: Step, m: ms.EndStudy) -> None:
     chosen = study.best if m.propose == "best" else m.propose
     if m.if_better and chosen == study.best:
         chosen = study.unproposed_best
-    if chosen and (unfit := _unproposable(step.state, chosen, m.by)):
+    if chosen and (unfit := _unproposable(step.state, chosen, m)):
         return step.reply(unfit)
     if not study.ended:
         _end(step, m.why or f"{m.by} {'finished' if chosen else 'stopped'} it", m.by)
@@ -51,8 +51,8 @@ def may_end(state: RunState, by: str) -> NotAllowed | None:
     return None if seat is not None and seat.human and seat.role is Role.ORCHESTRATOR else barred(state, by)
 
 
-def _unproposable(state: RunState, id_: str, by: str) -> Refused | None:
-    study, seat = study_of(state), state.seats.get(by)
+def _unproposable(state: RunState, id_: str, m: ms.EndStudy) -> Refused | None:
+    study, seat = study_of(state), state.seats.get(m.by)
     found = study.experiments.get(id_)
     if found is None or found.look:
         return Refused(f"there is no experiment {id_!r} in this study", rule="unknown-experiment", fix="name one by id")
@@ -62,11 +62,16 @@ def _unproposable(state: RunState, id_: str, by: str) -> Refused | None:
         return Refused(text, rule="nothing-better", fix="name an experiment to propose it anyway, or stop the study")
     if found.state is not NodeState.SUCCEEDED:
         return Refused(f"{id_} is {found.state}, so it has no score", rule="no-score", fix="name one that has a score")
+    if found.is_set_aside:
+        fix = f"name another one, or have {state.owner} unflag it"
+        return Refused(f"{id_} is set aside by its flags", rule="discarded", fix=fix)
     if id_ in study.excluded:
         return Refused(f"{id_} was discarded, or is built on one that was", rule="discarded", fix="name another one")
     if study.proposing not in ("", id_):
         return Refused(f"{study.proposing} is being proposed", rule="proposed", fix="wait for that proposal")
-    if study.ended and not study.proposing and not (seat is not None and seat.human):  # it could climb the holdout
+    # An agent gets one correction. With more, it could climb the holdout.
+    may_correct = m.is_correction and len(study.proposed) == study.proposed_before + 1
+    if study.ended and not (study.proposing or may_correct or (seat is not None and seat.human)):
         return Refused(f"this study has ended: {study.ended}", rule="study-over", fix="leave the rest to a person")
     return None
 
@@ -85,6 +90,8 @@ def watch_limits(step: Step) -> None:
         return
     if study.full and not study.queue:
         _end(step, f"it has made its {study.terms.experiments:,} experiments")
+    elif study.left and not study.queue and (study.finished | study.gone).issuperset(study.terms.agents):
+        _end(step, "all its agents have left")
     elif step.at >= study.deadline:
         end_finished(step)
         _end(step, f"its {span(study.terms.seconds)} are over")

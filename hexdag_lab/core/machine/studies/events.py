@@ -68,6 +68,41 @@ class ExperimentDiscarded(Event):
 
 
 @record
+class NoteWritten(Event):
+    """A member has told the others something."""
+
+    by: str
+    text: str
+
+
+@record
+class ExperimentFlagged(Event):
+    """A member objects to an experiment. `is_set_aside`: its flags now prevail."""
+
+    experiment: str
+    by: str
+    reason: str
+    is_set_aside: bool
+
+
+@record
+class ExperimentUnflagged(Event):
+    """A member has taken back a flag, or the owner `overrules` them all. `is_set_aside`: the others still prevail."""
+
+    experiment: str
+    by: str
+    overrules: bool
+    is_set_aside: bool
+
+
+@record
+class ExperimenterLeft(Event):
+    """An agent makes no more experiments, until it is invited again or the study is extended."""
+
+    agent: str
+
+
+@record
 class ControlEnded(Event):
     """The unchanged baseline has run in the sandbox, and was compared with the run."""
 

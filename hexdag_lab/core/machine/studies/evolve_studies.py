@@ -11,6 +11,7 @@ from ...base.persistent.overlay import Overlay
 from ...dag.changeset import Changeset
 from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.run import NodeState
+from ...votes.study import StudyNote
 from .. import events as ev
 from ..state import RunState
 from .state import StudyState
@@ -29,7 +30,7 @@ def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
     )
     graphs = Overlay({state.dag.digest.hex(): BASELINE})
     study = StudyState(e.terms, e.opening, e.by, e.at, Overlay({BASELINE: baseline}), graphs=graphs)
-    return state._replace(study=study)
+    return state._replace(study=study._replace(notes=e.terms.earlier_notes))
 
 
 def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
@@ -55,7 +56,7 @@ def _counted(study: StudyState, new: ExperimentRecord, graph: str) -> StudyState
     study = study._replace(streaks=FrozenDict({**study.streaks, new.by: streak}))
     if new.same_as:
         return study._replace(repeated=study.repeated + 1)
-    return study._replace(graphs=study.graphs.set(graph, new.id))
+    return study._replace(graphs=study.graphs.set(graph, new.id).set(new.code_key or graph, new.id))
 
 
 def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyState:
@@ -114,8 +115,11 @@ def _leads(study: StudyState, record: ExperimentRecord) -> bool:
 
 def excluded_with(study: StudyState, id_: str) -> frozenset[str]:
     """Return the experiments that are excluded once this one is discarded."""
-    original = study.experiments[id_].same_as
-    excluded = {*study.excluded, id_, original} - {"", BASELINE}
+    return _with_dependents(study, {*study.excluded, id_, study.experiments[id_].same_as})
+
+
+def _with_dependents(study: StudyState, ids: set[str]) -> frozenset[str]:
+    excluded = ids - {"", BASELINE}
     for record in study.in_order():
         if record.parent in excluded or record.same_as in excluded:
             excluded.add(record.id)
@@ -124,9 +128,42 @@ def excluded_with(study: StudyState, id_: str) -> frozenset[str]:
 
 def _discarded(study: StudyState, e: ev.ExperimentDiscarded) -> StudyState:
     discarded = replace(study.experiments[e.experiment], discarded=e.reason or f"{e.by} discarded it")
-    experiments = study.experiments.set(discarded.id, discarded)
-    study = study._replace(experiments=experiments, excluded=excluded_with(study, discarded.id))
-    if study.best not in study.excluded:
+    return _rank_with(study, discarded)
+
+
+def _flagged(study: StudyState, e: ev.ExperimentFlagged) -> StudyState:
+    record = study.experiments[e.experiment]
+    flags = FrozenDict({**record.flags, e.by: e.reason})
+    counts = FrozenDict({**study.flag_counts, e.by: study.flag_counts.get(e.by, 0) + 1})
+    return _rank_with(study._replace(flag_counts=counts), replace(record, flags=flags, is_set_aside=e.is_set_aside))
+
+
+def _unflagged(study: StudyState, e: ev.ExperimentUnflagged) -> StudyState:
+    record = replace(study.experiments[e.experiment], is_set_aside=e.is_set_aside)
+    if e.overrules:
+        return _rank_with(study, replace(record, flags=FrozenDict(), is_cleared=True))
+    return _rank_with(study, replace(record, flags=record.flags.without([e.by])))
+
+
+def _note_written(study: StudyState, e: ev.NoteWritten) -> StudyState:
+    return study._replace(notes=(*study.notes, StudyNote(e.by, e.text, study.terms.id)))
+
+
+def _left(study: StudyState, e: ev.ExperimenterLeft) -> StudyState:
+    errors = study.errors.without([e.agent])
+    return study._replace(
+        left=study.left | {e.agent}, finished=study.finished | {e.agent}, errors=errors, paused_at=e.at
+    )
+
+
+def _rank_with(study: StudyState, changed: ExperimentRecord) -> StudyState:
+    """Replace a record, and work out again which experiments are excluded, and which is the best."""
+    before = study.excluded
+    study = study._replace(experiments=study.experiments.set(changed.id, changed))
+    struck = [record for record in study.in_order() if record.discarded or record.is_set_aside]
+    ids = {id_ for record in struck for id_ in (record.id, record.same_as)}
+    study = study._replace(excluded=_with_dependents(study, ids))
+    if study.best not in study.excluded and before <= study.excluded:
         return study
     study = study._replace(best=BASELINE)
     for record in study.in_order():
@@ -153,6 +190,13 @@ def _experimenter_paused(study: StudyState, e: ev.ExperimenterPaused) -> StudySt
 
 
 def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
+    if e.extension.agents and not study.ended:  # an invitation does not call back the others
+        return study._replace(
+            terms=e.extension.added_to(study.terms),
+            extensions=(*study.extensions, e.approval),
+            finished=study.finished.difference(e.extension.agents),
+            left=study.left.difference(e.extension.agents),
+        )
     dormant = 0.0 if study.ended_at is None else max(0.0, e.at - min(study.ended_at, study.deadline))
     return study._replace(
         terms=e.extension.added_to(study.terms),
@@ -165,6 +209,7 @@ def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
         ended_at=None,
         proposing="",
         finished=frozenset(),
+        left=frozenset(),
         paused=FrozenDict(),
         streaks=FrozenDict(),
     )
@@ -213,6 +258,10 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ExperimenterFinished: _of_study(_experimenter_finished),
     ev.ExperimenterPaused: _of_study(_experimenter_paused),
     ev.ExperimentDiscarded: _of_study(_discarded),
+    ev.NoteWritten: _of_study(_note_written),
+    ev.ExperimentFlagged: _of_study(_flagged),
+    ev.ExperimentUnflagged: _of_study(_unflagged),
+    ev.ExperimenterLeft: _of_study(_left),
     ev.StudyExtended: _of_study(_extended),
     ev.StudyEnded: _of_study(_ended),
     ev.ExperimentChosen: _of_study(_chosen),

@@ -7,7 +7,7 @@ from dataclasses import replace
 from ...base.errors import AlreadyDecided, DagError, NotAllowed, Refused
 from ...base.limits import long_reason
 from ...base.wording import listed
-from ...runs.experiment import STOPPED, Evaluation, ExperimentRecord
+from ...runs.experiment import BASELINE, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import Measure
 from ...runs.value import Kept
@@ -20,6 +20,7 @@ from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
 from .progress import Progress, measure_of, mismatch, parents_values, progress, start
+from .repeats import code_key
 from .scope import leak, overstep
 from .simplest import changed_lines
 
@@ -36,7 +37,7 @@ def barred(state: RunState, by: str) -> NotAllowed | None:
     allowed = dict.fromkeys((*study.terms.agents, study.opener, state.owner))
     if by not in allowed:
         text = f"{by!r} is not one of this study's agents, which are {listed(list(allowed))}"
-        return NotAllowed(text, rule="stranger", fix=f"ask {state.owner} to open a study that names {by}")
+        return NotAllowed(text, rule="stranger", fix=f"ask {state.owner} to invite {by} into it")
     if (seat is None and by in study.gone) or (seat is not None and seat.role is Role.OBSERVER):
         text = f"{by} may no longer propose changes to this run"
         return NotAllowed(text, rule="observer", fix=f"ask {state.owner} for an invitation")
@@ -65,13 +66,17 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     refused = refused or (signatures.refused(state, m, step.at) if m.by in state.seats else None) or _unfit(state, m)
     if refused is not None:
         return step.reply(refused)
-    same_as = "" if m.look else _original(state, m)
+    if m.by in study.left and m.by != state.owner:
+        fix = f"stop, or ask {state.owner} for a new invitation"
+        return step.reply(NotAllowed(f"{m.by} has left this study", rule="left", fix=fix))
+    key = "" if m.look else code_key(state.dag.apply(m.change), (*study.terms.may_change, *m.change.added))
+    same_as = "" if m.look else _original(state, m, key)
     if same_as and (why := _repeats_itself(state, m.by)):
         return step.reply(Refused(f"{m.by} is done, because {why}", rule="repeats", fix="try something new, or stop"))
     id_ = f"look{study.looks + 1}" if m.look else f"e{study.tried + 1}"
     lines = None if m.look else changed_lines(state, m.change)
     new = ExperimentRecord(id_, m.by, m.change, m.parent, m.reason, step.at, m.look, same_as=same_as, lines=lines)
-    new = replace(new, replaces_model=_replaces_model(state, m))
+    new = replace(new, replaces_model=_replaces_model(state, m), code_key=key)
     step.emit(ev.ExperimentSubmitted, experiment=new, proof=m.proof)
     _answer_from_record(step, new)
     if same_as and (why := _repeats_itself(step.state, m.by)):
@@ -91,12 +96,12 @@ def _replaces_model(state: RunState, m: ms.SubmitExperiment) -> bool:
     return study.terms.subject.replaces_model(state.dag.apply(parent.change), state.dag.apply(m.change))
 
 
-def _original(state: RunState, m: ms.SubmitExperiment) -> str:
+def _original(state: RunState, m: ms.SubmitExperiment, key: str) -> str:
     """The earlier experiment that has the answer for a change, or will have it; "" if there is none."""
     study = study_of(state)
-    id_ = study.graphs.get(state.dag.apply(m.change).digest.hex())
+    id_ = study.graphs.get(state.dag.apply(m.change).digest.hex()) or study.graphs.get(key)
     if id_ is None:
-        return ""
+        return BASELINE if key == code_key(state.dag, study.terms.may_change) else ""
     failure = study.experiments[id_].failure
     return "" if failure is not None and failure.kind in _PASSING else id_
 
@@ -114,21 +119,30 @@ def _repeats_itself(state: RunState, agent: str) -> str:
 def _answer_from_record(step: Step, new: ExperimentRecord) -> None:
     """End a new experiment at once if its answer is known, so that it does not wait for a worker."""
     known = progress(step.state, new, _target(step.state, new))
-    failed, original = known.failed, study_of(step.state).experiments.get(new.same_as)
+    failed = known.failed
     if failed is not None and failed.failure is not None and failed.failure.kind in _PASSING:
         step.emit(ev.EvaluationChanged, evaluation=Evaluation(failed.key, failed.node, NodeState.READY))
-    elif not _end_if_done(step, new, known) and original is not None and original.state is not NodeState.RUNNING:
-        step.emit(  # the results were deleted when the study ended
-            ev.ExperimentEnded,
-            experiment=new.id,
-            score=original.score,
-            failed=original.node,
-            failure=original.failure,
-            preview=original.preview,
-            outputs=original.outputs,
-            metrics=original.metrics,
-            noise=original.noise if original.parent == new.parent else None,
-        )
+    else:
+        _end_if_done(step, new, known)
+
+
+def _copy_answer(step: Step, repeat: ExperimentRecord) -> bool:
+    """End a repeat whose original has ended, but shares no results: they were deleted, or its layout differs."""
+    original = study_of(step.state).experiments.get(repeat.same_as)
+    if original is None or original.state is NodeState.RUNNING:
+        return False
+    step.emit(
+        ev.ExperimentEnded,
+        experiment=repeat.id,
+        score=original.score,
+        failed=original.node,
+        failure=original.failure,
+        preview=original.preview,
+        outputs=original.outputs,
+        metrics=original.metrics,
+        noise=original.noise if original.parent == repeat.parent else None,
+    )
+    return True
 
 
 def _unfit(state: RunState, m: ms.SubmitExperiment) -> Refused | None:
@@ -161,7 +175,8 @@ def advance(step: Step) -> None:
         experiment = study_of(step.state).experiments[queue[place]]
         found = progress(step.state, experiment, _target(step.state, experiment))
         if not _end_if_done(step, experiment, found):
-            start(step, experiment, found)
+            if not experiment.same_as:  # a repeat waits for its original
+                start(step, experiment, found)
             place += 1
 
 
@@ -174,7 +189,7 @@ def end_finished(step: Step) -> None:
 
 def _end_if_done(step: Step, experiment: ExperimentRecord, found: Progress) -> bool:
     if not found.ended:
-        return False
+        return _copy_answer(step, experiment)
     target, failed, measure = found.target, found.failed, measure_of(step.state, found)
     ended: dict[str, object] = {"experiment": experiment.id, "outputs": found.outputs}
     if failed is not None:

@@ -17,6 +17,7 @@ from .evolve_studies import study_of
 from .file_checks import file_checks, rows_to_settle
 from .fits import Fits
 from .holdout import confidence_of, few_differences, holdout_direction, verdict_of
+from .notes import notes_for_proposal
 from .seeds import only_seeds
 from .simplest import lines_of, simplest_within
 from .state import StudyState
@@ -70,6 +71,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         much_worse=much_worse_in(study, chosen),
         seconds=_seconds(study, chosen, fits),
         simpler=_simpler(state, chosen),
+        notes=notes_for_proposal(study, chosen),
         new_columns=checks.new_columns,
         is_ordered=holdout.is_ordered,
         is_cross_validated=holdout.is_cross_validated,

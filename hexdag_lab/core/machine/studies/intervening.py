@@ -48,7 +48,16 @@ def why_excluded(study: StudyState, record: ExperimentRecord) -> str:
     """Return why an experiment cannot be the best; "" if it can."""
     if record.id not in study.excluded:
         return ""
-    return record.discarded or "it builds on a discarded experiment, or is the same as one"
+    if record.discarded:
+        return record.discarded
+    if record.is_set_aside:
+        return describe_flags(record)
+    return "it builds on a discarded experiment, or is the same as one"
+
+
+def describe_flags(record: ExperimentRecord) -> str:
+    """Return who objects to an experiment, and why; "" if nobody does."""
+    return "; ".join(f"flagged by {by}: {reason}" for by, reason in record.flags.items())
 
 
 def _refused(state: RunState, by: str, id_: str, verb: str) -> Refused | None:
@@ -62,5 +71,5 @@ def _refused(state: RunState, by: str, id_: str, verb: str) -> Refused | None:
         return None
     if study_of(state).experiments[record.same_as or id_].by != by or record.by != by:
         text = f"{by} may not {verb} {id_}, which is not its own idea"
-        return NotAllowed(text, rule="not-yours", fix=f"ask {state.owner} to {verb} it")
+        return NotAllowed(text, rule="not-yours", fix=f"flag it, or ask {state.owner} to {verb} it")
     return None

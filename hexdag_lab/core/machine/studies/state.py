@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
-from ...votes.study import RevisionRequest, StudyTerms
+from ...votes.study import RevisionRequest, StudyNote, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
 
@@ -26,6 +26,8 @@ class StudyState(NamedTuple):
     control      what the unchanged baseline has done in the sandbox, once that is known;  control_at  since when
     errors       agent -> the last error of its `experiment` function;  gone  agents that have lost their seats
     finished     agents that have said that they make no more experiments
+    left         those among them that have left, and may make none
+    notes        oldest first, also those of the file's previous study;  flag_counts  member -> flags raised
     paused       agent -> why it cannot make one for now;  paused_at  when an agent last paused or finished
     graphs       the digest of a graph -> the experiment that has its answer
     repeated     how many experiments repeat an earlier one;  streaks  agent -> its repeats in a row
@@ -57,6 +59,9 @@ class StudyState(NamedTuple):
     errors: FrozenDict[str] = FrozenDict()
     gone: frozenset[str] = frozenset()
     finished: frozenset[str] = frozenset()
+    left: frozenset[str] = frozenset()
+    notes: tuple[StudyNote, ...] = ()
+    flag_counts: FrozenDict[int] = FrozenDict()
     ended_at: float | None = None
     paused: FrozenDict[str] = FrozenDict()
     paused_at: float = 0.0
@@ -81,6 +86,11 @@ class StudyState(NamedTuple):
     def used(self) -> int:
         """How many experiments count towards its limit. Repeats do not."""
         return self.tried - self.repeated
+
+    @property
+    def news_count(self) -> int:
+        """How many experiments, extensions and flags it has had."""
+        return self.tried + len(self.extensions) + sum(self.flag_counts.values())
 
     @property
     def full(self) -> bool:

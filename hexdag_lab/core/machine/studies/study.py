@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from typing import Any
 
 from ...base.errors import Refused
 from ...votes.agent import Seat
@@ -11,11 +13,19 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
-from . import ending, experiments, intervening
+from . import ending, experiments, intervening, team
 from .control import advance_control
 from .evolve_studies import study_of
 
 LONGEST_ERROR = 2000  #: characters
+_OF_MEMBERS: dict[type, Callable[[Step, Any], None]] = {
+    ms.StopExperiment: intervening.stop,
+    ms.DiscardExperiment: intervening.discard,
+    ms.WriteNote: team.write_note,
+    ms.FlagExperiment: team.flag,
+    ms.UnflagExperiment: team.unflag,
+    ms.LeaveStudy: team.leave,
+}
 
 
 def start(step: Step, m: ms.StartStudy) -> None:
@@ -53,10 +63,8 @@ def decide(step: Step, m: ms.Message) -> None:
             ending.end_study(step, m)
         case ms.ExtendStudy() | ms.ReviseFinding() | ms.FindingDecided():
             _run_reports(step, m)
-        case ms.StopExperiment():
-            intervening.stop(step, m)
-        case ms.DiscardExperiment():
-            intervening.discard(step, m)
+        case _ if type(m) in _OF_MEMBERS:
+            _OF_MEMBERS[type(m)](step, m)
         case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Lost() | ms.Unbegun() | ms.Suspended():
             experiments.report(step, m)
         case ms.Dispatch() if not step.state.resting:

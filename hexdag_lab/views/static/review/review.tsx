@@ -87,6 +87,16 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
                   <p>Competes with {card.rivals.map((id, k) => [k > 0 && ", ", <Link act={review(id)}>{id}</Link>])}</p>
                 )}
               </section>
+              {data.notes.length > 0 && (
+                <section class="panel">
+                  <h3>Notes, in their authors' words</h3>
+                  {data.notes.map(({ by, text }) => (
+                    <p key={by + text}>
+                      <b>{by}</b> <q>{text}</q>
+                    </p>
+                  ))}
+                </section>
+              )}
               {data.thread.length > 0 && (
                 <section class="panel">
                   <h3>Earlier revisions</h3>

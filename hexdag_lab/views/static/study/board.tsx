@@ -23,6 +23,7 @@ import { Experiment, type Tab } from "./experiment.tsx";
 import { Experiments } from "./experiments.tsx";
 import { Extend } from "./extend.tsx";
 import { EMPTY, entriesOf, type Entry, type Ledger, received } from "./ledger.ts";
+import { Team } from "./team.tsx";
 
 /** The board's connection to its session. `listen` returns a function that ends the listening. */
 export type BoardChannel = {
@@ -144,6 +145,7 @@ export function Board({ channel, study, go, review, shown, selects, follows }: P
             </p>
           )}
           {head.may_extend && <Extend waiting={head.extension} busy={busy} extend={extend} />}
+          {head.team && <Team team={head.team} {...{ head, entries, selected, busy, select, send }} />}
           <div class="board-columns">
             <div>
               <section class="panel">

@@ -1,0 +1,114 @@
+"""Commands for the team of a study: `invite`, `leave-study`, `note`, `flag` and `unflag`."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ...agents import Agent, hosts, name_of
+from ...core.machine.studies.team import check_invitation
+from ...core.votes.proposal import ProposalState
+from ...core.votes.study import is_study, parent_of
+from ...lab import Experiment, Study
+from ...lab.agents.invitation import invited
+from ...lab.lab import connection_of
+from ..named_agents import named_agents
+from ..parser import Commands, screen
+from .studies import POOL, chosen_study, leading_lab
+
+
+def add(commands: Commands) -> None:
+    """Add them to the parser."""
+    invite = commands.add("invite", _invite, "let another agent work in an open study")
+    leave = commands.add("leave-study", _leave, "end one agent's work in a study")
+    note = commands.add("note", _note, "leave a note for a study's agents and reviewers")
+    flag = commands.add("flag", _flag, "object to an experiment")
+    unflag = commands.add("unflag", _unflag, "take back your flag; the owner overrules all flags")
+    for command in (invite, leave, note, flag, unflag):
+        command.add_argument("study", help="its id, or that of its run for the latest study")
+        command.add_argument("--by", help="who does it; default: your login name")
+        command.add_argument("--pool", default="dask", help=POOL)
+    text = "a member of the lab, an assistant that you start (as for mcp --install), or an agent as for improve --with"
+    invite.add_argument("name", help=text)
+    invite.add_argument("--url", help="the address of an OpenAI-compatible server that has the model")
+    invite.add_argument("--key", metavar="VARIABLE", help="the environment variable with the key for --url")
+    invite.add_argument("--cost", type=float, metavar="AMOUNT", help="its cost limit")
+    note.add_argument("text", help="what you have found")
+    for command in (flag, unflag):
+        command.add_argument("experiment", help="its id, such as e3")
+    flag.add_argument("--reason", required=True, help="what is wrong with it")
+
+
+@contextmanager
+def _open_study(options: argparse.Namespace) -> Iterator[Study]:
+    options.run = parent_of(options.study)
+    with leading_lab(options) as lab:
+        yield chosen_study(lab.attach(options.run), options.study if is_study(options.study) else None)
+
+
+def _invite(options: argparse.Namespace) -> int:
+    from ..follow_study import print_proposal
+
+    with _open_study(options) as study:
+        if study.state is not None:
+            check_invitation(study.feed.state, options.by or study.agent)
+        connection_of(study.lab).hands_over = True  # this process ends at once, so the leader asks the agent
+        agent = _newcomer(study, options)
+        proposal = study.invite(agent, by=options.by)
+        if proposal.state is not ProposalState.APPLIED:
+            print_proposal(study.lab, study.run, proposal.id, screen())
+            return 1 if proposal.terminal else 0
+        print(f"{name_of(agent)} has joined study {study.id}")
+        if study.lab.leads:
+            print(f"`hexdag-lab attach {study.run.id}` continues the study")
+    return 0
+
+
+def _newcomer(study: Study, options: argparse.Namespace) -> Agent | str:
+    name: str = options.name
+    if name in study.run.agents or name in invited(connection_of(study.lab)):
+        return name
+    if name in hosts.HOSTS:
+        study.lab.invite(name, name)
+        return name
+    try:
+        team = named_agents(argparse.Namespace(**vars(options), named=[name], agents=study.run.agents, reviewer=[]))
+    except ValueError as error:
+        raise ValueError(f"{name!r} is no member of this lab, and cannot be started: {error}") from None
+    assert team is not None
+    return team[-1]
+
+
+def _leave(options: argparse.Namespace) -> None:
+    from ..follow_study import conclude
+
+    with _open_study(options) as study:
+        study.leave(by=options.by)
+        conclude(study.lab, study)
+        print(f"study {study.id}: {study.status}")
+
+
+def _note(options: argparse.Namespace) -> None:
+    with _open_study(options) as study:
+        study.note(options.text, by=options.by)
+        print(f"noted in study {study.id}")
+
+
+def _flag(options: argparse.Namespace) -> None:
+    with _open_study(options) as study:
+        experiment = study.experiment(options.experiment)
+        experiment.flag(options.reason, by=options.by)
+        _print_standing(study, experiment)
+
+
+def _unflag(options: argparse.Namespace) -> None:
+    with _open_study(options) as study:
+        experiment = study.experiment(options.experiment)
+        experiment.unflag(by=options.by)
+        _print_standing(study, experiment)
+
+
+def _print_standing(study: Study, experiment: Experiment) -> None:
+    standing = "is set aside" if experiment.set_aside else "counts"
+    print(f"{experiment.id} {standing}, and the best is {study.best.id}")

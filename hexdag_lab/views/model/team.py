@@ -1,0 +1,72 @@
+"""The team of a study as plain data: a lane for each member. Notes and flags are untrusted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...core.base.safe_text import safe_line
+from ...core.machine.state import RunState
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.state import StudyState
+from ...core.machine.studies.team import trust_of
+from ...core.votes.agent import EXECUTOR, Role
+from ...core.votes.study import StudyNote
+from .review_data import NoteData
+from .study_data import FlagData, LaneData, TeamData
+
+
+def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
+    """Return a lane for each agent of a study, and for everybody else who has spoken in it."""
+    study = study_of(state)
+    notes = study.notes[len(study.terms.earlier_notes) :]
+    names = dict.fromkeys([*study.terms.agents, *(note.by for note in notes), *study.flag_counts])
+    lanes: list[LaneData] = [
+        {
+            "name": safe_line(name),
+            "trust": round(float(trust_of(state, name)), 2),
+            "status": _status(study, name),
+            "notes": [_one_line(note.text) for note in notes if note.by == name],
+            "flags": _flags(study, name, may_unflag=viewer in (name, state.owner)),
+        }
+        for name in names
+    ]
+    present = {*study.terms.agents, state.owner, EXECUTOR} - study.left
+    able = {name for name, seat in state.seats.items() if seat.role is not Role.OBSERVER}
+    return {
+        "lanes": lanes,
+        "earlier_notes": notes_data(study.terms.earlier_notes, state.run),
+        "may_invite": may_invite,
+        "candidates": sorted(able - present),
+    }
+
+
+def notes_data(notes: Iterable[StudyNote], study: str) -> list[NoteData]:
+    """Return notes as they are shown in a study, or in its proposal."""
+    return [{"by": safe_line(note.byline(study)), "text": _one_line(note.text)} for note in notes]
+
+
+def _flags(study: StudyState, name: str, *, may_unflag: bool) -> list[FlagData]:
+    if name not in study.flag_counts:  # spares a long study the search
+        return []
+    return [
+        {
+            "experiment": record.id,
+            "reason": _one_line(record.flags[name]),
+            "is_set_aside": record.is_set_aside,
+            "may_unflag": may_unflag,
+        }
+        for record in study.in_order()
+        if name in record.flags
+    ]
+
+
+def _status(study: StudyState, name: str) -> str:
+    if name in study.left | study.gone:
+        return "has left"
+    if name in study.finished:
+        return "done"
+    return "idle" if name in study.paused and not study.ended else ""
+
+
+def _one_line(text: str) -> str:
+    return safe_line(" ".join(text.split()))
