@@ -41,6 +41,8 @@ except ModuleNotFoundError as error:
 
 PATH = "/mcp"  #: the path that the package `mcp` uses
 READS = tuple(name for name, tool in TOOLS.items() if tool.reads)
+#: Claude Code would move a long answer into a file, which it cannot read without its own tools
+_TOOL_META = {"anthropic/maxResultSizeChars": 100_000}
 OTHER = "other_tool"  #: in a study, the entry for all tools that are not listed
 CATALOGUE = "hexdag://catalogue"
 ABOUT = (
@@ -101,7 +103,13 @@ def server_of(toolbox: Toolbox, *, tools: Mapping[str, Tool] = TOOLS, about: str
 def _listed(tool: Tool, confined: bool) -> dict[str, Any]:
     """A tool in the protocol's words. `confined`: whether the agent's code runs in a closed sandbox."""
     hints = _hints(reads=tool.reads, unconfined=tool.runs_code and not confined)
-    return {"name": tool.name, "description": tool.description, "inputSchema": tool.schema, "annotations": hints}
+    return {
+        "name": tool.name,
+        "description": tool.description,
+        "inputSchema": tool.schema,
+        "annotations": hints,
+        "_meta": _TOOL_META,
+    }
 
 
 def _hints(*, reads: bool, unconfined: bool) -> dict[str, bool]:

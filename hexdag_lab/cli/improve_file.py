@@ -48,6 +48,7 @@ from ..views.render.terminal_verdict import print_verdict
 from .folder_lock import lock_working_directory
 from .follow import WORDS
 from .follow_study import follow_study, say_detached
+from .named_agents import named_reviewers
 from .parser import improving_lab, must_exist, screen
 from .study_limits import SHORT_SEARCH, is_short_search, limits_of, short_search_seconds
 
@@ -63,6 +64,7 @@ def improve_file(
 ) -> tuple[int, Data]:
     """Run the command. Return its exit code, and what `--json` prints."""
     limits = study_limits(options.goal, *limits_of(options), options.timeout, sandbox, options.repeats)
+    limits = limits._replace(reviewers=named_reviewers(options))
     if not Path(options.run).suffix and not Path(options.run).exists():
         options.usage_error("name a .ipynb or .py file, or a run with an objective and --may-change")
     request = file_request(options.run, options.score, options.cells, options.folds)
@@ -84,6 +86,8 @@ def improve_file(
                 stack.enter_context(lock_working_directory())
             first = stack.enter_context(run_file(request, limits.sandbox, in_place=options.in_place))
             warned = print_plan(first.plan, first.texts, default_agents() if options.agents is None else options.agents)
+            if options.reviewer:
+                print(format_rows(("Reviewers", listed([*map(name_of, limits.reviewers)]) or "none")))
             print(format_rows(("Limits", _limits_in_words(options))), flush=True)
             if options.check or not (options.yes or _agrees_to_start()):
                 return 0, {"plan": first.plan.to_dict()}
@@ -107,6 +111,8 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
     print(safe(f"{study.plan}\n{continuing(study, request)}"))
     if absent := [name for name in map(name_of, options.agents or ()) if name not in terms.agents]:
         print(safe(f"Its terms do not name {listed(absent)}. `hexdag-lab invite {run} NAME` adds an agent."))
+    if options.reviewer:
+        print(safe(f"Its reviewers stay {listed([reviewer.name for reviewer in terms.reviewers]) or 'none'}."))
     if options.experiments not in (None, terms.experiments) or options.seconds not in (None, terms.seconds):
         print(f"Its limits stay {_describe_limits(terms.seconds, terms.experiments)}.")
         print(f"`hexdag-lab extend-study {run}` raises them, and `hexdag-lab finish-study {run}` ends it now.")
@@ -196,7 +202,8 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     if not options.wait:
         return 0
     follow_study(lab, study, console)
-    proposal = study.proposal
+    with screen(stderr=True).status("Asking the reviewers"):
+        proposal = study.reviewed_proposal()
     if proposal is None:
         say_nothing_is_proposed(study, request.file.name, console)
         if _is_unbeaten(study):

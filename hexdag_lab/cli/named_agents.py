@@ -1,4 +1,4 @@
-"""The agents that `improve --with` names."""
+"""The agents that `improve --with` and `--reviewer` name."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ from ..agents import Agent
 from ..agents.model_config import Endpoint, NoAnswer
 from ..command_agents.agent import CommandAgent
 from ..command_agents.programs import PROGRAMS
+from ..core.votes.reviewers import RULES
 
 BUILT_IN = ("tuner", "features")
+REVIEW_GOAL = "a better score on new data, by code that is simple and has no leak"
 _PROVIDERS_MODEL = re.compile(r"[\w-]+:\S+")
 _MODEL_AT_URL = re.compile(r"\w\S*")
 
@@ -22,11 +24,15 @@ _MODEL_AT_URL = re.compile(r"\w\S*")
 def add_options(improve: argparse.ArgumentParser) -> None:
     """Add `--with` and the options of its models."""
     group = improve.add_argument_group("who experiments")
-    text = "tuner, features, claude, codex, a model (openai:MODEL) or a command ('./agent.sh {prompt}'); repeatable"
+    text = (
+        "tuner, features, claude[:MODEL], codex[:MODEL], openai:MODEL or a command, './agent.sh {prompt}'; repeatable"
+    )
     group.add_argument("--with", dest="named", action="append", default=[], metavar="AGENT", help=text)
+    text = "a model that reviews the proposal beside statistician, auditor and engineer; repeatable; none: without them"
+    group.add_argument("--reviewer", action="append", default=[], metavar="MODEL", help=text)
     group.add_argument("--url", help="the address of an OpenAI-compatible server that has the models")
     group.add_argument("--key", metavar="VARIABLE", help="the environment variable with the key for --url")
-    group.add_argument("--cost", type=float, metavar="AMOUNT", help="the cost limit of each model")
+    group.add_argument("--cost", type=float, metavar="AMOUNT", help="the cost limit of each model, and of claude")
 
 
 def named_agents(options: argparse.Namespace) -> list[Agent | str] | None:
@@ -35,7 +41,9 @@ def named_agents(options: argparse.Namespace) -> list[Agent | str] | None:
     Raises for a missing program, key or extra."""
     texts = list(dict.fromkeys(text.strip() for text in options.named))
     flags = [name for name in ("url", "key", "cost") if getattr(options, name) is not None]
-    if flags and not any(_is_model(text, options) for text in texts):
+    if "cost" in flags and any(_is_program(text, options) for text in texts):
+        flags.remove("cost")  # a program takes it, or says why it cannot
+    if flags and not any(_is_model(text, options) for text in (*texts, *_reviewing_models(options))):
         raise ValueError(f"--{flags[0]} is for a model; name one, as in --with openai:MODEL")
     if options.key and not options.url:
         raise ValueError("--key is for --url; a provider has its own variable, such as OPENAI_API_KEY")
@@ -45,8 +53,31 @@ def named_agents(options: argparse.Namespace) -> list[Agent | str] | None:
     return agents if texts else options.agents
 
 
+def named_reviewers(options: argparse.Namespace) -> tuple[Agent | str, ...]:
+    """Return the built-in reviewers, and the models of `--reviewer`. Raises for a missing key or extra."""
+    named = options.reviewer
+    reviewers: list[Agent | str] = [name for name in RULES if name in named or "none" not in named]
+    for text in _reviewing_models(options):
+        if not _is_model(text, options):
+            raise ValueError(f"--reviewer {text} is not a model; use openai:MODEL, a model's name with --url, or none")
+        reviewers.append(_model(text, options, taken=[*map(str, reviewers)], votes=True))
+    return tuple(reviewers)
+
+
+def _reviewing_models(options: argparse.Namespace) -> list[str]:
+    return [text for text in dict.fromkeys(options.reviewer) if text not in ("none", *RULES)]
+
+
+def _is_assistant(text: str) -> bool:
+    return text.partition(":")[0] in PROGRAMS
+
+
+def _is_program(text: str, options: argparse.Namespace) -> bool:
+    return text not in BUILT_IN and not _is_model(text, options)
+
+
 def _is_model(text: str, options: argparse.Namespace) -> bool:
-    if text in BUILT_IN or text in PROGRAMS:
+    if text in BUILT_IN or _is_assistant(text):
         return False
     return bool((_MODEL_AT_URL if options.url else _PROVIDERS_MODEL).fullmatch(text))
 
@@ -60,8 +91,10 @@ def _agent(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
         from ..feature_finder.agent import FeatureFinder
 
         return FeatureFinder()
-    if text in PROGRAMS:
-        return CommandAgent(text)
+    if _is_assistant(text):
+        assistant = CommandAgent(text, cost=_cost_of_program(text, options))
+        assistant.id = _free_name(assistant.id, taken)
+        return assistant
     if _is_model(text, options):
         return _model(text, options, taken)
     if not (command := shlex.split(text)):
@@ -69,16 +102,34 @@ def _agent(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
     if re.fullmatch(r"[\w-]+", text) and not shutil.which(text):
         fix = "use tuner, features, claude, codex, a model such as openai:MODEL, or a model's name with --url"
         raise ValueError(f"--with {text} is not a program on PATH; install it, or {fix}")
-    return CommandAgent(_free_name(Path(command[0]).stem, taken), command)
+    return CommandAgent(_free_name(Path(command[0]).stem, taken), command, cost=_cost_of_program(text, options))
 
 
-def _model(text: str, options: argparse.Namespace, taken: list[str]) -> Agent:
+def _cost_of_program(text: str, options: argparse.Namespace) -> float | None:
+    """Beside a model, `--cost` has always been the model's, so a program that cannot be limited gets a warning."""
+    cost: float | None = options.cost
+    can_be_limited = _is_assistant(text) and PROGRAMS[text.partition(":")[0]].cost_flag
+    if cost is None or can_be_limited or not any(_is_model(other, options) for other in options.named):
+        return cost
+    print(f"hexdag-lab: --cost limits the models, but cannot limit {text}", file=sys.stderr)
+    return None
+
+
+def _model(text: str, options: argparse.Namespace, taken: list[str], *, votes: bool = False) -> Agent:
     from ..llm import LLMAgent
 
     model = text.removeprefix("openai:") if options.url else text
     name = _free_name(model if options.url else model.partition(":")[2], taken)
     agent = LLMAgent(
-        name, "executor", model=model, url=options.url, key=options.key, cost=options.cost, votes=False, runs=False
+        name,
+        "executor",
+        model=model,
+        url=options.url,
+        key=options.key,
+        cost=options.cost,
+        votes=votes,
+        runs=False,
+        goal=(options.goal or REVIEW_GOAL) if votes else "",
     )
     try:
         agent.mind.endpoints[0].secret()

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
+from math import inf
 from pathlib import Path
 from typing import ClassVar
 
@@ -17,7 +19,7 @@ from ..core.dag.dag import Dag
 from ..core.votes.study import StudyTerms
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
-from .programs import PROGRAMS, AgentProgram
+from .programs import PROGRAMS, AgentProgram, with_arguments
 
 PATIENCE = 900.0  #: seconds without a call of a tool
 
@@ -26,16 +28,19 @@ class CommandAgent(Agent):
     """A program that experiments in the studies that name it, through their tools over MCP. It needs the extra `mcp`.
 
     The lab starts it in an empty folder, and again whenever it stops, until the study ends. Three starts in a row
-    without an experiment end it. Its experiments run in the sandbox, but the program itself does not.
+    without an experiment end it, but a usage limit is waited out. Its experiments run in the sandbox, but the program
+    itself does not.
 
     Args:
-        id: Its name. "claude" and "codex" need no command.
+        id: Its name. "claude" and "codex" need no command; "claude:MODEL" and "codex:MODEL" choose the model.
         command: The program and its arguments. `{prompt}` stands for the task, and `{mcp_config}` for a JSON file
             whose `mcpServers` has the server of the tools. Paths of existing files are made absolute.
         seconds: How long it may go without calling a tool, before it is started again. Defaults to 15 minutes.
+        cost: The dollars that "claude" may spend in a study, over all its starts and by its own count.
 
     Raises:
         Refused: If the program is not installed.
+        ValueError: If `cost` is given for a program that cannot be limited.
         ImportError: If the extra is not installed.
 
     Example:
@@ -48,13 +53,20 @@ class CommandAgent(Agent):
         command: Sequence[str | os.PathLike[str]] | None = None,
         *,
         seconds: float = PATIENCE,
+        cost: float | None = None,
     ) -> None:
-        program = _program(id, command)
+        name, model = _name_and_model(id) if command is None else (id, "")
+        assistant = name if command is None else ""
+        _check_cost(name, assistant, cost)
+        program = _program(name, command)
         if find_spec("mcp") is None:
             raise MissingExtra(f"{id} needs the extra mcp; in a clone, run pip install '.[mcp]'")
         remark = f"{id} is the program {program.command[0]}, outside the sandbox. It can reach {program.reach}."
-        work = CommandExperiments(program.command, seconds, remark)
-        super().__init__(id, "executor", family=id, capabilities={"llm"}, seconds=seconds, experiment=work)
+        if program.find_provider is not None:
+            remark += f" {program.find_provider().description}, {_describe_limit(program, cost)}."
+        words = with_arguments(program.command, "--model", model) if model else program.command
+        work = CommandExperiments(words, seconds, remark, assistant, cost)
+        super().__init__(name, "executor", family=name, capabilities={"llm"}, seconds=seconds, experiment=work)
 
 
 @dataclass(frozen=True)
@@ -64,17 +76,42 @@ class CommandExperiments:
     command: tuple[str, ...]
     patience: float
     remark: str
+    assistant: str = ""  #: its key in `PROGRAMS`; empty for a command of the user
+    cost: float | None = None
 
     only_if_named: ClassVar[bool] = True  #: it may cost money
 
     def __call__(self, study: Study) -> None:
         from .starts import CommandStarts  # the package mcp is slow to import
 
-        CommandStarts(self.command, self.patience, study).run()
+        program = PROGRAMS.get(self.assistant, AgentProgram(()))._replace(command=self.command)
+        CommandStarts(program, self.patience, study, self.cost).run()
 
     def warnings(self, dag: Dag, terms: StudyTerms, shipping: Shipping) -> list[str]:
         """Say in a study's terms what the program can reach."""
         return [self.remark]
+
+
+def _name_and_model(text: str) -> tuple[str, str]:
+    name, colon, model = text.partition(":")
+    if colon and not re.fullmatch(r"\w\S*", model):
+        raise ValueError(f"{text!r} names no model; write {name}:MODEL, or {name} for its default")
+    return name, model
+
+
+def _check_cost(name: str, assistant: str, cost: object) -> None:
+    if cost is None:
+        return
+    if assistant not in PROGRAMS or not PROGRAMS[assistant].cost_flag:
+        raise ValueError(f"--cost is for a model or claude, and cannot limit {name}; use --seconds or --experiments")
+    if isinstance(cost, bool) or not isinstance(cost, int | float) or not 0 < cost < inf:
+        raise ValueError(f"{name}: cost must be a number of dollars above 0, not {cost!r}")
+
+
+def _describe_limit(program: AgentProgram, cost: float | None) -> str:
+    if cost is not None:
+        return f"up to ${cost:g} over all its starts"
+    return "without a limit; --cost sets one" if program.cost_flag else "without a limit"
 
 
 def _program(name: str, command: Sequence[str | os.PathLike[str]] | None) -> AgentProgram:

@@ -6,18 +6,24 @@ The flags are those of Claude Code's CLI reference and Agent SDK, and of Codex's
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
+
+from .providers import Provider, claude_provider, codex_provider
 
 SERVER = "hexdag"  #: the name of the MCP server in a program's settings
 TOKEN = "HEXDAG_TOKEN"
 
 
 class AgentProgram(NamedTuple):
-    """A command with placeholders, and what the program can reach besides the study's tools."""
+    """A command with placeholders, and what the program can reach besides the study's tools.
+
+    `cost_flag` limits the dollars of one start; empty if the program has no such flag."""
 
     command: tuple[str, ...]
     reach: str = "your files, your variables and the network"
+    find_provider: Callable[[], Provider] | None = None
+    cost_flag: str = ""
 
 
 _CODEX_SETTINGS = (
@@ -28,6 +34,8 @@ _CODEX_SETTINGS = (
     f"mcp_servers.{SERVER}.startup_timeout_sec=120",
     f'mcp_servers.{SERVER}.default_tools_approval_mode="approve"',
     "features.shell_tool=false",
+    # These are on by default, and connectors follow the login, not the settings.
+    *(f"features.{name}=false" for name in ("apps", "plugins", "multi_agent", "browser_use", "computer_use")),
     'web_search="disabled"',
     "tool_output_token_limit=25000",  # it would cut our longest answers
 )
@@ -40,6 +48,8 @@ PROGRAMS = {
             *("--tools", "", "--allowedTools", f"mcp__{SERVER}"),
         ),
         "its provider, your login there, and your own hooks and instructions for it; its built-in tools are off",
+        claude_provider,
+        "--max-budget-usd",
     ),
     "codex": AgentProgram(
         (
@@ -48,9 +58,17 @@ PROGRAMS = {
             *(word for setting in _CODEX_SETTINGS for word in ("--config", setting)),
             "{prompt}",
         ),
-        "its provider and your login there; its shell and web search are off, but other built-in tools may read files",
+        "its provider and your login there; its shell, web search, connectors, plugins and further agents are off, "
+        "but other built-in tools may read files",
+        codex_provider,
     ),
 }
+
+
+def with_arguments(command: Sequence[str], *arguments: str) -> tuple[str, ...]:
+    """Return an assistant's command with more options. A prompt at its end stays there."""
+    end = len(command) - (command[-1] == "{prompt}")
+    return (*command[:end], *arguments, *command[end:])
 
 
 def mcp_settings(server: Sequence[str], token: str) -> dict[str, Any]:

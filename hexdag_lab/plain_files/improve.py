@@ -30,6 +30,7 @@ from ..lab.pull.changed_cells import read_cells
 from ..lab.run_index import RunRow
 from ..lab.source_check import changed_sources, gaps_between, has_module_text, has_same_code, plan_of, present_path
 from ..lab.study.opening import agents_for, open_study
+from ..lab.study.reviewers import check_reviewers
 from ..lab.study.short_search import short_search_seconds
 from ..lab.study.terms import StudyRequest, check_limits
 from ..tuner.agent import Tuner
@@ -76,6 +77,7 @@ def improve(
     args: Sequence[str | PathLike[str]] = (),
     may_change: Iterable[str | PathLike[str]] | None = None,
     allow_columns: Iterable[str] = (),
+    reviewers: Iterable[Agent | str] | None = None,
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
 
@@ -109,6 +111,8 @@ def improve(
         args: A script's arguments, as in `["--data", "sales.csv"]`.
         may_change: The files that may change, as paths from the file's folder. Its own name stands for its cells.
         allow_columns: Columns that experiments may use although they tell the label.
+        reviewers: Who advises you on the proposal: agents that can vote, such as an `LLMAgent`, or any of
+            "statistician", "auditor" and "engineer". Defaults to these three.
 
     Returns:
         The study, with its `plan`, its `cells` and its `files`.
@@ -127,13 +131,14 @@ def improve(
     terms = study_limits(goal, *limits, timeout, sandbox, repeats)
     if agents is not None:
         agents = [agents] if isinstance(agents, Agent | str) else list(agents)
+    advisers = check_reviewers(reviewers)
     running = RunningCell.now()
     unsaved = wait_until_saved(running) if file is None else ""
     request = with_options(file_request(file, score, cells, folds, running), args, may_change, allow_columns)
     lab = Lab() if lab is None else lab
     names = None if agents is None else list(map(name_of, agents))
     of_file = (request.cell, request.metric, request.cells, folds, _options_digest(request))
-    arguments = digest_of(*of_file, names, terms, is_short, by and name_of(by), in_place)
+    arguments = digest_of(*of_file, names, terms, is_short, by and name_of(by), in_place, [*map(name_of, advisers)])
 
     def open_next(search: Search) -> Study:
         latest = file_request(file and request.path, score, cells, folds, running)
@@ -146,7 +151,7 @@ def improve(
         search.report("Starting the search")
         code = code_digest(latest.file.texts.values())
         plan = replace(prepared.plan, arguments=arguments, code_digest=code, is_short_search=is_short)
-        asked = terms._replace(is_shown=search.is_shown)
+        asked = terms._replace(is_shown=search.is_shown, reviewers=advisers)
         if is_short:
             asked = asked._replace(seconds=short_search_seconds(plan.seconds))
         study = open_file_study(lab, latest, prepared._replace(plan=plan), asked, agents, by)

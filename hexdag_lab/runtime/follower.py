@@ -187,7 +187,9 @@ class Remote:
 
     def _seats(self, state: RunState) -> set[str]:
         """The agents of this process that can still be asked something in a run."""
-        return set() if state.finished else {seat.id for seat in state.seats.values() if seat.desk == self.desk_id}
+        reviewers = [reviewer.seat for proposal in state.open_proposals() for reviewer in proposal.reviewing]
+        seats = [*state.seats.values(), *filter(None, reviewers)]
+        return set() if state.finished else {seat.id for seat in seats if seat.desk == self.desk_id}
 
     async def _ask(self, run: str, state: RunState, events: Sequence[AnyEvent]) -> None:
         """Call the agents of this process that the journal asks."""

@@ -1,6 +1,7 @@
 """`hx.CommandAgent`, with a script in place of an assistant."""
 
 import json
+import os
 import sys
 import tomllib
 from contextlib import redirect_stdout
@@ -115,3 +116,83 @@ def test_a_command_works_while_the_process_has_no_stdout(run, tmp_path):
         study = improved(run, agents=[hx.CommandAgent("mine", stand_in(tmp_path / "starts", "works"))], experiments=1)
         study.wait(90)
     assert (study.errors, [e.by for e in study.experiments]) == ({}, ["mine"])
+
+
+@pytest.fixture
+def install(tmp_path, monkeypatch):
+    """Put a script on PATH under an assistant's name. It prints one answer at each start, and logs its arguments."""
+    monkeypatch.setenv("PATH", f"{tmp_path}{os.pathsep}{os.environ['PATH']}")
+    monkeypatch.setenv("CODEX_HOME", str(tmp_path))
+    monkeypatch.setattr("hexdag_lab.command_agents.starts.FIRST_PAUSE", 0.01)
+    for name in [name for name in os.environ if name.startswith(("ANTHROPIC_", "CLAUDE_CODE_USE_"))]:
+        monkeypatch.delenv(name)
+
+    def install(name, *answers):
+        log = tmp_path / "starts"
+        (tmp_path / name).write_text(f"""#!{sys.executable}
+import json, os, sys
+with open({str(log)!r}, "a+") as log:
+    print(json.dumps([os.environ.get("HEXDAG_PROVIDER_KEY"), *sys.argv[1:]]), file=log)
+    log.seek(0)
+    sys.exit({answers!r}[len(log.readlines()) - 1])
+""")
+        (tmp_path / name).chmod(0o755)
+        return log
+
+    return install
+
+
+def values_of(flag, words):
+    return [words[at + 1] for at, word in enumerate(words) if word == flag]
+
+
+@pytest.mark.slow
+def test_claude_waits_out_a_usage_limit_and_each_start_gets_the_dollars_that_are_left(run, install, monkeypatch):
+    reports = [json.dumps({"type": "result", "total_cost_usd": cost}) for cost in (3.5, 1.5)]
+    log = install("claude", *["You've hit your limit · resets 1pm"] * 3, *reports)
+    monkeypatch.setenv("ANTHROPIC_API_KEY", "made-up")
+    study = improved(run, agents=[hx.CommandAgent("claude:opus", cost=5)])
+    assert "ANTHROPIC_API_KEY, not a subscription, pays, up to $5" in "".join(study.terms.lines())
+    study.wait(60)
+    assert [values_of("--max-budget-usd", words) for words in starts_in(log)] == [["5"]] * 4 + [["1.5"]]
+    assert values_of("--model", starts_in(log)[0]) == ["opus"]
+    assert "$5 is used up" in study.errors["claude"]
+
+
+@pytest.mark.slow
+def test_a_start_that_reports_no_cost_uses_up_the_limit(run, install):
+    log = install("claude", "Killed")
+    study = improved(run, agents=[hx.CommandAgent("claude", cost=5)])
+    study.wait(60)
+    assert (len(starts_in(log)), study.state.charged["claude"]) == (1, 5)
+    assert study.errors["claude"].endswith("Killed")
+
+
+@pytest.mark.slow
+def test_codex_keeps_her_provider_but_gets_no_connectors_and_no_secret_in_its_arguments(run, install, tmp_path):
+    log = install("codex", *["made-up is wrong"] * 3)
+    (tmp_path / "config.toml").write_text("""
+        profile = "work"
+        profiles.work.model_provider = "azure"
+        model_providers.azure = { base_url = "http://127.0.0.1:9", experimental_bearer_token = "made-up" }
+        mcp_servers.mail.command = "mail"
+    """)
+    study = improved(run, agents=[hx.CommandAgent("codex:small")])
+    assert "Its provider is azure" in "".join(study.terms.lines())
+    study.wait(60)
+    key, *words = starts_in(log)[0]
+    settings = tomllib.loads("\n".join(values_of("--config", words)))
+    assert (key, settings["model_provider"], values_of("--model", words)) == ("made-up", "azure", ["small"])
+    assert settings["model_providers"]["azure"] == {"base_url": "http://127.0.0.1:9", "env_key": "HEXDAG_PROVIDER_KEY"}
+    assert not any(settings["features"][name] for name in ("apps", "plugins", "multi_agent"))
+    assert list(settings["mcp_servers"]) == ["hexdag"]
+    assert study.errors["codex"].endswith("*** is wrong")
+
+
+@pytest.mark.parametrize(
+    ("name", "cost", "error"),
+    [("codex", 5, "cannot limit codex"), ("claude", 0, "above 0"), ("claude:", None, "names no model")],
+)
+def test_a_cost_or_a_model_that_an_assistant_cannot_take_is_refused(name, cost, error):
+    with pytest.raises(ValueError, match=error):
+        hx.CommandAgent(name, cost=cost)

@@ -145,7 +145,7 @@ def _improve(options: argparse.Namespace) -> int:
         return _improve_file(options, sandbox)
     if options.objective is None or not options.may_change:
         options.usage_error("the study of a run needs an objective and --may-change")
-    of_file = ("score", "cells", "folds", "yes", "check", "in_place", "again", "allow_column")
+    of_file = ("score", "cells", "folds", "yes", "check", "in_place", "again", "allow_column", "reviewer")
     if flags := [name for name in of_file if getattr(options, name)]:
         options.usage_error(f"--{flags[0].replace('_', '-')} is for a notebook or a script, and not for a run")
     must_exist(options.store)

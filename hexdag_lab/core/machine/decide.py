@@ -19,7 +19,7 @@ from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, pruning, run_control
-from .proposals import agent_suspension, apply_proposal, outcomes, proposals, signatures
+from .proposals import advice, agent_suspension, apply_proposal, outcomes, proposals, signatures
 from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
@@ -223,6 +223,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.StartStudy: study.start,
     ms.ProposeFinding: proposals.propose_finding,
     ms.SubmitExperiment: _no_study,
+    ms.ChargeExperimenter: _no_study,
     ms.EndStudy: _no_study,
     ms.ExperimenterAbsent: _no_study,
     ms.ExperimenterDone: _no_study,
@@ -243,6 +244,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.VoterAbsent: proposals.voter_absent,
     ms.AnswererAbsent: questions.missing,
     ms.HooksReturned: agent_suspension.hooks_returned,
+    ms.Reviewed: advice.record_review,
     ms.Called: agent_suspension.called,
     ms.PoolChanged: attempts.pool_changed,
     ms.WorkerSeen: attempts.worker_seen,
@@ -260,6 +262,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.LeaseTaken: locks.taken,
     ms.LeaseBusy: locks.busy,
     ms.LeaseLost: locks.lost,
+    ms.Slept: lambda step, m: None,  # only the time of a study stands still
     ms.Tick: _tick,
     ms.Dispatch: _dispatch,
 }

@@ -20,6 +20,7 @@ from ..runs.reuse import Made
 from ..runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
+from ..votes.advice import Advice
 from ..votes.agent import Seat
 from ..votes.ballot import Ballot
 from ..votes.budget import Budget
@@ -37,6 +38,7 @@ from .studies.events import EvaluationsDropped as EvaluationsDropped
 from .studies.events import ExperimentChosen as ExperimentChosen
 from .studies.events import ExperimentDiscarded as ExperimentDiscarded
 from .studies.events import ExperimentEnded as ExperimentEnded
+from .studies.events import ExperimenterCharged as ExperimenterCharged
 from .studies.events import ExperimenterFailed as ExperimenterFailed
 from .studies.events import ExperimenterFinished as ExperimenterFinished
 from .studies.events import ExperimenterLeft as ExperimenterLeft
@@ -50,6 +52,7 @@ from .studies.events import StudyAttached as StudyAttached
 from .studies.events import StudyEnded as StudyEnded
 from .studies.events import StudyExtended as StudyExtended
 from .studies.events import StudyOpened as StudyOpened
+from .studies.events import StudySlept as StudySlept
 
 
 @record
@@ -688,6 +691,15 @@ class BallotCast(Event):
 
 
 @record
+class AdviceGiven(Event):
+    """A reviewer, or an agent of a study with this signed ballot, has advised on the study's proposal."""
+
+    proposal: str
+    advice: Advice
+    ballot: Ballot | None = None
+
+
+@record
 class VoterAdded(Event):
     """A person who joined the run after the vote on a proposal had begun is now among its voters."""
 
@@ -783,6 +795,7 @@ AnyEvent = (
     | AgentCalled | AgentSuspended | AttemptsSubmitted | AttemptsWithdrawn | LeaseAwaited | LeaseHeld | LeasesClaimed
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
+    | AdviceGiven | StudySlept | ExperimenterCharged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted

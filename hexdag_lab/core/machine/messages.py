@@ -572,11 +572,36 @@ class HooksReturned(_Sent):
 
 
 @record
+class ChargeExperimenter(_Sent):
+    """Record the most that an assistant may have spent in a study so far."""
+
+    agent: str
+    total: float
+
+
+@record
+class Reviewed(_Sent):
+    """The function of a study's reviewer has answered, or has failed."""
+
+    proposal: str
+    agent: str
+    choice: Choice
+    reason: str
+
+
+@record
 class Called(_Sent):
     """An agent has put a question to a model."""
 
     agent: str
     call: Call
+
+
+@record
+class Slept(_Sent):
+    """The leader of a study has just stood still for some seconds, as on a sleeping laptop."""
+
+    seconds: float
 
 
 @record
@@ -597,16 +622,17 @@ Message = (
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
-    | VoterAbsent | AnswererAbsent | HooksReturned | Called | Tick | Dispatch
+    | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
 )  # fmt: skip
 
 check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
-ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Called)
+ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed, Called)
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
+    ChargeExperimenter,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy,

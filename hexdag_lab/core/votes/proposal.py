@@ -14,6 +14,7 @@ from ..base.safe_text import safe_line
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
 from ..runs.experiment import Evaluation
+from .advice import Advice, Reviewer
 from .agent import EXECUTOR
 from .ballot import Ballot, Choice
 from .budget import Budget
@@ -277,6 +278,7 @@ class Proposal:
                  if there is none, and None in the journals of releases that did not record it
     chosen_by    who has told a study to propose it; empty if the study has ended by itself
     answer       what its study does about the requests for changes, in a sentence; empty until the study has them
+    advice       what reviewers and agents of its study think of it;  reviewing  the reviewers that have not answered
     """
 
     id: str
@@ -317,6 +319,15 @@ class Proposal:
     node: str | None = None
     chosen_by: str = ""
     answer: str = ""
+    advice: tuple[Advice, ...] = ()
+    reviewing: tuple[Reviewer, ...] = ()
+
+    @property
+    def awaited_reviewers(self) -> dict[str, Reviewer]:
+        """The reviewers whose advice can still inform the vote, by the id under which they are called."""
+        if self.state is not ProposalState.OPEN:
+            return {}
+        return {reviewer.seat.id: reviewer for reviewer in self.reviewing if reviewer.seat is not None}
 
     @property
     def proposer(self) -> str:

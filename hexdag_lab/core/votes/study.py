@@ -11,6 +11,7 @@ from ..runs.experiment import Fingerprint
 from ..runs.metrics import Direction
 from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept
+from .advice import Reviewer
 from .caveat import Caveat, caveats_of, sentences
 from .digits import rounded
 from .file_plan import FilePlan
@@ -108,6 +109,7 @@ class StudyTerms:
     baseline_seconds  how long the nodes of an experiment took in the run
     names      the owner's functions, imports and constants at the opening;  modules  her modules, for `Confined`
                holdout_modules  the same with what only the holdout uses, for the holdout's own nodes
+    reviewers  who advises on each of its proposals
     plan       if the run was made from an ordinary notebook or script, the same in that file's words
     earlier_notes  the latest notes of that file's previous study
     """
@@ -145,6 +147,7 @@ class StudyTerms:
     plan: FilePlan | None = None
     earlier_notes: tuple[StudyNote, ...] = ()
     caveats: tuple[Caveat, ...] = ()
+    reviewers: tuple[Reviewer, ...] = ()
 
     @property
     def subject(self) -> Subject:

@@ -44,11 +44,12 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
     """The seat of an agent that was added. `desk`: the process that calls its functions, see `Seat`."""
     return Seat(
         agent.id, Role(agent.role), weight_of(agent.trust), agent.family, frozenset(agent.capabilities), agent.human,
-        votes=_reference(agent.vote, agent.id, shipping), hooks=_reference(agent.on_event, agent.id, shipping),
+        votes=stored_function(agent.vote, agent.id, shipping),
+        hooks=stored_function(agent.on_event, agent.id, shipping),
         key=agent.public_key or keys.public(agent.id), caps=agent.caps, runs=_shipped(agent.run, agent.id, shipping),
         seconds=agent.seconds, catalogued=agent.catalogued,
-        answers=_reference(agent.answer, agent.id, shipping), serial=getattr(agent.run, "serial", False) is True,
-        experiments=_reference(agent.experiment, agent.id, shipping),
+        answers=stored_function(agent.answer, agent.id, shipping), serial=getattr(agent.run, "serial", False) is True,
+        experiments=stored_function(agent.experiment, agent.id, shipping),
         only_if_named=getattr(agent.experiment, "only_if_named", False) is True,
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
         desk=desk if agent.vote or agent.on_event or agent.answer or agent.experiment else "", **_silence(agent),
@@ -67,7 +68,8 @@ def _shipped(function: Callable[..., Any] | None, agent: str, shipping: Shipping
     return None if function is None else shipping.function(function, f"the run function of agent {agent}")
 
 
-def _reference(function: Any, agent: str, shipping: Shipping) -> str | None:
+def stored_function(function: Any, agent: str, shipping: Shipping) -> str | None:
+    """Store a function, and return the reference to it that a seat holds."""
     if function is None:
         return None
     try:

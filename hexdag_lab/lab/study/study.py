@@ -472,7 +472,17 @@ class Study:
                 raise TimeoutError(f"still waiting after {timeout:g} s; study {self.id} continues")
             with suppress(TimeoutError):
                 self.feed.wait(lambda state: state.resting, POLL_INTERVAL)
-        return self.proposal
+        return self.reviewed_proposal(None if give_up is None else max(0.0, give_up - time.monotonic()))
+
+    def reviewed_proposal(self, timeout: float | None = None) -> ProposalHandle | None:
+        """Return its proposal once each reviewer has answered, or has run out of time.
+
+        :meta private:"""
+        proposal = self.proposal
+        if proposal is not None and self._connection.goes_on(self._run):
+            feed, id_ = proposal.followed
+            wait(feed, lambda state: not state.proposals[id_].awaited_reviewers, timeout, lambda state: "")
+        return proposal
 
     def __await__(self) -> Generator[Any, None, ProposalHandle | None]:
         return self._awaited().__await__()
@@ -481,7 +491,7 @@ class Study:
         await self.opening
         while not await asyncio.to_thread(self._settled):  # noqa: ASYNC110  # it also watches the agents
             await asyncio.sleep(POLL_INTERVAL)
-        return await asyncio.to_thread(lambda: self.proposal)
+        return await asyncio.to_thread(self.reviewed_proposal)
 
     def _settled(self) -> bool:
         self.end_if_done()
@@ -604,7 +614,7 @@ class Study:
         is_correction = last is not None and last.state is ProposalState.WITHDRAWN and who in (last.by, study.chooser)
         self._command(ms.EndStudy(time.time(), who, propose=chosen, is_correction=is_correction))
         wait(self.feed, lambda state: state.resting, timeout, lambda state: "")
-        if (proposal := self.proposal) is None:
+        if (proposal := self.reviewed_proposal(timeout)) is None:
             raise AlreadyDecided(
                 f"run {self._run} is finished", rule="run-over", fix="to continue from it, use run.fork()"
             )
@@ -645,6 +655,12 @@ class Study:
 
         :meta private:"""
         self._command(ms.ExperimenterAbsent(time.time(), self._by, why))
+
+    def report_cost(self, total: float) -> None:
+        """Record the most that this handle's agent may have spent in the study.
+
+        :meta private:"""
+        self._command(ms.ChargeExperimenter(time.time(), self._by, float(total)))
 
     def report_idle(self, why: str) -> None:
         """Record that this handle's agent cannot make an experiment for now.

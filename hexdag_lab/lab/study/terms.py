@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ...agents import Agent
 from ...core.base.errors import HexdagError, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.base.wording import listed
@@ -45,6 +46,7 @@ from ..results import remake_lost
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
 from .file_warnings import closed_files, open_labels
 from .label_leak import describe_leak
+from .reviewers import enlist_reviewer
 
 STORED_WITHIN = 2.0  #: seconds to wait for a large result to be stored, before the study makes its own copy
 LONGEST_GOAL = 4000  #: characters
@@ -68,6 +70,7 @@ class StudyRequest(NamedTuple):
     plan: FilePlan | None = None
     earlier_notes: tuple[StudyNote, ...] = ()
     is_shown: bool = False  #: whether a view shows its warnings and its control, so that they are not printed
+    reviewers: tuple[Agent | str, ...] = ()
 
 
 def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:
@@ -120,6 +123,8 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     if asked.plan is not None:
         terms = replace(terms, plan=asked.plan, directory=asked.plan.directory, preload=asked.plan.packages)
         terms = replace(terms, baseline_seconds=asked.plan.seconds, earlier_notes=asked.earlier_notes)
+    reviewers = tuple(enlist_reviewer(connection, terms.id, reviewer) for reviewer in asked.reviewers)
+    terms = replace(terms, reviewers=reviewers)
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
     terms = _add_caveats(terms, *caveats_of("exposure", _open_modules(withheld, terms)))

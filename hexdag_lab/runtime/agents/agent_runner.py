@@ -28,6 +28,7 @@ from ...core.machine import messages as ms
 from ...core.machine.events import UNHOOKED, AnyEvent, RunFinished, SeatTaken
 from ...core.machine.explain.story import seen_by
 from ...core.machine.messages import Message
+from ...core.machine.proposals.advice import reviewer_seats
 from ...core.machine.proposals.proposals import REST
 from ...core.machine.state import RunState
 from ...core.votes.agent import Seat
@@ -142,7 +143,8 @@ class AgentRunner:
         return self._shipped[key]
 
     def _seat(self, run: str, agent: str) -> Seat | None:
-        return self._door.view(run).state.seats.get(agent)
+        state = self._door.view(run).state
+        return state.seats.get(agent) or reviewer_seats(state).get(agent)
 
     async def _ours(self, run: str, agent: str, answered: Callable[[RunState], bool]) -> Functions | None:
         """An agent's functions, if they have to be called here. None: another desk has, while this one waited."""
@@ -190,7 +192,13 @@ class AgentRunner:
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
             return self._absent(run, proposal, agent, _text(error))
+        if self._is_reviewer(run, agent):
+            return self._door.put(run, ms.Reviewed(said.at, proposal, agent, said.choice, said.reason))
         return self._door.put(run, said)
+
+    def _is_reviewer(self, run: str, agent: str) -> bool:
+        state = self._door.view(run).state
+        return agent not in state.seats and agent in reviewer_seats(state)
 
     def context(self, run: str, agent: str, view: RunView, proposal: ProposalView | None = None) -> Context:
         """What an agent gets when it is called. Its calls of models are recorded."""
@@ -201,7 +209,10 @@ class AgentRunner:
         return Context(agent, view, proposal, self.catalog, called)
 
     def _absent(self, run: str, proposal: str, agent: str, why: str) -> None:
-        self._door.put(run, ms.VoterAbsent(time.time(), proposal, agent, why))
+        if self._is_reviewer(run, agent):
+            self._door.put(run, ms.Reviewed(time.time(), proposal, agent, Choice.ABSENT, encodable(why)))
+        else:
+            self._door.put(run, ms.VoterAbsent(time.time(), proposal, agent, why))
 
     # -- questions
 
@@ -364,7 +375,9 @@ NOT_HERE = "the process that added it has ended, and its function could not be s
 
 def _has_voted(state: RunState, proposal: str, agent: str) -> bool:
     asked = state.proposals.get(proposal)
-    return asked is None or asked.state is not ProposalState.OPEN or agent in asked.cast()
+    if asked is None or asked.state is not ProposalState.OPEN or agent in asked.cast():
+        return True
+    return agent not in state.seats and agent not in asked.awaited_reviewers
 
 
 def _has_seen(state: RunState, agent: str, upto: int) -> bool:

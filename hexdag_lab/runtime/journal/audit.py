@@ -366,6 +366,8 @@ class _Audit:
                 self._proposal(event.seq, event.proposal)
             case ev.BallotCast():
                 self._ballot(event)
+            case ev.AdviceGiven() if event.ballot is not None:
+                self._ballot(ev.BallotCast(event.seq, event.at, event.proposal, event.ballot), "advises: ")
             case ev.QuestionAnswered():
                 self._answer(event)
             case ev.TrialStarted():
@@ -471,7 +473,7 @@ class _Audit:
             self.wrong(seq, f"{p.id} is not a copy of the expired proposal {p.renews}")
         self.votes.append(_vote(p.id, p.by, "proposed", p.at, "", f"renews {p.renews}" if same else "BAD", None))
 
-    def _ballot(self, event: ev.BallotCast) -> None:
+    def _ballot(self, event: ev.BallotCast, prefix: str = "") -> None:
         b: Ballot = event.ballot
         if b.choice is Choice.ABSENT and b.via == "lab":
             proof = "made by the lab"
@@ -481,7 +483,7 @@ class _Audit:
             m = ms.CastBallot(b.at, event.proposal, b.voter, b.choice, b.reason, b.via, b.nodes, proof=b.proof)
             m = replace(m, most_lost=b.most_lost, most_cost=b.most_cost)
             proof = self._signature(event.seq, m, b.at)
-        self.votes.append(_vote(event.proposal, b.voter, b.choice.value, b.at, b.via, proof, b.proof))
+        self.votes.append(_vote(event.proposal, b.voter, prefix + b.choice.value, b.at, b.via, proof, b.proof))
 
     def _answer(self, event: ev.QuestionAnswered) -> None:
         question = self.state.questions[event.question]

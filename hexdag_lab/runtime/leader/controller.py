@@ -50,6 +50,7 @@ from .leader_lease import GuardFailed, Lead, keep_health, tell_health
 from .led_runs import LedRuns, RunLoader
 from .locks import Locks, claims_of, results_of
 from .regions import RegionReporter
+from .sleep import HEARTBEAT, SleepDetector, WakeLock
 
 BATCH_WINDOW = 0.016  #: seconds that reports wait for others while the workers are busy anyway
 LAST_STEP = 5.0  #: seconds that closing waits for the current step
@@ -73,6 +74,7 @@ class Controller:
         self._site, self._discard = site, discard
         self._runs = LedRuns()
         self._timers = Timers()
+        self._sleep = SleepDetector()
         self._surroundings = RunSurroundings(store, pool, shipping.key)
         self._unanswered: set[Future[Any]] = set()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -120,6 +122,7 @@ class Controller:
             await self._lead.give_back()
             raise
         self._stepping = self._task(self._steps())
+        self._task(self._stay_awake())
         self._task(self._consumer.consume())
         self._task(self._consumer.keep_clean())
         self._task(keep_logs(self._store, self._runs.logs, lambda: self._lead.lease))
@@ -147,6 +150,20 @@ class Controller:
             await self._lead.keep()
         except HexdagError as error:
             self.fail(error)
+
+    async def _stay_awake(self) -> None:
+        lock = WakeLock()
+        try:
+            while True:
+                await asyncio.sleep(HEARTBEAT)
+                if self._sleep.beat():
+                    self._inbox.wake()
+                if any(state.study is not None for state in self._runs.live.values()):
+                    lock.hold()
+                else:
+                    lock.release()
+        finally:
+            lock.release()
 
     async def ended(self) -> Exception:
         """Wait until it stops leading. Returns the reason."""
@@ -350,7 +367,8 @@ class Controller:
         if self._unhurried(items):
             items += await self._inbox.linger(BATCH_WINDOW, _is_progress)
         ticks = [tick for tick in self._timers.ticks(self._runs.live) if not _has_tick(postponed, tick.run)]
-        return postponed + self._code.passed(items) + ticks
+        slept = self._sleep.take_news(self._runs.live)  # first, or a study would find that its time is over
+        return slept + postponed + self._code.passed(items) + ticks
 
     def _unhurried(self, items: list[Item]) -> bool:
         """Whether nobody waits for these messages: reports of runs whose workers have more tasks than slots. A few

@@ -32,6 +32,7 @@ from ...core.machine.state import RunState, Version
 from ...core.machine.studies.opening import evidence_now
 from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
 from ...core.runs.value import DATA_CODECS, Kept
+from ...core.votes.advice import Advice
 from ...core.votes.agent import Seat
 from ...core.votes.budget import Budget
 from ...core.votes.evidence import Evidence
@@ -257,6 +258,11 @@ class ProposalView:
     def other(self) -> str:
         """The id of the proposal that was applied first, or that replaces it."""
         return self._proposal.other
+
+    @property
+    def advice(self) -> tuple[Advice, ...]:
+        """What the reviewers and the other agents of its study think of it. This is in no tally."""
+        return self._proposal.advice
 
     @property
     def requests(self) -> tuple[Request, ...]:

@@ -14,9 +14,9 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.regions import changed_regions, files_of, regions_in
-from ...core.machine.explain.checklist import reason_of
+from ...core.machine.explain.checklist import advice_lines, adviser_name, reason_of
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
-from ...core.machine.explain.needed import needed_for, progress
+from ...core.machine.explain.needed import describe_weightless_owner, needed_for, progress
 from ...core.machine.explain.title import change_in_words
 from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
@@ -54,6 +54,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
     deadline, settles = _deadline(state, proposal)
     estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work
     note = reviewed.objective
+    advice = [f"{wording.clean(str(line), LONGEST_REASON)} (advice)" for line in advice_lines(proposal)]
     return {
         "source": reviewed.diff.lines,
         "source_key": reviewed.diff.key,
@@ -71,7 +72,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "estimate": _estimate(state, proposal) if estimated else "",
         "outlook": _outlook(effect) if effect and estimated else "",
         "checks": _checks(proposal),
-        "votes": tuple(_vote(ballot, proposal, state.policy) for ballot in tally.ballots),
+        "votes": (*advice, *(_vote(ballot, proposal, state.policy) for ballot in tally.ballots)),
         "tally": _tally(state, proposal, tally.opinion, viewer),
         "standing": (*standing(state, proposal, viewer), *_rivals(state, proposal)),
         "thread": _thread(state, proposal, viewer),
@@ -125,6 +126,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
         notes.append(f"replaces {wording.clean(proposal.in_reply_to, 80)}")
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
+    notes += filter(None, [describe_weightless_owner(state, proposal)])
     notes += _dropped(state, proposal)
     notes += _tried(state, proposal)
     notes += map(_request, requests_in(state, proposal, viewer))
@@ -391,6 +393,23 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
     }
 
 
+def advice_data(proposal: Proposal) -> list[BallotData]:
+    """The advice on a study's proposal, and the reviewers that have yet to give theirs."""
+    rows = [(adviser_name(advice), advice.choice.value, advice.trust, advice.reason) for advice in proposal.advice]
+    rows += [(reviewer.name, "reviewing", reviewer.trust, "") for reviewer in proposal.awaited_reviewers.values()]
+    return [
+        {
+            "voter": wording.clean(name, 60),
+            "person": False,
+            "choice": choice,
+            "trust": trust,
+            "reason": wording.clean(reason, LONGEST_REASON),
+            "limits": "",
+        }
+        for name, choice, trust, reason in rows
+    ]
+
+
 def _vote(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
     """A ballot with its weight, or "(advice)" if it does not count."""
     shown = ballot_data(ballot, proposal, policy)
@@ -424,5 +443,6 @@ def whole(state: RunState, proposal: Proposal, viewer: str = "", *, mark: str = 
     texts += [(one.by, one.text, LONGEST_REASON) for one in earlier[-MOST_REMARKS:]]
     texts += [(proposal.proposer, proposal.reason, LONGEST_REASON)]
     texts += [(ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy)]
+    texts += [(adviser_name(advice), advice.reason, LONGEST_REASON) for advice in proposal.advice]
     cut = [f"{by}: {text}" for by, text, most in texts if len(text) > most]
     return "\n".join(mark + wording.plain(line) for text in cut for line in text.splitlines())

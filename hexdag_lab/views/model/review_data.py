@@ -198,6 +198,7 @@ class CardData(Card):
     renewable: bool
     added: ParameterTable | None
     ballots: Sequence[BallotData]
+    advice: Sequence[BallotData]
     progress: str
     waits: str
     share: ShareData | None

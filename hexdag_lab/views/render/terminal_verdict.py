@@ -5,6 +5,7 @@ from __future__ import annotations
 from rich.console import Console
 from rich.text import Text
 
+from ...core.base.wording import shortened
 from ...core.machine.explain import checklist
 from ...core.machine.explain.title import title_of
 from ...core.machine.state import RunState
@@ -15,11 +16,12 @@ from ..model.shown_diff import review
 from .terminal import print_diff, rows_of, say
 
 QUESTION_ROWS = 4  #: of the question below, and of the line that counts the warnings above
+MAX_ADVICE, MAX_ADVICE_LENGTH = 5, 150  #: that stay in sight with the verdict
 _VERDICT_STYLES = {"better": "bold green", "worse": "bold red"}
 
 
 def print_verdict(console: Console, state: RunState, proposal: Proposal, viewer: str = "") -> None:
-    """Print the checks that passed, the diff, the title, the verdict and the warnings."""
+    """Print the checks that passed, the diff, the title, the verdict, the advice and the warnings."""
     evidence = evidence_now(state, proposal)
     assert evidence is not None
     checks = checklist.checks_of(evidence)
@@ -32,6 +34,9 @@ def print_verdict(console: Console, state: RunState, proposal: Proposal, viewer:
         Text(checklist.verdict_line(evidence), _VERDICT_STYLES.get(evidence.verdict, "bold yellow")),
         Text(checklist.score_line(evidence) or checklist.validation_line(evidence), "dim"),
     ]
+    advice = [_advice_text(line) for line in checklist.advice_lines(proposal)]
+    headline += advice[:MAX_ADVICE]
+    warnings += advice[MAX_ADVICE:]
     fitting = _count_fitting(console, headline, warnings)
     console.print()
     for line in (Text(checklist.validation_line(evidence), "dim"), *passed, *warnings[fitting:]):
@@ -43,6 +48,10 @@ def print_verdict(console: Console, state: RunState, proposal: Proposal, viewer:
         say(console, line)
     if fitting < len(warnings):
         say(console, Text(f"{checklist.WARNING} {len(warnings) - fitting} more above the diff", "yellow"))
+
+
+def _advice_text(line: checklist.CheckLine) -> Text:
+    return Text(shortened(str(line), MAX_ADVICE_LENGTH), "green" if line.mark == checklist.PASSED else "yellow")
 
 
 def _count_fitting(console: Console, headline: list[Text], warnings: list[Text]) -> int:

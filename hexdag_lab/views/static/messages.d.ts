@@ -692,6 +692,7 @@ export interface CardData {
   renewable: boolean;
   added: ParameterTable | null;
   ballots: BallotData[];
+  advice: BallotData[];
   progress: string;
   waits: string;
   share: ShareData | null;

@@ -17,6 +17,7 @@ from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice
 from hexdag_lab.core.votes.budget import Budget
@@ -158,6 +159,9 @@ SENTENCES = [
         "hal is no longer called: it failed 3 times in a row, the last time: KeyError; add it again when that is fixed",
     ),
     (ev.StudyOpened(1, 0.0, TERMS, "p1", "ada"), "p1 of ada opens the study"),
+    (ev.AdviceGiven(1, 0.0, "p1", Advice("bob", Choice.REJECT, "a leak", 0.5)), "bob advises on p1: reject"),
+    (ev.StudySlept(1, 0.0, 30.0), "the machine slept for 30 s, which do not count"),
+    (ev.ExperimenterCharged(1, 0.0, "claude", 5.0), "claude has spent or reserved $5.00"),
     (ev.StudyAttached(1, 0.0, "lab"), "another controller resumes the study"),
     (ev.ExperimentSubmitted(1, 0.0, ExperimentRecord("e2", "hal", CHANGE, "e1")), "hal submits e2, based on e1"),
     (ev.EvaluationChanged(1, 0.0, Evaluation("ab12", "fit", NodeState.RUNNING)), "an evaluation of fit is RUNNING"),

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ...base.safe_text import safe_line
+from ...votes.advice import Advice
 from ...votes.digits import margin_of, rounded_gain, rounded_pair, rounded_share
 from ...votes.evidence import ONE_FOLD, Evidence
 from ...votes.proposal import Proposal
@@ -143,8 +144,30 @@ def steps_of(evidence: Evidence) -> list[str]:
     return lines
 
 
+def adviser_name(advice: Advice) -> str:
+    """Return who gives some advice. An agent of the study cannot pass for a reviewer of the same name."""
+    return f"{advice.by} (team)" if advice.is_member else advice.by
+
+
+def advice_lines(proposal: Proposal) -> list[CheckLine]:
+    """Return each piece of advice with a mark: "✓ auditor 0.7: No check found a leak"."""
+    lines = []
+    for advice in proposal.advice:
+        mark = {"approve": PASSED, "reject": FAILED}.get(advice.choice.value, WARNING)
+        text = f"{adviser_name(advice)} {advice.trust:g}"
+        if mark == WARNING:
+            text += f" {_CHOICES.get(advice.choice.value, 'has answered')}"
+        lines.append(CheckLine(mark, safe_line(f"{text}: {advice.reason or 'no reason given'}")))
+    return lines
+
+
 def votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[tuple[str, str]]:
-    """Yield each voter with her choice and reason, as far as `viewer` may know them."""
+    """Yield each voter with her choice and reason, as far as `viewer` may know them. Advice comes first."""
+    for advice in proposal.advice:
+        said = f"{_CHOICES.get(advice.choice.value, 'has answered')} (advice, trust {advice.trust:g})"
+        yield adviser_name(advice), f"{said}: {advice.reason}" if advice.reason else said
+    for reviewer in proposal.awaited_reviewers.values():
+        yield reviewer.name, "is still reviewing"
     for ballot in proposal.seen_by(viewer, state.policy):
         choice = _CHOICES.get(ballot.choice.value, "has voted")
         yield ballot.voter, f"{choice}: {ballot.reason}" if ballot.reason else choice

@@ -98,6 +98,21 @@ def describe_wait(state: RunState, proposal: Proposal, viewer: str = "") -> str:
     return text
 
 
+def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
+    """Say that the owner has no weight in a vote by weight, and how she gets some; empty if she has."""
+    seats = () if proposal.electorate is None else proposal.electorate.seats
+    is_weightless = any(seat.id == state.owner and seat.implicit for seat in seats)
+    is_by_weight = any(isinstance(leaf, Supermajority) for leaf in leaves(state.policy))
+    # Agents may reject it before she has seen it, so a rejected one says so too.
+    if not (is_weightless and is_by_weight) or proposal.state not in (ProposalState.OPEN, ProposalState.REJECTED):
+        return ""
+    if state.owner in proposal.tally(state.policy, state.at).needs:  # another rule waits for her
+        return ""
+    owner = safe_line(state.owner)
+    fix = f"lab.add_agent(hx.HumanAgent({owner!r}))"
+    return f"{owner} owns the lab, but has no weight in this majority; to count in later votes: {fix}"
+
+
 def leaves(policy: Policy) -> Iterator[Policy]:
     """The simple policies that a combined policy consists of."""
     parts = getattr(policy, "parts", None)

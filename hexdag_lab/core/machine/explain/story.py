@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...base.safe_text import safe_line
+from ...base.wording import span
 from ...replica.clock import Clock
 from ...replica.order import Happened, Place, merged
 from ...runs.region import clock
@@ -114,6 +115,10 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.by} ends the run: it is {event.status} once it has cleaned up"
         case ev.StudyOpened():
             return f"{event.opening} of {event.by} opens the study"
+        case ev.ExperimenterCharged():
+            return f"{event.agent} has spent or reserved ${event.total:.2f}"
+        case ev.StudySlept():
+            return f"the machine slept for {span(event.seconds)}, which do not count"
         case ev.StudyAttached():
             return "another controller resumes the study"
         case ev.ExperimentSubmitted():
@@ -284,6 +289,8 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             ballot = event.ballot
             reason = f' "{ballot.reason}"' if ballot.reason else ""
             return f"{ballot.voter} on {event.proposal}: {ballot.choice.value.replace('_', ' ')}{reason}"
+        case ev.AdviceGiven():
+            return f"{event.advice.by} advises on {event.proposal}: {event.advice.choice.value.replace('_', ' ')}"
         case ev.VoterAdded():
             return f"{event.seat.id} joins the vote on {event.proposal}"
         case ev.RequestAnswered():

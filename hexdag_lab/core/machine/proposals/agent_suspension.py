@@ -9,13 +9,14 @@ from __future__ import annotations
 from .. import events as ev
 from .. import messages as ms
 from ..step import Step
+from .advice import reviewer_seats
 
 MOST_FAILURES = 3  #: in a row
 
 
 def called(step: Step, m: ms.Called) -> None:
     """Record an agent's call of a model."""
-    if m.agent in step.state.seats:
+    if m.agent in step.state.seats or m.agent in reviewer_seats(step.state):
         step.emit(ev.AgentCalled, agent=m.agent, call=m.call)
 
 

@@ -233,7 +233,8 @@ def missing_votes(proposal: Proposal) -> list[ef.AskVote]:
         return []
     done = {proposal.by, *proposal.cast()}
     seats = (seat for seat in proposal.electorate.seats if seat.votes is not None and seat.id not in done)
-    return [ef.AskVote(proposal.id, seat.id) for seat in seats]
+    agents = [*(seat.id for seat in seats), *proposal.awaited_reviewers]
+    return [ef.AskVote(proposal.id, agent) for agent in agents]
 
 
 def said(check: Check) -> str:

@@ -19,7 +19,7 @@ from .outcomes import trust_now
 
 def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
     """All seats except observers and the proposer, with their earned trust if the policy uses it."""
-    authors = {proposal.by, *_agents_of_study(state, proposal)}
+    authors = {proposal.by, *agents_of_study(state, proposal)}
     seats = tuple(
         seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name not in authors
     )
@@ -68,7 +68,7 @@ def _with_authors(state: RunState, electorate: Electorate, authors: tuple[str, .
     return replace(electorate, authors=found) if people.difference(found) else electorate
 
 
-def _agents_of_study(state: RunState, proposal: Proposal) -> list[str]:
+def agents_of_study(state: RunState, proposal: Proposal) -> list[str]:
     """The proposal of a study belongs to all its agents. People among them still decide on it."""
     names = () if proposal.evidence is None else extended_terms(state, proposal.evidence.study).agents
     return [name for name in names if name in state.seats and not state.seats[name].human]

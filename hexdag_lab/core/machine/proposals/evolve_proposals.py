@@ -69,6 +69,15 @@ def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
     return _with_proposal(state, e.proposal, ballots=ballots, answer=answer)
 
 
+def advice_given(state: RunState, e: ev.AdviceGiven) -> RunState:
+    old, new = state.proposals[e.proposal], e.advice
+    if e.ballot is not None:
+        state = signature_used(state, new.by, e.ballot.proof)
+    others = [advice for advice in old.advice if (advice.by, advice.is_member) != (new.by, new.is_member)]
+    reviewing = tuple(reviewer for reviewer in old.reviewing if new.is_member or reviewer.name != new.by)
+    return _with_proposal(state, e.proposal, advice=(*others, new), reviewing=reviewing)
+
+
 def voter_added(state: RunState, e: ev.VoterAdded) -> RunState:
     electorate = state.proposals[e.proposal].electorate
     assert electorate is not None
@@ -111,6 +120,7 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ProposalSuperseded: moved(ProposalState.SUPERSEDED),
     ev.ProposalRevised: revised,
     ev.BallotCast: ballot_cast,
+    ev.AdviceGiven: advice_given,
     ev.VoterAdded: voter_added,
     ev.RequestAnswered: request_answered,
     ev.ProposalJudged: judged,

@@ -27,6 +27,7 @@ from ..studies.opening import opened as opened_studies
 from ..studies.opening import terms_of
 from ..studies.requests import pass_on_review, proposals_of
 from . import signatures
+from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
 from .apply_proposal import (
     MOVED,
@@ -121,6 +122,7 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
         in_reply_to=revised[0] if revised else "",
         chosen_by=m.chosen_by,
     )
+    proposal = with_reviews(state, proposal, terms.reviewers)
     _check_and_open(step, proposal, Seat(m.by, human=True), wakes=False)  # the study's limits stand in for caps
     new = step.state.proposals[m.id]
     for older in [p for p in proposals_of(state, terms.id) if not p.terminal]:
@@ -312,14 +314,19 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
 def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
     """Why a ballot on an open proposal may not count; None if it may."""
     proposal = state.proposals[m.proposal]
-    outsider = None if may_join(proposal, state.seats[m.by]) else _not_in(proposal, m.by)
+    is_heard = may_join(proposal, state.seats[m.by]) or may_advise(state, proposal, m.by)
+    outsider = None if is_heard else _not_in(proposal, m.by)
     refused = long_reason(m.reason) or outsider or _looked_at_another(proposal, m.seen)
     return refused or signatures.refused(state, m, at)
 
 
 def _count(step: Step, m: ms.CastBallot) -> None:
     ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost)
-    if may_join(step.state.proposals[m.proposal], seat := step.state.seats[m.by]):
+    proposal = step.state.proposals[m.proposal]
+    if may_advise(step.state, proposal, m.by):
+        record_advice(step, proposal, ballot)
+        return
+    if may_join(proposal, seat := step.state.seats[m.by]):
         step.emit(ev.VoterAdded, proposal=m.proposal, seat=seat)
     step.emit(ev.BallotCast, proposal=m.proposal, ballot=ballot)
     settle(step, m.proposal, m.at)
@@ -385,6 +392,9 @@ def _not_in(proposal: Proposal, who: str) -> NotAllowed | None:
     if electorate is None or all(seat.id != who for seat in electorate.seats):
         if who == proposal.by:
             return NotAllowed(f"{who} made this proposal, so may not vote on it", rule="own-proposal", fix="withdraw()")
+        if proposal.evidence is not None and who in proposal.evidence.authors:
+            text = f"{who} wrote a part of this proposal, so may not vote on it"
+            return NotAllowed(text, rule="own-proposal", fix="leave the decision to a person")
         text = f"{who} joined after voting on {proposal.id} opened"
         return NotAllowed(text, rule="late-voter", fix="only a person can join an open vote")
     return None

@@ -29,6 +29,13 @@ class StudyAttached(Event):
 
 
 @record
+class StudySlept(Event):
+    """The machine that leads a study was asleep. These seconds do not count towards its limit."""
+
+    seconds: float
+
+
+@record
 class ExperimentSubmitted(Event):
     """An experiment, or a look at the data, was accepted."""
 
@@ -123,6 +130,14 @@ class ExperimenterFinished(Event):
 
     agent: str
     why: str = ""
+
+
+@record
+class ExperimenterCharged(Event):
+    """An assistant has spent at most this many dollars in a study. A later event may correct that downwards."""
+
+    agent: str
+    total: float
 
 
 @record

@@ -215,6 +215,14 @@ def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
     )
 
 
+def _charged(study: StudyState, e: ev.ExperimenterCharged) -> StudyState:
+    return study._replace(charged=FrozenDict({**study.charged, e.agent: e.total}))
+
+
+def _slept(study: StudyState, e: ev.StudySlept) -> StudyState:
+    return study._replace(dormant=study.dormant + e.seconds)
+
+
 def _ended(study: StudyState, e: ev.StudyEnded) -> StudyState:
     return study._replace(ended=e.why, ended_at=e.at, proposing="")
 
@@ -250,6 +258,8 @@ def _of_study(change: Callable[[StudyState, Any], StudyState]) -> Callable[[RunS
 STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StudyOpened: _opened,
     ev.StudyAttached: lambda state, event: state,
+    ev.ExperimenterCharged: _of_study(_charged),
+    ev.StudySlept: _of_study(_slept),
     ev.ExperimentSubmitted: _submitted,
     ev.EvaluationChanged: _of_study(_evaluation_changed),
     ev.ExperimentEnded: _of_study(_experiment_ended),

@@ -32,11 +32,12 @@ class StudyState(NamedTuple):
     graphs       the digest of a graph -> the experiment that has its answer
     repeated     how many experiments repeat an earlier one;  streaks  agent -> its repeats in a row
     excluded     the experiments that are discarded, repeat such a one, or are built on one
-    extensions   the proposals that have raised the limits in `terms`;  dormant  the seconds between ends and these
+    extensions   the proposals that have raised the limits in `terms`;  dormant  the seconds ended, or asleep
     proposed_before  how many proposals it had made at its last extension;  tried_before  experiments when it reopened
     requests     the changes that people have asked for, oldest first; the proposal of each is also in `extensions`
     chooser      who has chosen the experiment in `proposing`; empty if a limit has
     outages      key -> the fault of a machine or of the blob store for which that evaluation is repeated
+    charged      assistant with a cost limit -> the most that it may have spent
     """
 
     terms: StudyTerms
@@ -76,6 +77,7 @@ class StudyState(NamedTuple):
     requests: tuple[RevisionRequest, ...] = ()
     chooser: str = ""
     outages: FrozenDict[str] = FrozenDict()
+    charged: FrozenDict[float] = FrozenDict()
 
     @property
     def deadline(self) -> float:

@@ -73,14 +73,20 @@ def decide(step: Step, m: ms.Message) -> None:
             ending.watch_limits(step)
             if study_of(step.state).ended:
                 ending.conclude(step)
-        case ms.Tick():
-            ending.watch_limits(step)
+        case ms.Tick() | ms.Slept():
+            _time_passes(step, m)
         case ms.PoolChanged():
             pool_changed(step, m)
         case ms.ExperimenterAbsent() | ms.ExperimenterDone() | ms.ExperimenterIdle():
             _agent_reports(step, m)
         case _ if isinstance(m, ms.COMMANDS):
             _command(step, m)
+
+
+def _time_passes(step: Step, m: ms.Tick | ms.Slept) -> None:
+    if isinstance(m, ms.Slept) and m.seconds > 0 and not study_of(step.state).ended:
+        step.emit(ev.StudySlept, seconds=m.seconds)
+    ending.watch_limits(step)
 
 
 def _run_reports(step: Step, m: ms.ExtendStudy | ms.ReviseFinding | ms.FindingDecided) -> None:
@@ -128,6 +134,8 @@ def _command(step: Step, m: ms.Message) -> None:
             experiments.take_back(step, from_pool=False)
             if not state.resting:
                 step.emit(ev.StudyAttached, by=m.by)
+        case ms.ChargeExperimenter():
+            step.emit(ev.ExperimenterCharged, agent=m.agent, total=m.total)
         case ms.Join():
             if state.seats.get(m.seat.id) != _silent(m.seat) and not state.resting:
                 step.emit(ev.SeatTaken, seat=_silent(m.seat))

@@ -10,7 +10,8 @@ import { Answer, Approve, Buttons, type Deciding, isDecided, Limit, mayAct, mayP
 import { Parameters, ProposeAgain, Reject, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
-import { Changes, Checks, Facts, Lost, Notes, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
+import { Advice, Changes, Checks, Facts, Lost, Notes } from "./facts.tsx";
+import { Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
 
 export type CardProps = {
@@ -43,6 +44,7 @@ const named = (card: CardData) => ({
 const OfStudy = ({ card }: { card: CardData }) => (
   <>
     <Scores card={card} />
+    <Advice card={card} />
     {card.terms && <Terms of={card.terms} title="What an approval allows" />}
   </>
 );

@@ -26,6 +26,7 @@ const CHOICES: Record<string, [words: string, tone: string]> = {
   request_changes: ["asks for changes", "warn"],
   abstain: ["abstains", "dim"],
   absent: ["did not answer", "dim"],
+  reviewing: ["is reviewing …", "dim"],
   sealed: ["has voted (sealed)", "dim"],
 };
 
@@ -135,6 +136,21 @@ export function Votes({ card }: Props) {
     </div>
   );
 }
+
+/** What reviewers and the study's other agents think. A card that an earlier release has saved has none. */
+export const Advice = ({ card: { advice = [] } }: Props) =>
+  advice.length ? (
+    <section class="advice" aria-label="Advice">
+      {advice.map(({ voter, choice, trust, reason }) => {
+        const [words, tone] = CHOICES[choice] ?? [choice, "dim"];
+        return (
+          <p key={voter}>
+            <b>{voter}</b> <span class={tone}>{words}</span> <span class="dim">(advice, trust {trust})</span> {reason}
+          </p>
+        );
+      })}
+    </section>
+  ) : null;
 
 export function Vote({ of, isWeighed }: { of: BallotData; isWeighed: boolean }) {
   const { voter, person, choice, trust, reason, limits } = of;

@@ -9,7 +9,7 @@ import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, Parameters, ProposeAgain, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
-import { Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
+import { Advice, Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
 import { Host } from "./host.ts";
 import { counted } from "./numbers.ts";
@@ -51,6 +51,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
         <Heading card={card} base={data.base} to={to} />
         <div class="panels">
           <Scores card={card} />
+          <Advice card={card} />
           {card.terms && <Terms of={card.terms} title="What an approval allows" />}
           <Doubts texts={card.standing} />
           <div class="columns">

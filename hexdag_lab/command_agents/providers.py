@@ -1,0 +1,96 @@
+"""Where an assistant sends the user's code and rows, and who pays for that."""
+
+from __future__ import annotations
+
+import json
+import os
+import tomllib
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from ..core.base.errors import Refused
+
+#: in the order in which `claude --print` prefers them to a login
+_CLAUDE_PAYERS = {
+    "CLAUDE_CODE_USE_BEDROCK": "Your account at Amazon Bedrock",
+    "CLAUDE_CODE_USE_VERTEX": "Your account at Google Vertex",
+    "CLAUDE_CODE_USE_FOUNDRY": "Your account at Microsoft Foundry",
+    "ANTHROPIC_AUTH_TOKEN": "The token in ANTHROPIC_AUTH_TOKEN, not a subscription,",
+    "ANTHROPIC_API_KEY": "The API key in ANTHROPIC_API_KEY, not a subscription,",
+}
+#: of Codex's settings; the others could give it tools
+_KEPT = (
+    "model",
+    "model_provider",
+    "model_reasoning_effort",
+    "openai_base_url",
+    "chatgpt_base_url",
+    "cli_auth_credentials_store",
+    "forced_login_method",
+    "forced_chatgpt_workspace_id",
+)
+
+
+class Provider(NamedTuple):
+    """Who answers an assistant and who pays, in words; and the arguments and secret variables that choose it."""
+
+    description: str
+    arguments: tuple[str, ...] = ()
+    secrets: tuple[tuple[str, str], ...] = ()
+
+
+def claude_provider() -> Provider:
+    """Say who pays for Claude Code in this environment."""
+    payers = (payer for name, payer in _CLAUDE_PAYERS.items() if os.environ.get(name, "") not in ("", "0"))
+    return Provider(f"{next(payers, 'Your Claude login, or a key in its settings,')} pays")
+
+
+def codex_provider() -> Provider:
+    """Read the provider from `config.toml`. Raises `Refused` if that fails, because Codex would then ask OpenAI."""
+    path = Path(os.environ.get("CODEX_HOME") or Path.home() / ".codex", "config.toml")
+    try:
+        return _provider_in(tomllib.loads(path.read_text("utf-8")) if path.exists() else {})
+    except (OSError, ValueError, TypeError, AttributeError) as error:
+        text = f"the provider of codex cannot be read from {path}: {error}"
+        raise Refused(text, rule="no-program", fix="correct that file") from None
+
+
+def _provider_in(config: dict[str, Any]) -> Provider:
+    config |= config.get("profiles", {}).get(config.get("profile"), {})
+    settings = {key: config[key] for key in _KEPT if key in config}
+    name = settings.get("model_provider", "openai")
+    table = dict(config.get("model_providers", {}).get(name, {}))
+    secrets = _move_secrets(table)
+    if table:
+        settings["model_providers"] = {name: table}
+    if name != "openai":
+        payer = "your account there"
+    elif os.environ.get("CODEX_API_KEY"):
+        payer = "the key in CODEX_API_KEY"
+    else:
+        payer = "your Codex login"
+    arguments = tuple(word for key, value in settings.items() for word in ("--config", f"{key}={_toml(value)}"))
+    return Provider(f"Its provider is {name}, and {payer} pays", arguments, tuple(secrets.items()))
+
+
+def _move_secrets(table: dict[str, Any]) -> dict[str, str]:
+    """Replace a provider's token and headers by variables, and return these. Everybody can read a command line."""
+    secrets = {}
+    token = table.pop("experimental_bearer_token", None)
+    if token is not None and "env_key" not in table:
+        table["env_key"] = "HEXDAG_PROVIDER_KEY"
+        secrets[table["env_key"]] = str(token)
+    for number, (header, value) in enumerate(table.pop("http_headers", {}).items()):
+        variable = f"HEXDAG_PROVIDER_HEADER_{number}"
+        table.setdefault("env_http_headers", {}).setdefault(header, variable)
+        secrets[variable] = str(value)
+    for key in table.get("query_params", {}):
+        if any(word in key.lower() for word in ("key", "token", "secret")):
+            raise ValueError(f"its query parameter {key} would show in the list of processes; use env_key for it")
+    return secrets
+
+
+def _toml(value: Any) -> str:
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{_toml(key)} = {_toml(item)}" for key, item in value.items()) + "}"
+    return json.dumps(value, ensure_ascii=False)

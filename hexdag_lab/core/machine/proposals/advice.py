@@ -1,0 +1,68 @@
+"""Who advises on a study's proposal: its reviewers, and its agents that wrote no part of it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from ...base.wording import shortened
+from ...dag.code_review import code_change
+from ...votes.advice import Advice, Reviewer
+from ...votes.agent import Seat
+from ...votes.ballot import Ballot, Choice
+from ...votes.proposal import Proposal
+from ...votes.reviewers import RULES
+from .. import events as ev
+from .. import messages as ms
+from ..state import RunState
+from ..step import Step
+from ..studies.opening import evidence_now, openings
+from .electorate import agents_of_study
+
+MAX_ADVICE_LENGTH = 4000  #: characters
+
+
+def with_reviews(state: RunState, proposal: Proposal, reviewers: Sequence[Reviewer]) -> Proposal:
+    """Return a new proposal with the advice of the built-in reviewers. The others have to be asked."""
+    evidence = evidence_now(state, proposal)
+    assert evidence is not None
+    change = code_change(state.versions[proposal.base - 1].dag, proposal.changeset)
+    advice = []
+    for reviewer in reviewers:
+        if reviewer.seat is None and reviewer.name in RULES:
+            ballot = RULES[reviewer.name](evidence, change)
+            advice.append(Advice(reviewer.name, Choice(ballot.choice), ballot.reason, reviewer.trust))
+    reviewing = tuple(reviewer for reviewer in reviewers if reviewer.seat is not None)
+    return replace(proposal, advice=tuple(advice), reviewing=reviewing)
+
+
+def reviewer_seats(state: RunState) -> dict[str, Seat]:
+    """Return the reviewers of a run's studies that have a function, by the id under which they are called."""
+    terms = [opening.opens for opening in openings(state).values() if opening.opens is not None]
+    seats = [reviewer.seat for study in terms for reviewer in study.reviewers]
+    return {seat.id: seat for seat in seats if seat is not None}
+
+
+def record_review(step: Step, m: ms.Reviewed) -> None:
+    """Record a reviewer's answer, unless it has answered before, or the proposal is decided."""
+    proposal = step.state.proposals.get(m.proposal)
+    reviewer = None if proposal is None else proposal.awaited_reviewers.get(m.agent)
+    if reviewer is not None:
+        advice = Advice(reviewer.name, m.choice, shortened(m.reason, MAX_ADVICE_LENGTH), reviewer.trust)
+        step.emit(ev.AdviceGiven, proposal=m.proposal, advice=advice)
+
+
+def may_advise(state: RunState, proposal: Proposal, name: str) -> bool:
+    """Whether somebody is an agent of a proposal's study who has no vote, and wrote no part of it."""
+    if proposal.evidence is None or proposal.electorate is None or name in proposal.evidence.authors:
+        return False
+    has_vote = any(seat.id == name for seat in proposal.electorate.seats)
+    return not has_vote and name in agents_of_study(state, proposal)
+
+
+def record_advice(step: Step, proposal: Proposal, ballot: Ballot) -> None:
+    """Record the ballot of a study's agent as advice."""
+    trust = float(step.state.seats[ballot.voter].weight)
+    advice = Advice(ballot.voter, ballot.choice, shortened(ballot.reason, MAX_ADVICE_LENGTH), trust, is_member=True)
+    if advice not in proposal.advice:
+        step.emit(ev.AdviceGiven, proposal=proposal.id, advice=advice, ballot=ballot)

@@ -1,0 +1,127 @@
+"""Advice on a study's proposal: the built-in rules, other reviewers, and the study's agents."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.dag.code_review import CodeChange
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.decide import unasked
+from hexdag_lab.core.votes.advice import Reviewer
+from hexdag_lab.core.votes.agent import Seat
+from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.evidence import Evidence, SimplerExperiment
+from hexdag_lab.core.votes.policies.weights import Majority
+from hexdag_lab.core.votes.reviewers import BUILT_IN, auditor, engineer, statistician
+from hexdag_lab.demo.reviewers import POLICY, reviewers
+from hexdag_lab.views.model.card_model import standing
+from tests.core.machine.diary import Diary, spec
+from tests.core.machine.study_diary import DAG
+from tests.core.machine.test_requests import FIRST, Review
+
+GOOD = replace(
+    Evidence("run-1~s1", "e1", "accuracy", "max", before=0.8, after=0.9, tried=1),
+    verdict="better", interval=(0.07, 0.13), rows=899, control="faithful", isolated=True, seconds=(1.0, 1.5),
+)  # fmt: skip
+
+
+def rejecting(evidence: Evidence) -> set[str]:
+    return {
+        rule.__name__ for rule in (statistician, auditor, engineer) if rule(evidence, CodeChange()).choice == "reject"
+    }
+
+
+def test_all_approve_good_evidence_and_quote_it() -> None:
+    assert rejecting(GOOD) == set()
+    assert statistician(GOOD, CodeChange()).reason == "899 test rows confirm the gain: +0.07 to +0.13"
+
+
+@pytest.mark.parametrize(
+    ("flaw", "against", "passes"),
+    [
+        ({"verdict": "worse"}, {"statistician"}, False),
+        ({"verdict": "unclear"}, {"statistician"}, False),
+        ({"verdict": "unchecked", "interval": None}, {"statistician", "auditor"}, False),
+        ({"control": "changed"}, {"auditor"}, False),
+        ({"isolated": False}, {"auditor"}, False),
+        ({"cuts": ("Changed code can read labels.csv",)}, {"auditor"}, False),
+        ({"outdated": "the split has changed"}, {"auditor"}, False),
+        ({"seconds": (1.0, 3.5)}, {"engineer"}, True),
+        ({"much_worse": ("recall",), "metrics": FrozenDict({"recall": (0.9, 0.5)})}, {"engineer"}, True),
+        ({"simpler": SimplerExperiment("e2", 0.89, (4, 6), 1.0)}, {"engineer"}, True),
+    ],
+)
+def test_bad_evidence_loses_the_vote_and_a_cost_alone_is_outvoted(
+    flaw: dict[str, Any], against: set[str], passes: bool
+) -> None:
+    assert rejecting(replace(GOOD, **flaw)) == against
+    trusts = {reviewer.id.lower(): reviewer.trust for reviewer in reviewers()}
+    share = sum(trust for name, trust in trusts.items() if name not in against) / sum(trusts.values())
+    assert (share >= POLICY.q) == passes
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "objection"),
+    [
+        ("", "df['n'] = np.arange(len(df))", "np.arange(len(df))"),
+        ("", "%%time\nX = X.assign(n=X.index.values / 7)", "X.index"),
+        ("", "    X = np.c_[X, range(X.shape[0])]", "order of rows"),
+        ("", "df['last'] = df.groupby('shop').x.shift().fillna(0)", "order of rows"),
+        ("fit(args.depth)", "fit(3)\nprint(args.depth)", "no longer reads args.depth"),
+        ("fit(config['C'], config['n'])", "fit(config['n'])", "no longer reads config['C']"),
+        ("DEPTH = 3\nfit(DEPTH)", "DEPTH = 3\nfit(9)", "no longer reads DEPTH"),
+        ("DEPTH = 3\nfit(DEPTH)", "fit(9)", ""),
+        ("fit(random_state=args.seed)", "fit()", ""),
+        ("df['n'] = df.index", "df['n'] = df.index\nfit()", ""),
+        ("", "df['month'] = df.index.month", ""),
+        ("", "X['a'] = df.loc[X.index, 'a'] + pd.Series(b, index=X.index)", ""),
+        ("", "df['bin'] = pd.cut(df.a, np.arange(len(names)))", ""),
+    ],
+)
+def test_the_auditor_reads_the_change(before, after, objection):
+    ballot = auditor(GOOD, CodeChange((before,), (after,)))
+    assert ballot.choice == ("reject" if objection else "approve")
+    assert objection in ballot.reason
+
+
+def test_the_auditor_allows_lags_in_a_forecast_and_names_new_columns():
+    forecast = replace(GOOD, is_ordered=True, new_columns=("rain",))
+    ballot = auditor(forecast, CodeChange((), ("df['wet'] = df.rain.shift()",)))
+    assert ballot.choice == "approve"
+    assert "rain" in ballot.reason
+
+
+def test_a_reviewer_is_asked_again_after_a_crash_answers_once_and_is_in_no_tally():
+    namesake = Reviewer("critic", 9.0, Seat("outsider", votes="here"))
+    review = Review(Majority(), reviewers=(*BUILT_IN, namesake))
+    assert [advice.trust for advice in review[FIRST].advice] == [0.9, 0.7, 0.4]
+    review.run.crash()
+    assert [ask.agent for ask in unasked(review.run.state)] == ["outsider"]
+    for agent, reason in (("critic", "a member"), ("outsider", "first"), ("outsider", "second")):
+        review.run.send(ms.Reviewed(0.0, FIRST, agent, Choice.REJECT, reason))
+    assert [advice.reason for advice in review[FIRST].advice[3:]] == ["first"]
+    assert (review[FIRST].ballots, unasked(review.run.state)) == ((), [])
+    assert review.vote("critic", "approve").vote("marie", "approve")[FIRST].state == "APPLIED"
+
+
+def test_the_last_advice_of_a_studys_agent_stands_and_reopens_nothing():
+    review = Review(Majority(), agents=("critic",)).vote("critic", "reject").ask("critic", "a leak")
+    assert [(advice.by, advice.reason) for advice in review[FIRST].advice] == [("critic", "a leak")]
+    assert (review[FIRST].state, review[FIRST].ballots, review.study.study.requests) == ("OPEN", (), ())
+
+
+@pytest.mark.parametrize("is_added", [False, True])
+def test_the_card_of_a_majority_says_if_the_owner_has_no_weight(is_added):
+    run = Diary(DAG, Majority())
+    run.start(
+        seats=(Seat("dana", human=True, implicit=not is_added), Seat("ann"), Seat("bot")), owner="dana", by="dana"
+    )
+    run.propose("p", run.change().add_node(spec("more")), "ann")
+    for _ in ("before the agent's no", "after it"):
+        notes = " ".join(standing(run.state, run.state.proposals["p"]))
+        assert ("lab.add_agent(hx.HumanAgent('dana'))" in notes) != is_added
+        run.vote("p", "bot", "reject")
