@@ -14,6 +14,7 @@ from .pages import WHOLE
 MAX_COLUMNS = 100  #: of one role that are named
 MAX_TYPES = 12  #: among these
 MAX_NAME_LENGTH = 60
+MAX_VARIABLE_LENGTH = 80
 MAX_INPUT_TOKENS = 600
 _ROLES = {"label": "label", "used": "used", "unused": "unused so far", "hidden": "hidden, as they tell the label"}
 
@@ -56,10 +57,11 @@ def code_text(plan: FilePlan, cells: Mapping[int, str], files: Mapping[str, str]
 
 def file_inputs(plan: FilePlan) -> str:
     """Describe the table, and the variables that the regions get."""
-    texts = [framed_lines(f"{name}: {text}", name, MAX_INPUT_TOKENS) for name, text in plan.gets]
-    if plan.columns:
-        texts.insert(0, framed_lines("\n".join(_table_lines(plan)), "table", WHOLE))
-    return "\n".join(texts)
+    if not plan.columns:
+        return "\n".join(framed_lines(f"{name}: {text}", name, MAX_INPUT_TOKENS) for name, text in plan.gets)
+    # The table and the code already tell their columns.
+    variables = [f"{name}: {shortened(text, MAX_VARIABLE_LENGTH)}" for name, text in plan.gets]
+    return framed_lines("\n".join([*_table_lines(plan), *variables]), "table", WHOLE)
 
 
 def _table_lines(plan: FilePlan) -> Iterator[str]:
