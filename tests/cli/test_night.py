@@ -127,7 +127,8 @@ def test_a_narrow_ledger_puts_the_reason_below_the_figures(proposed):
 def test_what_a_command_can_reach_is_said_before_the_start(shell):
     write_notebook(shell.home)
     command = shlex.join(stand_in(shell.home / "starts", "works"))
-    assert "outside the sandbox" in shell("improve", "circle.ipynb", "--with", command, "--check")
+    said = shell("improve", "circle.ipynb", "--with", command, "--check")
+    assert "outside the sandbox" in " ".join(said.split())  # the plan wraps
 
 
 @NEEDS_MODELS

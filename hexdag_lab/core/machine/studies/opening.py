@@ -249,7 +249,7 @@ def _handover(state: RunState, proposal: Proposal) -> tuple[list[str], list[str]
         results = {up: taken[up] for up in ups if up in taken}
         results |= {up: _digest(state, terms, up) for up in ups if up not in affected and not state.nodes[up].void}
         is_whole = one is not None and one.result is not None and not _lacks_files(terms, one.wrote)
-        if one and is_whole and key_of(dag.entries[name], results, state.inputs) == one.key:
+        if one and one.result and is_whole and key_of(dag.entries[name], results, state.inputs) == one.key:
             taken[name] = one.result.sha256
         else:
             running.append(name)
