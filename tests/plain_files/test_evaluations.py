@@ -71,6 +71,8 @@ RANDOM = {
     "score = LogisticRegression().fit(X.iloc[fit], y[fit]).score(X.iloc[held], y[held])\n",
     "a threshold": f"{READ}df['high'] = df.cost > 2\nX, y = df[FEATURES], df.high\n{SPLIT}"
     "score = LogisticRegression().fit(X_train, y_train).score(X_test, y_test)\n",
+    "a clone": f"from sklearn.base import clone\nfrom sklearn.pipeline import make_pipeline\n{READ}{XY}{SPLIT}"
+    f"model = clone(make_pipeline(Ridge())).fit(X_train, y_train)\n{SCORE}",
     "a report": f"{READ}X, y = df[FEATURES], df.cost > 2\n{SPLIT}model = LogisticRegression().fit(X_train, y_train)\n"
     "score = classification_report(y_test, model.predict(X_test), output_dict=True)['accuracy']\n",
     "her function": f"def hits(guess, truth, margin):\n    return ((truth - guess).abs() < margin).mean()\n"

@@ -212,6 +212,8 @@ class ScoreChoice:
         """Return a score as a plan lists it."""
         seen = candidate.seen
         text = seen.call.text if len(candidate.calls) == 1 else f"the mean of {seen.call.text}"
+        if seen.call.text.endswith("best_score_") or "classification_report(" in text:  # these name no metric
+            text = f"{candidate.scorer.name} of {text}"
         if seen.route.names:
             text += f" for {', '.join(seen.route.names)[:60]}"
         return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text, _turn_of(seen))

@@ -153,7 +153,8 @@ class Planner:
             yield f"code that the score does not need, such as a plot, fails in {listed(list(places))}"
         for index in run.failures()[:1]:
             yield f"{run.refusal(index).message}; that is below the score"
-        if data_sets := sorted(watcher().data_sets):
+        above = {result.key.function for result in run.trace.results if result.moment.clock <= self._split.clock}
+        if data_sets := sorted(watcher().data_sets & above):
             yield f"the data comes from {listed(data_sets)}; changed code that calls it too is unchecked"
         yield from passed_over()
 

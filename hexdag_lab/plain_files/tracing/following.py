@@ -16,6 +16,7 @@ from ...core.dag.code.own_code import package_of
 from ..labels import RowNumbers, as_array, length
 from ..running import PLOTTING, Names
 from ..scorers import OwnCall
+from ..tables import is_table
 from . import hooks
 from .hooks import AnyFunction, CallSite, CodeListener, RawSite
 from .readers import is_reader
@@ -148,7 +149,9 @@ class CodeFollower(CodeListener):
                 continue  # a fold, of which an experiment gets only one
             counters = [float(part) for part in parts if isinstance(part, int | float | np.number)]
             numbers += counters
-            if len(counters) < len(parts):
+            if not _names(parts) and any(map(is_table, parts)):  # stages or batches, and no rival models
+                numbers.append(index)
+            elif len(counters) < len(parts):
                 names += _names(parts) or [f"item {index + 1}"]
         return CallRoute(tuple(site.outline for site in self.calls), tuple(names), tuple(numbers))
 

@@ -87,8 +87,11 @@ class SeenModels:
                 estimator = other.estimator
         while (inner := wrapped_by(estimator)) is not None:
             estimator = inner
-        clones = (other for other in self._models.values() if other.site and _are_same(estimator, other.estimator))
-        return self.of(estimator) if self.of(estimator).site else next(clones, None) or self.of(estimator)
+        inner_model = self.of(estimator)
+        if inner_model.site is not None:
+            return inner_model
+        originals = (other for other in self._models.values() if other.site and _are_same(estimator, other.estimator))
+        return next(originals, inner_model)
 
 
 def is_search(estimator: Any) -> bool:
