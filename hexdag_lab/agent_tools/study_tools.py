@@ -29,7 +29,7 @@ from . import study_text
 from .fixes import problem_of
 from .pages import WHOLE, Wait
 from .source_text import experiment_text
-from .text_edits import TextEdit, apply_edits
+from .text_edits import RegionEdit, apply_edits
 from .toolbox import MOST_FIGURES, Toolbox, problems, sentence
 
 STUDY_TOKENS = 10_000  #: the default for `study`, so that a fresh context needs only one page
@@ -46,7 +46,7 @@ class Idea(BaseModel):
     code: dict[str, str] | None = None
     cells: dict[int, str] | None = None
     files: dict[str, str] | None = None
-    edits: list[TextEdit] | None = None
+    edits: list[RegionEdit] | None = None
     params: dict[str, dict[str, Any]] | None = None
     remove: list[str] | None = None
     base: str = "best"

@@ -13,7 +13,7 @@ from ..core.dag.regions import RegionKey
 MAX_QUOTE_LENGTH = 60
 
 
-class TextEdit(BaseModel):
+class RegionEdit(BaseModel):
     """`old` must stand in the regions exactly once, or in the `cell` or `file` if one is named."""
 
     model_config = ConfigDict(extra="forbid")
@@ -24,7 +24,7 @@ class TextEdit(BaseModel):
     file: str | None = None
 
 
-def apply_edits(regions: Mapping[RegionKey, str], edits: Iterable[TextEdit]) -> dict[RegionKey, str]:
+def apply_edits(regions: Mapping[RegionKey, str], edits: Iterable[RegionEdit]) -> dict[RegionKey, str]:
     """Return the regions after one edit after the other. Raises `Refused` if an edit does not name one place."""
     texts = dict(regions)
     for edit in edits:
@@ -33,7 +33,7 @@ def apply_edits(regions: Mapping[RegionKey, str], edits: Iterable[TextEdit]) -> 
     return texts
 
 
-def _find_region(texts: Mapping[RegionKey, str], edit: TextEdit) -> RegionKey:
+def _find_region(texts: Mapping[RegionKey, str], edit: RegionEdit) -> RegionKey:
     named = edit.file if edit.cell is None else edit.cell
     if named is not None and named not in texts:
         raise Refused(
