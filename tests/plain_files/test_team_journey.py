@@ -40,6 +40,7 @@ def test_a_note_is_used_a_cheat_is_set_aside_and_the_proposal_tells_it_all(tmp_p
         assert (study.experiments[-1].by, study.experiments[-1].parent) == ("tuner", "e1")
         assert "- bob: Use c" in proposal.to_markdown()
         assert "- ann: costs rise over time" in proposal.to_markdown()
+        assert [advice.by for advice in proposal.advice] == ["statistician", "auditor", "engineer"]
         proposal.vote("dana", "reject")
         following = hx.improve(path, lab=lab, agents=[], folds=1)
         assert following != study

@@ -42,6 +42,7 @@ from .unfit import check_stacking
 
 MIN_TRAIN_ROWS, MIN_TEST_ROWS = 8, 2
 FEW_TEST_ROWS = 20
+MIN_DUPLICATE_SHARE = 0.005  #: of the test rows; honest tables have a few equal rows
 
 
 class PlanDraft(NamedTuple):
@@ -167,7 +168,7 @@ class Planner:
         if groups is not None and not splitter.arrangement.is_ordered and len(set(groups)) == rows:
             text = "Each group has only one row, so the split keeps nothing together"
             yield Caveat("doubt", text, "if rows belong together, group them by the column that says so")
-        if self._duplicates:
+        if self._duplicates > MIN_DUPLICATE_SHARE * rows:
             text = (
                 f"The training rows have duplicates of {self._duplicates:,} of the {rows:,} test rows, so a model that "
                 "memorises rows looks better than it is"
