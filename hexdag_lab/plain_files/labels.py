@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from itertools import islice
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
@@ -22,6 +23,7 @@ FIRST_ROWS = 200  #: are compared first, because nearly all columns differ there
 DEPTH = 4  #: of the containers and objects in which labels are looked for
 MOST_MEMBERS = 100
 MIN_WIDE_COLUMNS = 20
+MAX_LABEL_LENGTH = 100
 THREAD_TOLERANCE = 1e-4  #: the share by which predictions can differ with the number of threads
 
 
@@ -36,9 +38,12 @@ def as_array(value: Any) -> Array:
     """Return labels or predictions as an array without objects. A single column loses its second axis."""
     if hasattr(value, "detach"):
         value = value.detach().cpu()
-    array = np.array(value.toarray() if hasattr(value, "toarray") else value)
-    if array.dtype.kind in "OT":
-        array = np.array(array.tolist())
+    try:
+        array = np.array(value.toarray() if hasattr(value, "toarray") else value)
+        if array.dtype.kind in "OT":
+            array = np.array(array.tolist())
+    except ValueError:  # lists of different lengths, such as tokens
+        array = np.array([repr(row)[:MAX_LABEL_LENGTH] for row in getattr(value, "values", value)])
     if array.dtype.kind == "O":
         array = array.astype(str)
     return array[:, 0] if array.ndim == 2 and array.shape[1] == 1 else array
@@ -161,10 +166,15 @@ def places_of(parts: Sequence[Any], labels: Array) -> list[LabelPlace]:
     if whole := [place for place in places if place.column is None]:
         return whole
     vectors = [index for index, part in enumerate(parts) if isinstance(part, list) or getattr(part, "ndim", 0) == 1]
-    with suppress(ValueError):  # a list of rows of different lengths
-        sources = [index for index in vectors if determines(as_array(parts[index]), labels)]  # as with `y_test > 6`
-        places = [LabelPlace(index, None) for index in sources] or places
-    return places
+    vectors = [index for index in vectors if has_plain_values(parts[index])]
+    sources = [index for index in vectors if determines(as_array(parts[index]), labels)]  # as with `y_test > 6`
+    return [LabelPlace(index, None) for index in sources] or places
+
+
+def has_plain_values(vector: Any) -> bool:
+    """Return whether a vector begins with numbers or short texts. An array of documents would take gigabytes."""
+    values = islice(vector, FIRST_ROWS)
+    return all(length(value) == 0 and len(str(value)) <= MAX_LABEL_LENGTH for value in values)
 
 
 class TrueLabels(NamedTuple):

@@ -16,7 +16,8 @@ import pandas as pd
 
 from ..core.base.errors import Refused
 from ..core.runs.metrics import Direction
-from .labels import Array, as_array, length
+from .labels import Array, as_array, has_plain_values, length
+from .tables import is_table
 from .units import Units
 
 MetricFunction = Callable[[Array, Array], float]
@@ -175,9 +176,15 @@ def _try(metric: MetricFunction, labels: Array, predictions: Array) -> float | N
 
 
 def _may_be_scored(value: Any) -> bool:
+    if isinstance(value, range):
+        return False
     if isinstance(value, list | tuple):
-        return all(map(np.isscalar, value))
-    if isinstance(value, pd.DataFrame) and value.dtypes.nunique() > 1:
+        return all(map(np.isscalar, value)) and has_plain_values(value)
+    if not is_table(value):
+        return False
+    if len(value.shape) == 1 and getattr(value.dtype, "kind", "") == "O":
+        return has_plain_values(value)
+    if isinstance(value, pd.DataFrame) and value.shape[1] > 1 and any(dtype.kind == "O" for dtype in value.dtypes):
         return False
     return not hasattr(value, "toarray") and len(value.shape) <= 2 and value.shape[1:] <= (MAX_PREDICTION_COLUMNS,)
 

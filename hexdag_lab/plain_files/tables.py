@@ -152,11 +152,9 @@ def selected_rows(source: Any, key: Any) -> tuple[Any, RowNumbers] | None:
     indexer = _indexer(source)
     table = source.obj if indexer else source
     rows_key = key[0] if isinstance(key, tuple) and key else key
-    is_many = isinstance(rows_key, slice | list | range) or getattr(rows_key, "ndim", 0) == 1 or callable(rows_key)
+    is_many = isinstance(rows_key, slice | list | range) or getattr(rows_key, "ndim", 0) == 1
     if not is_many or (isinstance(rows_key, slice) and rows_key == slice(None)) or not is_table(table):
         return None
-    if callable(rows_key):
-        rows_key = rows_key(table)
     is_mask = not isinstance(rows_key, slice) and np.asarray(rows_key).dtype == bool
     if isinstance(source, pd.DataFrame) and not (is_mask or isinstance(rows_key, slice)):
         return None  # columns

@@ -73,6 +73,16 @@ RANDOM = {
     "score = LogisticRegression().fit(X_train, y_train).score(X_test, y_test)\n",
     "a clone": f"from sklearn.base import clone\nfrom sklearn.pipeline import make_pipeline\n{READ}{XY}{SPLIT}"
     f"model = clone(make_pipeline(Ridge())).fit(X_train, y_train)\n{SCORE}",
+    "untidy habits": f"""{READ}limit = 3
+df = df.query('a < @limit').loc[lambda rows: rows.b < 3]
+df['words'] = [['word'] * (number % 3) for number in df.patient]
+def count(one, other):
+    return len(one)
+count(df.words, df.cost), count(range(3), [1, 2, 3])
+means = [df.a.sample(frac=1, replace=True).mean() for _ in range(3)]
+_, _, train, test = train_test_split(list(df.words), df, random_state=0)
+first = train[:50]
+{SIDES}{MODEL}""",
     "a report": f"{READ}X, y = df[FEATURES], df.cost > 2\n{SPLIT}model = LogisticRegression().fit(X_train, y_train)\n"
     "score = classification_report(y_test, model.predict(X_test), output_dict=True)['accuracy']\n",
     "her function": f"def hits(guess, truth, margin):\n    return ((truth - guess).abs() < margin).mean()\n"
@@ -145,6 +155,10 @@ FOLDS = {
     "roots": "score = np.sqrt(-cross_val_score(Ridge(), X, y, cv=10, scoring='neg_mean_squared_error')).mean()\n",
     "two metrics": "score = cross_validate(Ridge(), X, y, scoring=['r2', 'explained_variance'])['test_r2'].mean()\n",
     "a search": "search = GridSearchCV(Ridge(), {'alpha': [1, 9]})\nsearch.fit(X, y)\nscore = search.best_score_\n",
+    "a search on listed folds": "search = GridSearchCV(Ridge(), {'alpha': [1, 9]}, cv=KFold().split(X)).fit(X, y)\n"
+    "score = search.best_score_\n",
+    "predefined": "from sklearn.model_selection import PredefinedSplit\n"
+    + LOOP.replace("SPLITTER", "PredefinedSplit(df.index // 120).split()"),
     "her scorer": "def gap(y, p):\n    return np.abs(y - p).mean()\n"
     "score = -cross_val_score(Ridge(), X, y, scoring=make_scorer(gap, greater_is_better=False)).mean()\n",
     "a loop": LOOP.replace("SPLITTER", "KFold(5).split(X)"),

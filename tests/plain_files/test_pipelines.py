@@ -259,6 +259,25 @@ def test_a_tracker_hears_of_the_first_run_only(tmp_path, monkeypatch):
     assert prepare(write_script(tmp_path, text), folds=1).inputs["program"].program.excused == set()
 
 
+def test_neither_the_level_of_her_test_groups_nor_their_place_in_the_table_is_a_gain(lab, tmp_path):
+    table = visits()
+    table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]
+    table = table.iloc[table.groupby("patient").cost.transform("mean").argsort()]
+    study = open_study(lab, write_script(tmp_path, READ + XY + GROUPS["a pair"], table))
+    assert "test labels" in why_unchecked(study, FIT, FIT + "model.intercept_ = y_test.mean()\n")
+    assert "row number" in why_unchecked(study, XY, "df['a'] = df.index\n" + XY)
+
+
+def test_a_month_does_not_tell_a_later_label_but_a_late_date_and_a_duration_do(tmp_path):
+    table = visits()
+    table["visit_month"] = table.index // 10 % 12
+    table["cost"] += 3 * table.visit_month
+    table["paid_date"] = table.day.where(table.cost > 17)
+    table["delivery_time"] = (table.cost * 10 + table.c * 9).round().astype(int)
+    plan = prepare(write_script(tmp_path, READ + XY + BY_TIME + MODEL, table), folds=1).plan
+    assert [column.name for column in plan.columns if column.role == "hidden"] == ["paid_date", "delivery_time"]
+
+
 def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
     table = visits()
     table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]

@@ -15,6 +15,7 @@ from ...core.base.wording import listed
 from ...core.dag.cells import is_notebook
 from ...core.dag.code.own_code import FILE_NODES
 from ...core.dag.code.secrets import masked_code
+from ...core.dag.code.slicing import leading_to
 from ...core.dag.code.syntax import body_of, lines_of
 from ...core.votes.caveat import Caveat, caveats_of
 from ...core.votes.file_plan import FilePlan, ModelInput
@@ -329,9 +330,10 @@ class Planner:
         return list(scorers.values())
 
     def _resampling(self) -> RunMoment | None:
+        feeding = leading_to([statement.node for statement in self._run.statements], self._split.statement)
         for moment, rows in self._run.trace.resamplings:
             has_made_rows = rows == len(self._splitter.labels) or self._duplicates > 0
-            if moment.clock < self._split.clock and has_made_rows and not self._run.facts[moment.statement].shows:
+            if moment.clock < self._split.clock and has_made_rows and moment.statement in feeding:
                 return moment
         return None
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import io
 import re
 from collections import Counter
@@ -87,6 +88,12 @@ class Recorder(CodeFollower):
         self._visits[self.statement, site] += 1
         return self._visits[self.statement, site] <= limit
 
+    def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
+        """Return what is called in place of a function. `query` reads its caller's variables, so it is only noted."""
+        if inspect.ismethod(function) and function.__name__ == "query" and is_table(function.__self__):
+            self.trace.evaluators.append((self._now(site), "query"))
+        return super().wrap(site, function)
+
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
         if name in _SAVES:
@@ -95,9 +102,9 @@ class Recorder(CodeFollower):
             return self._on_database_write
         if name in ("isin", "in1d"):
             return self._on_lookup
-        if name in ("fit_resample", "resample", "sample"):
+        if name in ("fit_resample", "resample", "sample") and package_of(module) != "scipy":
             return self._on_resampling
-        if name == "query" or _OWN_EVALUATION.fullmatch(name):
+        if _OWN_EVALUATION.fullmatch(name):
             return self._on_evaluator
         return super().library_handler(module, name)
 
@@ -131,7 +138,9 @@ class Recorder(CodeFollower):
         key = read_key(call.function, call.args, call.keywords, [self._root])
         result = call.run()
         tables = [table for _, table in tables_in(result) if length(table) >= MIN_TABLE_ROWS]
-        if not self.trace.divisions and (len(tables) > 1 or any(len(np.shape(table)) > 1 for table in tables)):
+        if not self.trace.divisions and (
+            len(tables) > 1 or any(getattr(table, "ndim", 1) > 1 or hasattr(table, "columns") for table in tables)
+        ):
             with suppress(Exception):  # it cannot be pickled
                 value = PickledValue.of(result)
                 self._room -= value.size
@@ -173,7 +182,7 @@ class Recorder(CodeFollower):
 
     def on_splitter(self, call: OwnerCall) -> Any:
         """Note the pairs that she takes from a splitter."""
-        arrays = [call.argument(0, "X"), call.argument(1, "y")]
+        arrays = call.split_arrays()
         name = type(call.receiver).__name__
         division = self._divide("splitter", name, arrays, call.receiver, call.argument(2, "groups"))
         return _noting(call.run(), division.pairs)
@@ -193,7 +202,7 @@ class Recorder(CodeFollower):
         splits = [division for division in self.trace.divisions if division.kind == "call"]
         has_numbers = any(division.rows == count for division in splits)
         # Freezing her variables takes time, and most subscripts only filter.
-        has_split_table = any(len(np.shape(one.arrays[0])) > 1 and one.rows >= count for one in splits)
+        has_split_table = any(getattr(one.arrays[0], "ndim", 1) > 1 and one.rows >= count for one in splits)
         nearby = []
         if (is_head_or_tail or has_key or has_numbers) and not has_split_table:
             self._before_split()

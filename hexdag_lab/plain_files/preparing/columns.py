@@ -19,7 +19,7 @@ from ...core.votes.file_plan import ColumnRole, TableColumn
 from ..labels import Array, RowNumbers, codes_of, length
 from ..replaying.probes import ColumnProbe
 from ..splitters.arrangement import ID_NAME
-from ..splitters.time_order import as_times
+from ..splitters.time_order import InTime, as_times
 from ..tables import as_frame, column_names, hash_values, read_column
 from .baseline import Baseline
 from .survey import SurveyResult
@@ -29,10 +29,11 @@ MAX_ROWS = 4_000
 MAX_CLASSES = 20
 MAX_CATEGORIES = 50
 MIN_IDS = 20
+MIN_RISING_SHARE = 0.8
 LEAVES = 16
 PROBING_SECONDS = 5.0
 CALENDAR_NAME = re.compile(
-    r"(.*[_ .])?(date|time|timestamp|ye?a?r|quarter|season|mo?nth|week|weekday|day|dow|doy|ho?u?r|t)"
+    r"(?P<prefix>.*[_ .])?(date|time|timestamp|ye?a?r|quarter|season|mo?nth|week|weekday|day|dow|doy|ho?u?r|t)"
     r"(_?name|_?of_?\w+)?",
     re.IGNORECASE,
 )
@@ -131,8 +132,11 @@ class ColumnSurvey:
     def _tells(self, name: str) -> bool:
         column = self._columns[name]
         values = column.values
-        if self._splitter.arrangement.is_ordered and _is_calendar(values):
-            return False
+        order = self._splitter.arrangement
+        if isinstance(order, InTime):
+            blocks = order.groups(self._splitter.holdout.train[column.positions])
+            if _is_calendar(values.iloc[blocks.argsort(kind="stable")]):
+                values = values.isna()  # a date that only some rows have, as of a cancellation, can still tell
         targets = self._targets[column.positions]
         halves = self._halves(column)
         explained = _explained_by_tree(values, targets, halves)
@@ -187,9 +191,15 @@ class ColumnSurvey:
 
 
 def _is_calendar(values: pd.Series) -> bool:
-    is_whole = values.dtype.kind != "f" or bool((values.dropna() % 1 == 0).all())
-    is_named = CALENDAR_NAME.fullmatch(str(values.name)) is not None
-    return (is_named and is_whole) or (values.dtype.kind not in "iuf" and as_times(values) is not None)
+    """Whether a column in the order of time is a date or a part of one. `delivery_time` is only named like that."""
+    name = CALENDAR_NAME.fullmatch(str(values.name))
+    is_number = values.dtype.kind in "iuf"
+    if not is_number:
+        return name is not None or as_times(values) is not None
+    if name is None or (values.dropna() % 1 != 0).any():
+        return False
+    is_rising = values.nunique() > 2 and (values.diff() >= 0).mean() >= MIN_RISING_SHARE
+    return bool(is_rising or (not name["prefix"] and values.nunique() <= 366))
 
 
 def _as_targets(labels: Array) -> Array:

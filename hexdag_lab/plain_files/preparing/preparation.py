@@ -230,12 +230,23 @@ class Preparation:
         return shown[position[codes[wanted]]] if (position[codes[wanted]] >= 0).all() else None
 
     def _reshuffled(self) -> DealtFit:
+        """Return a fit on the holdout with other hidden labels."""
+        baseline = self._baseline
         scored = self._holdout.scored
+        entropy = np.random.Generator(np.random.PCG64())
         donors = self._survey.donors.copy()
-        donors[scored] = np.random.Generator(np.random.PCG64()).permutation(donors[scored])
+        if not self._chosen.run.fit.deal.cuts and not self.plan.is_ordered:
+            # Other groups, files and folds have labels of another level, which a shuffle would give away.
+            by_label = scored[codes_of(self._splitter.labels[scored]).argsort()]
+            mostly_high = (np.sqrt(np.linspace(0, 1, len(scored))) * (len(scored) - 1)).astype(int)
+            donors[scored] = entropy.permutation(by_label[mostly_high])
+            run = baseline.run(self._opening, self._holdout, donors)
+            if run.predicted is not None and self._survey.is_faithful(run):
+                return run.fit._replace(labels=run.predicted.labels)
+        donors[scored] = entropy.permutation(self._survey.donors[scored])
         labels = self._recode(self._chosen.predicted.labels, self._survey.donors[scored], donors[scored])
         assert labels is not None
-        return self._baseline.fit(self._holdout, donors, self._opening)._replace(labels=labels)
+        return baseline.fit(self._holdout, donors, self._opening)._replace(labels=labels)
 
     def _beginnings(self) -> Iterator[DealtFit]:
         """Yield fits in which the later test rows are missing and disturbed, as far as her own code stands that."""
@@ -258,9 +269,13 @@ class Preparation:
                 return
 
     def _order(self) -> RowNumbers | None:
-        if self._splitter.arrangement.qualifier or self._opening.table is None:
+        """Return another order of the scored rows, which keeps that within each group."""
+        if self.plan.is_ordered or self._opening.table is None:
             return None
-        return np.random.Generator(np.random.PCG64(0)).permutation(len(self._holdout.scored))
+        scored = self._holdout.scored
+        groups = self._splitter.arrangement.groups(scored)
+        ranks = np.random.Generator(np.random.PCG64(0)).permutation(len(scored))
+        return ranks if groups is None else ranks[codes_of(groups)].argsort(kind="stable")
 
     def _her_predictions(self, fit: DealtFit) -> Array:
         return self._chosen.predicted.predictions[np.isin(self._holdout.scored, fit.deal.scored)]

@@ -179,8 +179,11 @@ class Survey:
         elif self._has_lags:
             caveats.append(Caveat("note", "the lags need earlier labels, so only the code below them may change"))
         elif opening.table is None and self._first.request.cells is None:
-            text = "only the code below the split may change, since no call gives a table with its rows and labels"
-            fix = "to open the rest, make the rows and labels in a function that returns the table"
+            text = (
+                "only the code below the split may change, and that above it is not checked for leaks, since no call "
+                "gives a table with its rows and labels"
+            )
+            fix = "to open the rest, make just the rows and labels in a function that returns the table"
             caveats.append(Caveat("note", text, fix))
         return SurveyResult(opening, run, predicted, self._truth, caveats)
 

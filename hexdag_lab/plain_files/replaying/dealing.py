@@ -254,7 +254,7 @@ class Dealer(CodeFollower):
 
     def on_splitter(self, call: OwnerCall) -> Any:
         """Let her splitter yield the dealt rows."""
-        arrays = [call.argument(0, "X"), call.argument(1, "y")]
+        arrays = call.split_arrays()
         if self._deal.pairs == "hers" or length(arrays[0]) != self._deal.rows:
             return call.run()
         self.meet(arrays, call.receiver)

@@ -215,7 +215,7 @@ class ProgramReplay(Dealer):
         self.note_first_fold(splitter, None)
         validation = validation._replace(X=arrays[0], y=arrays[1])
         pair = self.fit.deal.train, self.fit.deal.scored
-        fit_call = validation.fit_call(call, pair)
+        fit_call = validation.fit_call(call, splitter, pair)
         self.fit_model(fit_call)
         self._predictor = fit_call.receiver
         if call.function.__name__ == "cross_val_predict":

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -87,12 +87,17 @@ class CrossValidation(NamedTuple):
             call = _metric_call(scorer, self.y, as_array(self.y))
             yield call._replace(value=float(values.mean()), text=f"{sign}{text}{ending}", is_negated=bool(sign)), values
 
-    def fit_call(self, call: OwnerCall, pair: Pair) -> OwnerCall:
+    def fit_call(self, call: OwnerCall, splitter: Any, pair: Pair) -> OwnerCall:
         """Return the call that fits a clone on the training rows of a pair. A search runs whole, within them."""
         from sklearn.base import clone
 
         train = pair[0]
-        model = clone(self.estimator)
+        model = copy.copy(self.estimator)
+        if self.estimator is call.receiver and (isinstance(self.cv, Iterable) or hasattr(self.cv, "test_fold")):
+            # Her folds are numbers of all rows.
+            within = ([np.flatnonzero(np.isin(train, rows)) for rows in hers] for hers in splitter.split())
+            model.cv = [sides for sides in within if all(map(len, sides))]
+        model = clone(model)
         if is_search(model):
             model.refit = model.refit or True
         rows = length(self.X)

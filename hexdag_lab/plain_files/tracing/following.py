@@ -48,6 +48,11 @@ class OwnerCall(NamedTuple):
         """Return an argument, however it was passed; None if it was not."""
         return self.args[position] if position < len(self.args) else self.keywords.get(name)
 
+    def split_arrays(self) -> list[Any]:
+        """Return the table and the labels of a splitter's `split`. `PredefinedSplit` needs neither."""
+        table = self.argument(0, "X")
+        return [getattr(self.receiver, "test_fold", []) if table is None else table, self.argument(1, "y")]
+
     def by_name(self) -> dict[str, Any]:
         """Return its arguments by the names of their parameters."""
         return dict(inspect.signature(self.function).bind(*self.args, **self.keywords).arguments)

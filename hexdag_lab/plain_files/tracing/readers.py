@@ -81,6 +81,10 @@ def _plain(value: Any, roots: Sequence[str]) -> Any:
         return reduce(str.removeprefix, roots, path)
     if isinstance(value, int | float | type):
         return value
+    if isinstance(value, io.StringIO):
+        return value.getvalue()
+    if type(value).__module__.startswith("sqlalchemy.sql"):
+        return str(value)
     return None  # a connection, a converter or a table
 
 
