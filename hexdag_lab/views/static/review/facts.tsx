@@ -145,7 +145,11 @@ export const Advice = ({ card: { advice = [] } }: Props) =>
         const [words, tone] = CHOICES[choice] ?? [choice, "dim"];
         return (
           <p key={voter}>
-            <b>{voter}</b> <span class={tone}>{words}</span> <span class="dim">(advice, trust {trust})</span> {reason}
+            <b>{voter}</b>{" "}
+            <span class="dim" title="Trust">
+              {trust}
+            </span>{" "}
+            <span class={tone}>{words}</span> <span class="dim">(advice)</span> {reason}
           </p>
         );
       })}
