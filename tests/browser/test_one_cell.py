@@ -134,6 +134,7 @@ def get_a_review(book: Notebook, pages: Pages) -> None:
     screenshot(book.page, "2 reviewed")
 
 
+@pytest.mark.alone  # on a busy machine, a page that loads again does not always get its widgets back
 def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(opened: Any, pages: Pages) -> None:
     book = opened(CELLS)
     page, view = book.page, book.view
@@ -221,6 +222,7 @@ def test_her_edit_during_the_review_stays_and_a_reason_is_text(opened: Any) -> N
     screenshot(book.page, "6 edited")
 
 
+@pytest.mark.alone  # the second tab has to get the widgets back, too
 def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cells(
     opened: Any, server: JupyterLab, pages: Pages
 ) -> None:
