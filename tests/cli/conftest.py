@@ -133,7 +133,7 @@ class Terminal:
         except OSError:
             return False
         self.raw += data
-        self.shown += ANSI.sub("", data.decode("utf-8", "replace"))
+        self.shown = ANSI.sub("", self.shown + data.decode("utf-8", "replace"))  # a read may end within a code
         return bool(data)
 
 
