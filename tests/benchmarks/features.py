@@ -36,7 +36,7 @@ df = df.drop(columns={dropped!r})
 X = pd.get_dummies(df.drop(columns={label!r}))
 X_train, X_test, y_train, y_test = train_test_split(X, df[{label!r}], random_state=42)
 
-model = RandomForestRegressor(n_estimators=60, random_state=42)
+model = RandomForestRegressor(n_estimators={trees}, random_state=42)
 model.fit(X_train, y_train)
 print(mean_absolute_error(y_test, model.predict(X_test)))
 """
@@ -47,12 +47,12 @@ def text_columns(table):
 
 
 @contextmanager
-def script_for(table):
+def script_for(table, trees=60):
     dropped = [name for name in text_columns(table) if table[name].nunique() > MAX_DUMMIES]
     with tempfile.TemporaryDirectory() as folder:
         table.to_csv(Path(folder, "rows.csv"), index=False)
         script = Path(folder, "model.py")
-        script.write_text(SCRIPT.format(dropped=dropped, label=table.columns[0]))
+        script.write_text(SCRIPT.format(dropped=dropped, label=table.columns[0], trees=trees))
         yield script
 
 
