@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import select
+import shlex
 import shutil
 import sys
 import termios
@@ -20,8 +21,9 @@ from ..core.base.errors import AlreadyDecided
 from ..core.dag.cells import CELLS, cells_in
 from ..core.machine.state import RunState
 from ..core.votes.proposal import ProposalState
-from ..demo.project import new_notebook
+from ..demo.project import ORIGINAL, new_notebook, write_notebook
 from ..demo.reviewers import POLICY, reviewers
+from ..feature_finder.agent import FeatureFinder
 from ..lab import Lab, ProposalHandle, Run, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.pull.changed_cells import read_cells
@@ -36,16 +38,17 @@ from .follow_study import follow_study
 from .improve_file import print_evidence, print_plan, say_nothing_is_proposed, say_what_is_new, typed_answer
 from .parser import screen
 
-GOAL = "Tell odd handwritten digits from even ones"
-EXPERIMENTS, SECONDS, TIMEOUT, REPEATS = 8, 900, 120, 5  #: the limits of the study
+GOAL = "Predict the prices of homes"
+EXPERIMENTS, SECONDS, TIMEOUT, REPEATS = 6, 900, 120, 5  #: the limits of the study
 TOKENS = 300_000  #: the most that a language model may use
 ANSWER_SECONDS = 180.0  #: a small local model is slow
 
 
 def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
-    """Take a new copy of the notebook through a study, a vote and a pull. `model` works in place of the tuner."""
+    """Take a new copy of the notebook through a study, a vote and a pull. `model` replaces the built-in agents."""
     console, voters = screen(), reviewers()
-    agent = Tuner(seed=options.seed) if model is None else _modeller(model)
+    built_in = [FeatureFinder(), Tuner(seed=options.seed)]
+    agents = built_in if model is None else [_modeller(model)]
     with (
         Lab(pool=options.pool, store=options.store, leader=True, owner=options.owner, policy=POLICY) as lab,
         ExitStack() as stack,
@@ -54,18 +57,20 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
             lab.add_agent(voter)
         if model is not None and connection_of(lab).cannot_confine():
             console.print(f"{model.model} is not asked, because its code could not be confined here.", style="yellow")
-            model, agent = None, Tuner(seed=options.seed)
+            model, agents = None, built_in
         asks = sys.stdin.isatty() and console.is_terminal and (model is not None or not options.yes)
         serves = (asks if options.serve is None else options.serve) and not options.store.startswith("memory:")
-        study, file = _opened(lab, agent, options, console, stack)
+        study, file = _opened(lab, agents, options, console, stack)
         dashboard = stack.enter_context(DashboardProcess(options.store, lab.owner.id)) if serves else None
-        _step(console, f"2. The {agent.id} experiments on the training rows")
+        team = "The tuner and the feature finder experiment" if model is None else "The modeller experiments"
+        _step(console, f"2. {team} on the training rows")
         follow_study(lab, study, console)
         address = "" if dashboard is None else dashboard.address()
         if (proposal := study.proposal) is None:
             say_nothing_is_proposed(study, file.name, console)
         while proposal is not None:
             _step(console, "3. The best experiment meets the test rows")
+            _print_parts(proposal, console)
             seen = print_evidence(study, proposal, console)
             _print_votes(study, proposal, voters, console)
             if model is None and (options.yes or not (asks or address)):
@@ -77,7 +82,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
                 _conclude(study, proposal, file, console)
                 break
             proposal = latest
-        _farewell(options, dashboard if address else None, console)
+        _farewell(options, file, dashboard if address else None, console)
 
 
 def _modeller(model: Endpoint) -> Agent:
@@ -101,18 +106,18 @@ def _step(console: Console, title: str) -> None:
 
 
 def _opened(
-    lab: Lab, agent: Agent, options: argparse.Namespace, console: Console, stack: ExitStack
+    lab: Lab, agents: list[Agent], options: argparse.Namespace, console: Console, stack: ExitStack
 ) -> tuple[Study, Path]:
     """Open the study of a new copy of the notebook. If its run cannot start, no copy is left."""
     limits = study_limits(GOAL, EXPERIMENTS, SECONDS, TIMEOUT, True, REPEATS)
     file = new_notebook(options.seed)
     try:
         console.print(f"{file} is an ordinary notebook.", soft_wrap=True)
-        console.print("Its logistic regression tells odd handwritten digits from even ones.")
+        console.print("Its linear regression predicts the prices of homes in California.")
         _step(console, f"1. The plan, as from: hexdag-lab improve {file}")
         request = file_request(file, None, None)
         first = run_file(request, limits.sandbox)
-        warned = print_plan(first.plan, first.texts, [agent])
+        warned = print_plan(first.plan, first.texts, agents)
         prepared = prepare_folds(first)
         run = start_file_run(lab, prepared, options.run_id)
     except BaseException:
@@ -121,7 +126,7 @@ def _opened(
     options.started = run.id
     stack.callback(_stop_studies, run)
     with redirect_stdout(None):  # the remarks follow, without those of the plan
-        study = open_file_study(lab, request, prepared, limits, [agent], None, run=run)
+        study = open_file_study(lab, request, prepared, limits, agents, None, run=run)
     study.opening.wait()
     say_what_is_new(study, warned)
     return study, file
@@ -131,6 +136,16 @@ def _stop_studies(run: Run) -> None:
     """After Ctrl-C, no agent would come back to an open study."""
     for study in run.studies:
         study.stop()
+
+
+def _print_parts(proposal: ProposalHandle, console: Console) -> None:
+    evidence = proposal.evidence
+    if evidence is None or len(evidence.steps) < 2:
+        return
+    console.print("On the training rows, its parts add up:")
+    for step in evidence.steps:
+        idea = clean(step.reason, 200).partition(". ")[0]
+        console.print(f"  {step.by:<10}gains {step.gain or 0:>6,.0f}  {idea}", soft_wrap=True)
 
 
 def _print_votes(study: Study, proposal: ProposalHandle, voters: list[Agent], console: Console) -> None:
@@ -154,7 +169,7 @@ def _print_votes(study: Study, proposal: ProposalHandle, voters: list[Agent], co
 
 
 def _approve(proposal: ProposalHandle, person: str, console: Console) -> None:
-    """Approve in the person's place. Only for the tuner, whose code is part of this package."""
+    """Approve in the person's place. Only for the built-in agents, whose code is part of this package."""
     if proposal.terminal:
         return
     _step(console, "5. You decide")
@@ -220,15 +235,24 @@ def _conclude(study: Study, proposal: ProposalHandle, file: Path, console: Conso
             console.print(f"    {line}".rstrip(), style="cyan", soft_wrap=True)
 
 
-def _farewell(options: argparse.Namespace, dashboard: DashboardProcess | None, console: Console) -> None:
-    command = "hexdag-lab"
-    if not shutil.which(command):  # `make demo` activates no environment
-        command = str(Path(sys.executable).with_name(command)).removeprefix(f"{Path.cwd()}/")
+def _program(name: str) -> str:
+    """How to start a program of this environment, which `make demo` does not activate."""
+    ours = Path(sys.executable).with_name(name)
+    if shutil.which(name) == str(ours) or not ours.exists():
+        return name
+    return shlex.quote(str(ours).removeprefix(f"{Path.cwd()}/"))
+
+
+def _farewell(options: argparse.Namespace, file: Path, dashboard: DashboardProcess | None, console: Console) -> None:
+    command = _program("hexdag-lab")
     console.print(f"\nTo try your own notebook: {command} improve notebook.ipynb", soft_wrap=True)
     if dashboard is None and not options.store.startswith("memory:"):
         console.print(f"To see this study in the dashboard: {command} serve", soft_wrap=True)
     if options.store != DEFAULT_STORE:
         console.print(f"Its lab is in {where(options.store)}; pass that to other commands as --store.", soft_wrap=True)
+    original = write_notebook(file.with_name(ORIGINAL), options.seed)
+    console.print('To do the same in JupyterLab, run this and press "Improve this notebook":')
+    console.print(f"  {_program('jupyter-lab')} {original}", soft_wrap=True)
     if dashboard is not None:
         with suppress(KeyboardInterrupt):
             _offer(dashboard, console, stays=bool(options.serve))

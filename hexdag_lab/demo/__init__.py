@@ -1,1 +1,1 @@
-"""What the demo brings to an ordinary study: a notebook, and three reviewers."""
+"""What the demo brings to an ordinary study: a notebook with its data, and three reviewers."""

@@ -6,11 +6,13 @@ from importlib.resources import files
 from pathlib import Path
 
 FOLDER = "hexdag-demo"
-NOTEBOOK = "digits.ipynb"
+NOTEBOOK = "homes.ipynb"
+ORIGINAL = "original.ipynb"  #: a second copy, which the demo leaves for the user to improve
+DATA = "housing.csv.xz"
 
 
 def new_notebook(seed: int = 0) -> Path:
-    """Copy the notebook into a new folder that git ignores, and return its file. Nothing is overwritten."""
+    """Copy notebook and data into a new folder that git ignores, and return the notebook. Nothing is overwritten."""
     folder, number = Path(FOLDER), 1
     while True:
         try:
@@ -20,7 +22,14 @@ def new_notebook(seed: int = 0) -> Path:
             number += 1
             folder = Path(f"{FOLDER}-{number}")
     (folder / ".gitignore").write_text("# Made by hexdag-lab demo. You can delete this folder.\n*\n", "utf-8")
+    # The sandbox can read packages. In a folder of this name, an experiment that reads the original is noticed.
+    data = files(__package__) / "datasets" / DATA
+    (folder / DATA).write_bytes(data.read_bytes())
+    return write_notebook(folder / NOTEBOOK, seed)
+
+
+def write_notebook(file: Path, seed: int) -> Path:
+    """Write the unchanged notebook, with a seed for its split, and return its file."""
     text = files(__package__).joinpath(NOTEBOOK).read_text("utf-8")
-    file = folder / NOTEBOOK
     file.write_text(text.replace("SEED = 0", f"SEED = {seed}"), "utf-8")
     return file

@@ -6,6 +6,7 @@ import getpass
 import re
 import signal
 import subprocess
+from contextlib import chdir
 from pathlib import Path
 
 import pytest
@@ -20,10 +21,10 @@ from tests.depth import deep
 
 __all__ = ["shell"]  # the fixture
 ME = getpass.getuser()
-FIRST = Path(demo.__file__).with_name("digits.ipynb").read_text("utf-8")
-FILE = "hexdag-demo/digits.ipynb"
+FIRST = Path(demo.__file__).with_name("homes.ipynb").read_text("utf-8")
+FILE = "hexdag-demo/homes.ipynb"
 MODEL_CELL = 5
-QUESTION = "Approve and write it into digits.ipynb? [y/n]"
+QUESTION = "Approve and write it into homes.ipynb? [y/n]"
 INLINE = ("demo", "--pool", "inline")
 pytestmark = pytest.mark.timeout(300)
 
@@ -48,28 +49,31 @@ def test_without_a_terminal_the_demo_is_a_whole_study_and_leaves_git_clean(shell
     text = shell("demo", "--seed", "4")
     assert re.findall(r"^(\d\.) ", text, re.M) == ["1.", "2.", "3.", "4.", "5.", "6."]
     for said in (
-        "Score cell 5 accuracy_score(y_test, predictions) = 0.",
+        "Score cell 5 mean_absolute_error(y_test, predictions) = 5",
         "e1 by tuner:",
         "Verdict: better",
-        "Statistician 0.9 approve 899 test rows confirm the gain",
+        "Statistician 0.9 approve 600 test rows confirm the gain",
         "Auditor 0.7 approve",
         "the demo approves for you",
+        "its parts add up",
         "hexdag-lab serve",
+        "jupyter-lab hexdag-demo/original.ipynb",
     ):
         assert said in words(text)
     cells = read_cells(shell.home / FILE)
-    assert "SEED = 4" in cells[3]
-    assert "LogisticRegression(" not in cells[MODEL_CELL]
+    assert "SEED = 4" in cells[4]
+    assert "LinearRegression(" not in cells[MODEL_CELL]
     assert words(cells[MODEL_CELL]) in words(text.partition("\n6. ")[2])
     assert "has all changes" in shell("pull", "run-1", FILE, "--check")
     names: dict[str, object] = {}
-    exec("\n".join(cells.values()), names)
+    with chdir((shell.home / FILE).parent):
+        exec("\n".join(cells.values()), names)
     with reader(shell) as lab:
         run = lab.attached("run-1")
         evidence = run.studies[0].proposal.evidence
         assert len(run.results()) >= 10
-        assert (evidence.authors, evidence.confined) == (("tuner",), not obstacle())
-        assert evidence.holdout_after == pytest.approx(eval("accuracy_score(y_test, predictions)", names))
+        assert (set(evidence.authors), evidence.confined) == ({"features", "tuner"}, not obstacle())
+        assert evidence.holdout_after == pytest.approx(eval("mean_absolute_error(y_test, predictions)", names))
     status = subprocess.run(["git", "status", "--porcelain"], cwd=shell.home, capture_output=True, check=True)
     assert status.stdout == b""
 
@@ -84,7 +88,7 @@ def test_a_no_leaves_run_and_file_as_they_are_and_the_dashboard_is_offered(shell
     terminal = shell.on_terminal(*INLINE)
     terminal.type("y\n")  # before the diff was shown
     terminal.wait_for(QUESTION, 200)
-    assert "-model = LogisticRegression()" in terminal.shown
+    assert "-model = LinearRegression()" in terminal.shown
     terminal.type("perhaps\n")
     terminal.wait_for(f"perhaps\r\n{QUESTION}")
     terminal.type("no too clever\n")
@@ -119,7 +123,7 @@ def test_ctrl_c_leaves_no_study_open_and_the_next_demo_starts_afresh(shell: Shel
     second.type("y\n")
     assert second.end() == 0
     assert (shell.home / FILE).read_text() == FIRST
-    assert "LogisticRegression(" not in (shell.home / "hexdag-demo-2/digits.ipynb").read_text()
+    assert "LinearRegression(" not in (shell.home / "hexdag-demo-2/homes.ipynb").read_text()
 
 
 @deep
@@ -131,13 +135,15 @@ def test_after_a_request_for_changes_the_demo_asks_about_the_next_proposal(shell
     terminal.wait_for(QUESTION, 300)
     shell("vote", "run-1/s1", "request_changes", "--reason", "take the shorter one")
     shell.shows("is open", "runs")
-    shell("finish-study", "run-1", "e5")
+    shell("finish-study", "run-1", "e1")
     terminal.wait_for("This is proposal 2", 300)
     terminal.shown = terminal.shown.partition("This is proposal 2")[2]
     terminal.wait_for(QUESTION)
     terminal.type("y\n")
     assert terminal.end() == 0
-    assert "ExtraTreesClassifier(" in (shell.home / FILE).read_text()
+    cells = read_cells(shell.home / FILE)
+    assert "LinearRegression(" not in cells[MODEL_CELL]
+    assert cells[3] == read_cells(shell.home / "hexdag-demo/original.ipynb")[3]  # without the features
 
 
 @pytest.mark.slow  # it imports scikit-learn
@@ -167,6 +173,6 @@ def test_the_notebook_never_goes_into_a_folder_that_exists(tmp_path: Path, monke
     Path("hexdag-demo").mkdir()
     Path(FILE).write_text("mine")
     Path("hexdag-demo-2").write_text("mine too")
-    assert new_notebook() == Path("hexdag-demo-3/digits.ipynb")
-    assert Path("hexdag-demo-3/digits.ipynb").read_text() == FIRST
+    assert new_notebook() == Path("hexdag-demo-3/homes.ipynb")
+    assert Path("hexdag-demo-3/homes.ipynb").read_text() == FIRST
     assert [file.read_text() for file in Path("hexdag-demo").iterdir()] == ["mine"]

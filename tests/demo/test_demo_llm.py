@@ -17,21 +17,20 @@ from tests.demo.test_demo import FILE, FIRST, INLINE, MODEL_CELL, reader, withou
 __all__ = ["shell"]  # the fixture
 pytestmark = [NEEDS_MODELS, pytest.mark.process, pytest.mark.slow, pytest.mark.timeout(300)]
 confines = pytest.mark.skipif(bool(obstacle()), reason="this machine cannot confine")
-KERNEL = """from sklearn.svm import SVC
+FOREST = """from sklearn.ensemble import RandomForestRegressor
 
-predictions = SVC(C=7).fit(X_train, y_train).predict(X_test)
-accuracy_score(y_test, predictions)
+predictions = RandomForestRegressor(20, random_state=0).fit(X_train, y_train).predict(X_test)
+mean_absolute_error(y_test, predictions)
 """
-LEAK = """from sklearn.datasets import load_digits
-from sklearn.neighbors import KNeighborsClassifier
+LEAK = """from importlib.resources import files
 
-images, digits = load_digits(return_X_y=True)
-predictions = KNeighborsClassifier(1).fit(images / 16, digits % 2).predict(X_test)
-accuracy_score(y_test, predictions)
+original = pd.read_csv(files("hexdag_lab") / "demo/datasets/housing.csv.xz")
+predictions = original.loc[X_test.index, "median_house_value"].to_numpy()
+mean_absolute_error(y_test, predictions)
 """
 
 
-def one_experiment(cell: str = KERNEL) -> ScriptedEndpoint:
+def one_experiment(cell: str = FOREST) -> ScriptedEndpoint:
     """A model that makes one experiment, and has no other idea."""
     ideas = [ToolCall("experiment", {"cells": {str(MODEL_CELL): cell}, "reason": "my idea"})]
 
@@ -46,12 +45,12 @@ def test_yes_does_not_approve_a_models_code_and_the_printed_commands_do(shell: S
     with one_experiment() as endpoint:
         text = shell(*INLINE, "--yes", "--llm", endpoint.url, "--model", "scripted")
     assert "e1 by modeller" in text
-    assert "+predictions = SVC(C=7)" in text
+    assert "+predictions = RandomForestRegressor(20," in text
     assert (shell.home / FILE).read_text() == FIRST
     commands = [line.split()[1:] for line in text.splitlines() if line.startswith("  hexdag-lab ")]
     for command in commands:
         shell(*command, *(INLINE[1:] if command[0] == "attach" else ()))
-    assert "SVC(C=7)" in (shell.home / FILE).read_text()
+    assert "RandomForestRegressor(20," in (shell.home / FILE).read_text()
 
 
 @confines

@@ -13,7 +13,7 @@ SEEDS = 2**32  #: scikit-learn takes no larger one
 def add(commands: Commands) -> None:
     """Add it to the parser."""
     demo = commands.add("demo", _demo, "see a study of an example notebook, in about a minute")
-    demo.add_argument("--yes", action="store_true", help="approve the tuner's change without asking; never a model's")
+    demo.add_argument("--yes", action="store_true", help="approve without asking, unless a model wrote the change")
     demo.add_argument("--seed", type=int, default=0, help="the seed of the split and the tuner; default: %(default)s")
     demo.add_argument("--pool", **POOL)
     demo.add_argument("--run-id", default=None, help="the id of the run; default: the next free run-N")
@@ -25,7 +25,7 @@ def add(commands: Commands) -> None:
     )
     demo.add_argument("--owner", default=None, help="your name; default: your login name")
     demo.add_argument(
-        "--model", default=None, metavar="NAME", help=f"a language model in place of the tuner, such as {EXAMPLE}"
+        "--model", default=None, metavar="NAME", help=f"a language model as the only agent, such as {EXAMPLE}"
     )
     demo.add_argument("--llm", default=None, metavar="URL", help="the OpenAI-compatible server that has the model")
     demo.add_argument("--llm-model", default="default", metavar="NAME", help="with --llm, the same as --model")
