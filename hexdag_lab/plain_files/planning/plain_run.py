@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import os
+import platform
 import re
 import sys
 import time
@@ -33,6 +34,7 @@ from ..tracing.instrument import instrument_statement
 from ..tracing.own_modules import module_finder
 from ..tracing.watching import watcher
 from .file_accesses import FileRecorder
+from .kernels import other_environment
 from .recording import Recorder
 from .statement_facts import StatementFacts, observing
 
@@ -74,13 +76,14 @@ class PlainRun:
         snapshots: Likewise.
     """
 
-    def __init__(self, file: PlainFile, names: Names, copy: PrivateCopy) -> None:
+    def __init__(self, file: PlainFile, path: Path, names: Names, copy: PrivateCopy) -> None:
         self.file = file
         self.copy = copy
         self.statements = file.statements()
         self.facts = [StatementFacts() for _ in self.statements]
         self.failed: dict[int, StatementFailure] = {}
         self.snapshots: dict[int, SplitSnapshot] = {}
+        self._path = path
         self._names = names | {hooks.NAME: hooks}
         self._files = FileRecorder(copy)
         self._recorder = Recorder(copy.root, self._take_snapshot, self.writer_of)
@@ -211,7 +214,15 @@ class PlainRun:
 
     def failed_cell(self, index: int) -> FailedCell:
         """Return the error that refuses a file because a statement has failed."""
-        return FailedCell(self.refusal(index), self.failed[index].printed)
+        failure = self.failed[index]
+        refused = self.refusal(index)
+        fails_anywhere = refused.rule != "cell-fails" or isinstance(failure.error, FileNotFoundError | EOFError)
+        if not fails_anywhere and (other := other_environment(self._path)):
+            here = f"Python {platform.python_version()} in {sys.prefix}"
+            text = f"{refused.message}. The notebook was saved with {other}, but this is {here}"
+            fix = f"install hexdag-lab in the notebook's environment and start it there; or {refused.fix}"
+            refused = Refused(text, rule=refused.rule, fix=fix)
+        return FailedCell(refused, failure.printed)
 
     def refusal(self, index: int) -> Refused:
         """Return why a failed statement stops the study, with the fix."""

@@ -66,7 +66,7 @@ def run_first(send: Sender, copy: PrivateCopy, request: FileRequest) -> None:
     names: Names = {} if is_notebook(path) else {"__file__": path}
     sys.argv[:] = [path, *request.args]
     sys.path.insert(0, str(Path(path).parent))
-    run = PlainRun(request.file, names, copy)
+    run = PlainRun(request.file, Path(path), names, copy)
     run.run(lambda done, total, now: send(CellProgress(done, total, now)))
     send(Planner(request, run).draft())
 
