@@ -7,6 +7,8 @@ import os
 import re
 import subprocess
 import sys
+import tomllib
+from importlib.metadata import distributions
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -22,6 +24,7 @@ ROOT = Path(__file__).parents[1]
 BIN = Path(sys.executable).parent
 PYTHON = getattr(sys, "_base_executable", sys.executable)
 MINORS = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text("utf-8"))
+OLDEST = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["dependency-groups"]["oldest"]
 #: a notebook with the usual imports, a data frame and a plot
 HABITS = [
     "%matplotlib inline\nimport matplotlib.pyplot as plt\nimport pandas as pd\n"
@@ -107,15 +110,39 @@ def check_dashboard(programs: Path, home: Path) -> None:
             server.kill()
 
 
+def find_python(minor: str) -> str:
+    """A Python of this machine; "" if it has none of that version."""
+    search = subprocess.run(["sh", ROOT / ".ci/python", minor], capture_output=True, text=True, check=False)
+    return search.stdout.strip()
+
+
+def pins_of(programs: Path) -> set[str]:
+    (packages,) = programs.parent.glob("lib/python*/site-packages")
+    return {f"{package.name.lower()}=={package.version}" for package in distributions(path=[str(packages)])}
+
+
+def check_extension(programs: Path, home: Path) -> None:
+    command = [programs / "jupyter-labextension", "list"]
+    listing = subprocess.run(command, cwd=home, capture_output=True, text=True, check=True)
+    assert re.search(r"hexdag-lab v\S+ \S*enabled\S* \S*OK", listing.stdout + listing.stderr)
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("source", ["wheel", pytest.param("clone", marks=deep)])
 def test_a_plain_installation_runs_the_demo_and_its_dashboard(source: str, wheel: Path, tmp_path: Path) -> None:
+    """The wheel goes beside the oldest libraries, which only the oldest Python has. The clone gets the newest."""
     wanted = {"wheel": str(wheel), "clone": f"hexdag-lab @ git+file://{ROOT}"}[source]
-    programs = environment(tmp_path / "environment", (wanted,))
+    if source == "wheel" and (python := find_python(MINORS[0])):
+        programs = environment(tmp_path / "environment", tuple(OLDEST), (wanted,), python=python)
+        assert set(OLDEST) <= pins_of(programs)
+    else:
+        programs = environment(tmp_path / "environment", (wanted,))
     home = tmp_path / "home"
     home.mkdir()
+    check_extension(programs, home)
     text = output_of(programs, home, "demo", "--yes", "--pool", either("inline", "dask"))
+    assert set(re.findall(r"e\d+ by (\w+): [\d,]+, gains", text)) == {"features", "tuner"}
     assert "The change is pulled into your file" in text
     assert "fails in" not in text
     check_dashboard(programs, home)
@@ -128,10 +155,10 @@ def test_a_plain_installation_runs_the_demo_and_its_dashboard(source: str, wheel
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("minor", MINORS)
 def test_a_plain_installation_improves_a_notebook_on_each_python(minor: str, wheel: Path, tmp_path: Path) -> None:
-    search = subprocess.run(["sh", ROOT / ".ci/python", minor], capture_output=True, text=True, check=False)
-    if search.returncode:
+    python = find_python(minor)
+    if not python:
         pytest.skip(f"this machine has no Python {minor}")
-    programs = environment(tmp_path / "environment", (str(wheel),), python=search.stdout.strip())
+    programs = environment(tmp_path / "environment", (str(wheel),), python=python)
     home = tmp_path / "home"
     home.mkdir()
     assert "improve" in output_of(programs, home, "--help")

@@ -10,9 +10,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
-from pandas.tseries.api import guess_datetime_format
 
 from .recipe import FRAME, Feature, quote
+
+try:
+    from pandas.tseries.api import guess_datetime_format
+except ImportError:  # it is public from pandas 2.2
+    from pandas._libs.tslibs.parsing import guess_datetime_format
 
 MAX_PAIRED = 12  #: numeric columns that are combined with each other
 MAX_DATES = 4

@@ -51,7 +51,7 @@ class LibraryScorer(NamedTuple):
     @property
     def name(self) -> str:
         """What the plan and the evidence call it."""
-        return self.units.label(self.metric)
+        return self.units.label(self.metric, self.keywords)
 
     @property
     def best(self) -> Direction:

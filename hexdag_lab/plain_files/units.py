@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+from collections.abc import Mapping
 from functools import lru_cache
 from math import sqrt
 from typing import NamedTuple
@@ -25,9 +26,10 @@ class Units(NamedTuple):
             return sqrt(value)
         return 100 * value if self.is_percent else value
 
-    def label(self, metric: str) -> str:
+    def label(self, metric: str, keywords: Mapping[str, object]) -> str:
         """Return the name of the score: "root_mean_squared_error"."""
-        return f"root_{metric}" if self.is_root else metric
+        is_root = self.is_root or not keywords.get("squared", True)  # as scikit-learn took it before 1.6
+        return f"root_{metric}" if is_root else metric
 
     def wrap(self, call: str) -> str:
         """Return the text of a metric's call with the conversion."""

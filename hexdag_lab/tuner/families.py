@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from importlib.metadata import distributions
 from typing import Literal, NamedTuple
 
 KnobValue = int | float | str | None
@@ -94,6 +95,8 @@ def _written(low: float, high: float, default: KnobValue) -> Knob:
     return Knob(low, high, default, only_if_written=True)
 
 
+#: Before 1.6, extra trees refuse missing values, and boosting does not recognise categories by itself.
+_IS_OLD_SKLEARN = any(package.version.startswith(("1.4.", "1.5.")) for package in distributions(name="scikit-learn"))
 _LINEAR = "coef_ intercept_ decision_function"
 _TREES = "predict_proba feature_importances_ random_state"
 _FOREST = {
@@ -118,7 +121,7 @@ BOOSTING = Family(
         _SMALL_TREES,
     ),
     offers="predict_proba decision_function staged_predict random_state class_weight",
-    takes_missing=True, takes_sparse=False, takes_categories=True,
+    takes_missing=True, takes_sparse=False, takes_categories=not _IS_OLD_SKLEARN,
 )  # fmt: skip
 FOREST = Family(
     "a random forest", "sklearn.ensemble", "RandomForestClassifier", "RandomForestRegressor", _FOREST,
@@ -130,6 +133,7 @@ EXTRA_TREES = FOREST._replace(
     classifier="ExtraTreesClassifier",
     regressor="ExtraTreesRegressor",
     offers=f"{_TREES} estimators_ class_weight",
+    takes_missing=not _IS_OLD_SKLEARN,
 )
 CLASSIC_BOOSTING = Family(
     "gradient boosting", "sklearn.ensemble", "GradientBoostingClassifier", "GradientBoostingRegressor",

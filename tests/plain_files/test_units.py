@@ -64,3 +64,7 @@ def test_plan_and_verdict_have_the_root_that_the_file_computes(tmp_path):
         study.run.pull(script)
         assert proposal.evidence.holdout_after == computed()
         assert proposal.title == "Replace LinearRegression with SVR in train.py"
+
+
+def test_an_error_that_is_not_squared_is_named_as_a_root():
+    assert Units().label("mean_squared_error", {"squared": False}) == "root_mean_squared_error"

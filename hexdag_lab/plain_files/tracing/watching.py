@@ -58,7 +58,7 @@ class MetricCall(NamedTuple):
     @property
     def label(self) -> str:
         """The name of the score that the file makes of it."""
-        return self.units.label(self.metric)
+        return self.units.label(self.metric, self.keywords)
 
     @property
     def score(self) -> float:

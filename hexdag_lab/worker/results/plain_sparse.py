@@ -17,8 +17,13 @@ def parts(matrix: Any, place: Steps) -> tuple[Any, ...] | None:
     name = type(matrix).__name__
     if name not in _CLASSES or type(matrix) is not _class(name):
         return None
-    positions = matrix.coords if matrix.format == "coo" else (matrix.indices, matrix.indptr)
-    return "sparse", name, tuple(map(int, matrix.shape)), matrix.data, *positions
+    return "sparse", name, tuple(map(int, matrix.shape)), matrix.data, *_positions(matrix)
+
+
+def _positions(matrix: Any) -> tuple[Any, ...]:
+    if matrix.format != "coo":
+        return matrix.indices, matrix.indptr
+    return getattr(matrix, "coords", None) or (matrix.row, matrix.col)  # scipy 1.12 has no `coords`
 
 
 def _class(name: str) -> Any:
@@ -35,8 +40,10 @@ def _matrix(name: str, shape: Any, data: Any, *positions: Any) -> Any:
     wide = positions[0].dtype == np.int64  # a constructor may narrow them
     if name.startswith("coo"):
         matrix = _class(name)((data, positions), shape=shape)
-        if wide:
+        if wide and hasattr(matrix, "coords"):
             matrix.coords = tuple(axis.astype(np.int64, copy=False) for axis in matrix.coords)
+        elif wide:
+            matrix.row, matrix.col = (axis.astype(np.int64, copy=False) for axis in _positions(matrix))
         return matrix
     matrix = _class(name)((data, *positions), shape=shape)
     matrix.check_format(full_check=True)  # scipy's native code trusts the positions

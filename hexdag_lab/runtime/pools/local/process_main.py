@@ -164,7 +164,7 @@ def _import_rest(*, for_notebook: bool) -> None:
     for name in ("hexdag_lab.worker.dask.tasks", ".preload", "tornado.platform.asyncio"):
         import_module(name, __package__)
     import_module("fsspec.implementations.local")  # or a first task would import it beside the `Preloader`
-    with suppress(ImportError):  # not available on Windows
+    with suppress(ImportError):  # it is an extra
         import_module("uvloop")
     if for_notebook:
         import_module("hexdag_lab.worker.cell.shell")
