@@ -53,20 +53,20 @@ def overview(study: Study) -> dict[str, Any]:
     """Return a study's goal, limits and rules, and its best score."""
     state, terms = study.feed.state, study.terms
     record = study_of(state)
-    found: dict[str, Any] = {"study": study.id, "status": study.status}
-    found |= {"goal": terms.goal} if terms.goal else {}
-    found |= {
+    answer: dict[str, Any] = {"study": study.id, "status": study.status}
+    answer |= {"goal": terms.goal} if terms.goal else {}
+    answer |= {
         "objective": f"{'minimize' if terms.best == 'min' else 'maximize'} {terms.label}",
         "baseline": _rounded(terms.baseline.mean),
         "best": {"id": record.best, "score": _rounded(record.experiments[record.best].score)},
     }
-    found |= {f"baseline_{key}": value for key, value in _beside_the_score(study.baseline).items()}
-    found["control"] = control_text(record)
+    answer |= {f"baseline_{key}": value for key, value in _beside_the_score(study.baseline).items()}
+    answer["control"] = control_text(record)
     if (simplest := study.simplest) != record.best:
         size = {"lines": simplest.lines, "lines_of_best": study.best.lines, "seconds": round(simplest.seconds, 2)}
-        found["simplest"] = {"id": simplest.id, "score": _rounded(simplest.score), **size}
+        answer["simplest"] = {"id": simplest.id, "score": _rounded(simplest.score), **size}
     if not study.open:
-        return found
+        return answer
     count = "any number of" if terms.max_experiments is None else terms.experiments - record.used
     left = f"{count} experiments, {span(max(0.0, record.deadline - time.time()))}"
     rules = _node_rules(state.dag, terms) if terms.plan is None else file_rules(terms.plan, study.cells)
@@ -74,7 +74,7 @@ def overview(study: Study) -> dict[str, Any]:
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
     if terms.holdout:
         rules.append(f"The holdout {terms.holdout_label} is hidden until the end.")
-    return found | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)} | requests(record)
+    return answer | {"left": f"{left}; {span(terms.timeout)} for each", "rules": " ".join(rules)} | requests(record)
 
 
 def requests(study: StudyState) -> dict[str, Any]:
@@ -101,7 +101,7 @@ def notes(study: Study, count: int) -> dict[str, str]:
         return {}
     # One line each, so that no note can pose as somebody else's.
     lines = [f"{note.byline(study.id)}: {' '.join(note.text.split())}" for note in shown]
-    return {"notes": framed_lines("\n".join(lines), "notes", WHOLE) + _omitted(len(study.notes) - len(shown))}
+    return {"notes": framed_lines("\n".join(lines), "notes", WHOLE) + _more_hint(len(study.notes) - len(shown))}
 
 
 def history(study: Study) -> dict[str, Any]:
@@ -116,10 +116,10 @@ def history(study: Study) -> dict[str, Any]:
     notable = [experiment for experiment in tried if experiment.id in steps or experiment.record.flags]
     kept = notable[-(MAX_LISTED - LATEST) :]
     kept += [experiment for experiment in tried if experiment not in kept][len(kept) - MAX_LISTED :]
-    return {"tried": tried_text(sorted(kept, key=tried.index)) + _omitted(len(tried) - len(kept))}
+    return {"tried": tried_text(sorted(kept, key=tried.index)) + _more_hint(len(tried) - len(kept))}
 
 
-def _omitted(count: int) -> str:
+def _more_hint(count: int) -> str:
     return f"\n`experiments` lists {count:,} more" if count else ""
 
 
@@ -199,24 +199,24 @@ def _cell(value: Any) -> str:
 
 def summary(study: Study, experiment: Experiment) -> dict[str, Any]:
     """Return what has come of an experiment, in about 300 characters at most."""
-    found: dict[str, Any] = {"id": experiment.id}
+    answer: dict[str, Any] = {"id": experiment.id}
     if experiment.state is NodeState.RUNNING:
-        return found | {"state": "RUNNING"} | _last_prints(experiment, PRINTS)
+        return answer | {"state": "RUNNING"} | _last_prints(experiment, PRINTS)
     if experiment.error is None:
-        found |= {"score": _rounded(experiment.score), "gain": _rounded(experiment.gain, 4)}
-        found |= _beside_the_score(experiment)
-        found["best"] = study.best == experiment
+        answer |= {"score": _rounded(experiment.score), "gain": _rounded(experiment.gain, 4)}
+        answer |= _beside_the_score(experiment)
+        answer["best"] = study.best == experiment
     else:
-        found |= {"state": "FAILED", "error": error_text(experiment)}
+        answer |= {"state": "FAILED", "error": error_text(experiment)}
     if why := _why_excluded(study, experiment):
-        found["discarded"] = framed(why, experiment.id)
+        answer["discarded"] = framed(why, experiment.id)
     if experiment.same_as is not None:
-        return found | {"note": f"same as {experiment.same_as}"}
+        return answer | {"note": f"same as {experiment.same_as}"}
     if study.plan is None or experiment.error is not None:  # a file prints a score on shuffled labels
-        found |= _last_prints(experiment, PRINTS if experiment.error is None else PRINTS // 2)
+        answer |= _last_prints(experiment, PRINTS if experiment.error is None else PRINTS // 2)
     if count := len(figures_of(experiment)):
-        found["figures"] = count
-    return found
+        answer["figures"] = count
+    return answer
 
 
 def _last_prints(experiment: Experiment, most: int) -> dict[str, str]:
@@ -254,30 +254,30 @@ def error_text(experiment: Experiment) -> str:
 def details(study: Study, experiment: Experiment, shipping: Shipping) -> dict[str, Any]:
     """Return all about an experiment, with its figures as images."""
     record = experiment.record
-    found = {key: value for key, value in summary(study, experiment).items() if key not in ("output", "error")}
-    found |= {"by": record.by, "base": record.parent, "seconds": round(record.seconds, 1)}
+    answer = {key: value for key, value in summary(study, experiment).items() if key not in ("output", "error")}
+    answer |= {"by": record.by, "base": record.parent, "seconds": round(record.seconds, 1)}
     state = study.feed.state
     hidden = withheld_in(state, shipping).hidden
     if record.metrics:
-        found["metrics"] = _metrics(experiment)
+        answer["metrics"] = _metrics(experiment)
     texts = {
         "reason": record.reason,
         "error": f"{experiment.error or ''}\n{shortened(experiment.traceback)}",
         "diff": experiment_diff(state, experiment.id, earlier=stored_functions(shipping), hidden=hidden).text,
         "output": experiment.output,
     }
-    found |= {key: framed_lines(text, record.by, WHOLE) for key, text in texts.items() if text.strip()}
+    answer |= {key: framed_lines(text, record.by, WHOLE) for key, text in texts.items() if text.strip()}
     if experiment.flags:
-        found["flags"] = [framed_lines(reason, by, WHOLE) for by, reason in experiment.flags.items()]
-    return found | {"images": figures_of(experiment)}
+        answer["flags"] = [framed_lines(reason, by, WHOLE) for by, reason in experiment.flags.items()]
+    return answer | {"images": figures_of(experiment)}
 
 
 def figures_of(experiment: Experiment) -> list[str]:
     """Return the pictures that an experiment or a look has displayed or returned, as PNG files in base64."""
     displays = (item.get("data", {}) for _, item in experiment.displays() if not item.get("result"))
-    found = [data["image/png"] for data in displays if "image/png" in data]
+    pictures = [data["image/png"] for data in displays if "image/png" in data]
     look = experiment.record.look
-    return (list(pictures_in(experiment.preview(look))) if look else []) or found
+    return (list(pictures_in(experiment.preview(look))) if look else []) or pictures
 
 
 def tried_text(experiments: Iterable[Experiment]) -> str:

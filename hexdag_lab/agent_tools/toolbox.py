@@ -236,7 +236,8 @@ class Toolbox:
     def versions(self, run: str = "") -> dict[str, Any]:
         """The versions of a run's graph, the latest last: who made them, why, and by which proposal."""
         found = self._run(run)
-        proposals, told = found.feed.state.proposals, []
+        proposals = found.feed.state.proposals
+        told = []
         for version in found.versions:
             proposal = version.proposal or ""
             by = made_by(version.by, proposals.get(proposal))

@@ -107,7 +107,9 @@ def follow_to_the_end(lab: Lab, run: Run, study: Study, console: Console, *, vot
 def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], bool] = lambda: False) -> None:
     """Print each experiment when it ends, until the study has ended or `until` holds. Raises as `wait_for` does."""
     bar = progress_bar(console)
-    task, running, known = bar.add_task("", total=study.terms.max_experiments), list[str](), 0
+    task = bar.add_task("", total=study.terms.max_experiments)
+    running = list[str]()
+    known = 0
     told_control, told_idle = False, ""
     if study.state is not None and study.state.was_asked:  # only the answer is news
         known, told_control = study.state.tried_before, True

@@ -37,7 +37,8 @@ def checked_state(connection: Connection, run_id: str) -> RunState:
             if why is not None and why != rec.changed_file:
                 marks.append((name, rec.fence, rec.version, why))
     if state.version == 1 and plan_of(state) is not None:  # a pull compares by itself
-        rec, why = state.nodes[CELLS], changed_sources(state, connection.site)
+        rec = state.nodes[CELLS]
+        why = changed_sources(state, connection.site)
         if why != rec.changed_file:
             marks.append((CELLS, rec.fence, rec.version, why))
     if not marks:

@@ -11,9 +11,10 @@ from dataclasses import replace
 from itertools import pairwise, zip_longest
 from pathlib import Path
 
-from ..core.dag.cells import CELLS, cells_in, files_in, has_regions, is_notebook, is_run
+from ..core.dag.cells import CELLS, cells_in, files_in, is_notebook, is_run
 from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.syntax import lines_of
+from ..core.dag.forms import form_of
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import openings
 from ..core.runs.files import NO_FILES, Files, Site
@@ -26,7 +27,7 @@ _HARMLESS = re.compile(r"#.*|%matplotlib.*|(print|display)\([^()]*\)|\w+(\.shape
 
 def plan_of(state: RunState) -> FilePlan | None:
     """Return the plan of a file's run; None for other runs, and before its study."""
-    if not has_regions(state.dag.nodes.get(CELLS)):
+    if form_of(state.dag).defines_nodes:
         return None
     plans = (opening.opens.plan for opening in openings(state).values() if opening.opens)
     return next(filter(None, plans), None)

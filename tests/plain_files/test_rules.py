@@ -12,7 +12,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.slicing import leading_to, read_by
 from hexdag_lab.core.dag.regions import failing_place
 from hexdag_lab.core.machine.studies.file_checks import rows_to_settle
-from hexdag_lab.core.machine.studies.seeds import only_seeds
+from hexdag_lab.core.machine.studies.repeats import only_seeds
 from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document
 from hexdag_lab.plain_files.graph import graph
 from hexdag_lab.plain_files.improve import file_request

@@ -68,7 +68,7 @@ def _walk(trees: Iterable[ast.AST]) -> list[ast.AST]:
     return [node for tree in trees for node in ast.walk(tree)]
 
 
-def _called(node: ast.AST) -> str:
+def _callee_name(node: ast.AST) -> str:
     match node:
         case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name)):
             return name
@@ -93,7 +93,7 @@ def _new_columns(node: ast.AST) -> list[ast.expr]:
             return [node.value]
         case ast.Subscript(value=ast.Attribute(attr="c_")):
             return [node.slice]
-        case ast.Call() if _called(node) in _ADDS_COLUMNS:
+        case ast.Call() if _callee_name(node) in _ADDS_COLUMNS:
             return [*node.args, *(keyword.value for keyword in node.keywords)]
     return []
 
@@ -111,7 +111,7 @@ def _operands(node: ast.expr) -> list[ast.expr]:
             return node.elts
         case ast.Lambda():
             return [node.body]
-        case ast.Call() if _called(node) in ("list", "array", "asarray", "Series", "log1p", "sqrt"):
+        case ast.Call() if _callee_name(node) in ("list", "array", "asarray", "Series", "log1p", "sqrt"):
             return node.args[:1]
         case ast.Call(func=ast.Attribute(attr=method)) if method != "index":  # list.index is no table's
             return [node.func]
@@ -121,13 +121,13 @@ def _operands(node: ast.expr) -> list[ast.expr]:
 def _is_row_number(node: ast.expr) -> bool:
     if isinstance(node, ast.Attribute):
         return node.attr == "index"
-    if _called(node) not in ("range", "arange"):
+    if _callee_name(node) not in ("range", "arange"):
         return False
-    return any(_called(part) == "len" or getattr(part, "attr", "") == "shape" for part in ast.walk(node))
+    return any(_callee_name(part) == "len" or getattr(part, "attr", "") == "shape" for part in ast.walk(node))
 
 
 def _is_lag(node: ast.expr) -> bool:
-    if not isinstance(node, ast.Call) or _called(node) not in _LAGS:
+    if not isinstance(node, ast.Call) or _callee_name(node) not in _LAGS:
         return False
     return all(keyword.arg != "axis" for keyword in node.keywords)
 
@@ -143,7 +143,7 @@ def _constants(nodes: list[ast.AST]) -> set[str]:
 
 def _options_read(nodes: list[ast.AST], constants: set[str]) -> set[str]:
     # An option that is only printed has no effect, and a model without randomness needs no seed.
-    ignored = set(_walk(node for node in nodes if _called(node) == "print" or _is_seed(node)))
+    ignored = set(_walk(node for node in nodes if _callee_name(node) == "print" or _is_seed(node)))
     ignored |= {node.func for node in nodes if isinstance(node, ast.Call)}
     return {_option_name(node, constants) for node in nodes if node not in ignored} - {""}
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple, Protocol
 
@@ -125,16 +125,33 @@ _WITHOUT_OPTION = {
 }
 
 
-def explain_denials(denials: Iterable[Denial], sandbox: Sandbox | None) -> str:
+def explain_denials(denials: Collection[Denial], sandbox: Sandbox | None) -> str:
     """Say what was denied, and which sandbox and flags allow it, in lower case and without a full stop.
 
-    Returns "" if nothing was denied. `sandbox` is the present one, which the advice extends."""
+    Returns "" if nothing was denied."""
+    if not denials:
+        return ""
+    fix = fix_for_denials(denials, sandbox, allow="the owner can allow")
+    return "; ".join(filter(None, [describe_denials(denials), fix]))
+
+
+def describe_denials(denials: Iterable[Denial]) -> str:
+    """Say what was denied."""
+    names = _names_by_kind(denials)
+    return f"the sandbox denied {' and '.join(_denied(kind, names[kind]) for kind in names)}"
+
+
+def _names_by_kind(denials: Iterable[Denial]) -> dict[str, list[str]]:
     names: dict[str, list[str]] = {}
     for denial in dict.fromkeys(denials):
         names.setdefault(denial.kind, []).extend([denial.name] if denial.name else [])
-    if not names:
-        return ""
-    parts = [f"the sandbox denied {' and '.join(_denied(kind, names[kind]) for kind in names)}"]
+    return names
+
+
+def fix_for_denials(denials: Iterable[Denial], sandbox: Sandbox | None, *, allow: str = "allow") -> str:
+    """Say how to extend the present `sandbox`, or what to do instead. `allow` begins that advice."""
+    names = _names_by_kind(denials)
+    parts = []
     present = sandbox or Sandbox()
     wider = Sandbox(
         read=(*present.read, *names.get("file", ())),
@@ -146,7 +163,7 @@ def explain_denials(denials: Iterable[Denial], sandbox: Sandbox | None) -> str:
     )
     if wider != present:
         arguments, flags = zip(*_options(wider), strict=True)
-        parts.append(f"the owner can allow that with hx.Sandbox({', '.join(arguments)}), or {' '.join(flags)}")
+        parts.append(f"{allow} that with hx.Sandbox({', '.join(arguments)}), or {' '.join(flags)}")
     parts += [_WITHOUT_OPTION[kind] for kind in names if kind in _WITHOUT_OPTION]
     return "; ".join(parts)
 

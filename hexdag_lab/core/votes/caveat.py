@@ -8,6 +8,7 @@ from typing import Literal
 from ..base.codec import record
 
 CaveatKind = Literal["note", "pause", "doubt", "exposure", "leak"]
+CaveatTopic = Literal["duplicates", "short_holdout"]
 
 
 @record
@@ -19,11 +20,13 @@ class Caveat:
             does an "exposure" of the score or its labels to changed code. A "leak" makes the verdict "unchecked".
         text: What is the case.
         fix: What to do about it; may be empty.
+        topic: What it is about, if a check of the proposal comes back to it.
     """
 
     kind: CaveatKind
     text: str
     fix: str = ""
+    topic: CaveatTopic | None = None
 
     def __str__(self) -> str:
         if not self.fix:

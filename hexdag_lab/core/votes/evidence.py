@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import asdict
+from dataclasses import asdict, field
 from typing import Any, Literal
 
 from ..base.codec import record
@@ -12,17 +12,18 @@ from ..base.safe_text import safe_line
 from ..base.wording import listed, span
 from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
+from .caveat import Caveat, caveats_of
 from .digits import (
     margin_of,
-    rounded_as_printed,
     rounded_gain,
     rounded_interval,
     rounded_pair,
     rounded_score,
     rounded_share,
 )
+from .evidence_style import STYLES, EvidenceStyle
 from .study import UNCONFINED, StudyNote, better
-from .subject import TEST_ROWS
+from .subject import SubjectKind
 
 HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
@@ -120,6 +121,9 @@ class Evidence:
         is_ordered: Whether the holdout is a later period, so that the verdict is about that period.
         is_cross_validated: Whether the holdout is one of the folds of a file's cross-validation.
         notes: The study's notes, and the flags on the steps and on experiments with a better score.
+        subject: "graph" or "file". None up to release 0.3.
+        caveats: The `cuts` as records.
+        holds_without_duplicates: Whether half of the gain remains without the test rows that repeat a training row.
     """
 
     study: str
@@ -161,6 +165,10 @@ class Evidence:
     is_ordered: bool = False
     is_cross_validated: bool = False
     notes: tuple[StudyNote, ...] = ()
+    # `holdout` and `cuts` say the same in words, and an audit compares with records of 0.3, which have only those.
+    subject: SubjectKind | None = field(default=None, compare=False)
+    caveats: tuple[Caveat, ...] = field(default=(), compare=False)
+    holds_without_duplicates: bool = False
 
     @property
     def good(self) -> bool:
@@ -191,7 +199,30 @@ class Evidence:
         """Whether it is about an ordinary notebook or script.
 
         :meta private:"""
-        return self.holdout == TEST_ROWS
+        return self._kind == "file"
+
+    @property
+    def style(self) -> EvidenceStyle:
+        """How it speaks of its holdout.
+
+        :meta private:"""
+        return STYLES[self._kind]
+
+    @property
+    def _kind(self) -> SubjectKind:
+        if self.subject is None:  # release 0.3 marked a file only by this name
+            return "file" if self.holdout == "on the test rows" else "graph"
+        return self.subject
+
+    @property
+    def open_caveats(self) -> tuple[Caveat, ...]:
+        """The caveats that no check has settled, also in the evidence of earlier releases.
+
+        :meta private:"""
+        caveats = self.caveats or caveats_of("doubt", self.cuts)
+        if self.holds_without_duplicates:
+            return tuple(caveat for caveat in caveats if caveat.topic != "duplicates")
+        return caveats
 
     @property
     def has_fresh_holdout(self) -> bool:
@@ -215,15 +246,13 @@ class Evidence:
         return f"newly used: {listed(self.new_columns, most=MAX_NEW_COLUMNS)}" if self.new_columns else ""
 
     def test_scores(self) -> tuple[str, str]:
-        """Return the holdout's scores as text. Those of a file have the digits of its plan, which has the first.
+        """Return the holdout's scores as text.
 
         :meta private:"""
         before, after = self.holdout_before, self.holdout_after
         if before is None or after is None:
             return "", ""
-        if self.is_of_file:
-            return rounded_as_printed(before), rounded_as_printed(after)
-        return rounded_pair(before, after, self.margin)
+        return self.style.round_scores(before, after, self.margin)
 
     def interval_sentence(self) -> str:
         """Return the interval in a sentence; "" if there is none.
@@ -261,8 +290,7 @@ class Evidence:
             yield f"The code is random, so each side was fitted {self.repeats} times afresh."
         if self.holdout and self.looks > 1:
             stricter = "" if self.interval is None else " and the interval is stricter"
-            seen = "the test rows were seen" if self.is_of_file else "the holdout was seen"
-            yield f"This is proposal {self.looks} of its study, so {seen}{stricter}."
+            yield f"This is proposal {self.looks} of its study, so {self.style.seen}{stricter}."
         if self.control in _CONTROL:
             yield _CONTROL[self.control]
         if (simpler := self.simpler) is not None:
@@ -287,10 +315,9 @@ class Evidence:
         """Say which scores are worse than those of an earlier proposal of the study; empty if none is.
 
         :meta private:"""
-        holdout = "the test score" if self.is_of_file else "the holdout"
         scores = (
             (self.objective, self.best, earlier.after, self.after),
-            (holdout, self.holdout_best or self.best, earlier.holdout_after, self.holdout_after),
+            (self.style.score, self.holdout_best or self.best, earlier.holdout_after, self.holdout_after),
         )
         losses = []
         for name, best, old, new in scores:
@@ -305,7 +332,7 @@ class Evidence:
         if self.holdout_before is not None and self.holdout_after is not None:
             share = rounded_share(self.holdout_before, self.holdout_after, self.margin)
             change = " -> ".join(self.test_scores()) + (f" ({share})" if share else "")
-            label = {TEST_ROWS: "Test score", "holdout": "Holdout"}.get(self.holdout, f"Holdout {self.holdout}")
+            label = self.style.heading(self.holdout)
             uses = "" if self.has_fresh_holdout else f"; {uses_text(self)}"
             yield f"{label}: {change}; {better(self.holdout_best or self.best)} is better{uses}"
             if self.is_cross_validated:

@@ -287,6 +287,7 @@ class FilePlan:
         where = self.on_screen(self.line or self.cell)
         way = "lower" if self.best == "min" else "higher"
         rows = [("Score", f"{where}   {self.call} = {rounded_as_printed(self.value)}, {way} is better")]
+        # "1 more" would take the line that it saves.
         shown = self.others if len(self.others) <= MOST_OTHERS + 1 else self.others[-MOST_OTHERS:]
         for other in shown:
             text = f"{self.on_screen(other.cell)}   {other.call} = {rounded_as_printed(other.value)}"

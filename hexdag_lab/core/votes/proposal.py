@@ -519,7 +519,9 @@ def made_by(by: str, proposal: Proposal | None) -> str:
 
 def kind_of(changeset: Changeset) -> str:
     """The kind of a change: add_node, add_subgraph, replace_node, remove, rewire, results, or composite."""
-    added, removed, changed = set(changeset.added), set(changeset.removed), set(changeset.changed)
+    added = set(changeset.added)
+    removed = set(changeset.removed)
+    changed = set(changeset.changed)
     if (changeset.results or changeset.inputs) and not changeset.nodes and not changeset.edges:
         return "results"
     if added and not removed and not changed and all(down in added for _, down in changeset.edges):

@@ -27,10 +27,12 @@ def auditor(evidence: Evidence, change: CodeChange) -> Ballot:
     flaws = [flaw for flaw in (_flaw_of_code(evidence, change), _flaw_of_measurement(evidence)) if flaw]
     if flaws:
         return Ballot("reject", ". ".join(flaws))
+    findings = ["No check found a leak"]
+    if evidence.holds_without_duplicates:
+        findings.append("The gain holds without your duplicate rows")
     if evidence.new_columns:  # only the owner knows when a column is filled in
-        columns = listed(evidence.new_columns, most=MAX_NAMED)
-        return Ballot("approve", f"No check found a leak. Make sure that you know {columns} when you predict")
-    return Ballot("approve", "No check found a leak")
+        findings.append(f"Make sure that you know {listed(evidence.new_columns, most=MAX_NAMED)} when you predict")
+    return Ballot("approve", ". ".join(findings))
 
 
 def _flaw_of_measurement(evidence: Evidence) -> str:
@@ -40,8 +42,8 @@ def _flaw_of_measurement(evidence: Evidence) -> str:
         return "The unchanged code did not give its results again"
     if not evidence.isolated:
         return "The new code could reach the score or its labels"
-    if evidence.cuts:
-        return evidence.cuts[0].removesuffix(".")
+    if evidence.open_caveats:
+        return str(evidence.open_caveats[0]).removesuffix(".")
     if evidence.outdated:
         return f"The evidence is outdated: {evidence.outdated}"
     return ""

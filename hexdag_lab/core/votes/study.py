@@ -211,9 +211,9 @@ class StudyTerms:
         return sentences(self.all_caveats, "doubt", "leak")
 
     @property
-    def leak(self) -> str:
-        """The first leak that rules out a verdict, with the fix; empty if none is known."""
-        return next(iter(sentences(self.caveats, "leak")), "")
+    def leak(self) -> Caveat | None:
+        """The first leak that rules out a verdict."""
+        return next((caveat for caveat in self.caveats if caveat.kind == "leak"), None)
 
     @property
     def unconfined(self) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, Protocol
+from typing import ClassVar, Literal, NamedTuple, Protocol
 
 from ..base.wording import listed
 from ..dag.cells import CELLS, CHECKS, LOOK
@@ -14,6 +14,8 @@ from ..dag.dag import Dag
 from ..dag.regions import changed_regions, failing_place, region_name
 from .caveat import Caveat
 from .file_plan import FilePlan
+
+SubjectKind = Literal["graph", "file"]
 
 TEST_ROWS = "on the test rows"  #: the name of the holdout in the evidence of a notebook or script
 
@@ -52,6 +54,8 @@ class SubjectWords(NamedTuple):
 class Subject(Protocol):
     """Says what may change, names places in the owner's words, and says how a change reaches her."""
 
+    kind: ClassVar[SubjectKind]  #: its evidence records this
+
     @property
     def words(self) -> SubjectWords:
         """The names of its parts."""
@@ -66,7 +70,7 @@ class Subject(Protocol):
     def look_nodes(self, change: Changeset) -> tuple[str, ...]:
         """Return the nodes that may show data for `Study.inspect`."""
 
-    def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
+    def changed_places(self, old: Dag, new: Dag) -> tuple[str, ...]:
         """Return the names of the places in which two experiments differ."""
 
     def replaces_model(self, old: Dag, new: Dag) -> bool:
@@ -88,6 +92,8 @@ class Subject(Protocol):
 @dataclass(frozen=True)
 class GraphSubject:
     """The owner's own graph. `holdout_way` is "lower" or "higher"."""
+
+    kind: ClassVar[SubjectKind] = "graph"
 
     may_change: tuple[str, ...]
     score: str
@@ -113,7 +119,7 @@ class GraphSubject:
     def look_nodes(self, change: Changeset) -> tuple[str, ...]:
         return change.added
 
-    def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
+    def changed_places(self, old: Dag, new: Dag) -> tuple[str, ...]:
         return Changeset.between(old, new).touches
 
     def replaces_model(self, old: Dag, new: Dag) -> bool:
@@ -138,6 +144,8 @@ class GraphSubject:
 class FileSubject:
     """A notebook or a script with its modules. The nodes of its run are ours, so their names are never shown."""
 
+    kind: ClassVar[SubjectKind] = "file"
+
     plan: FilePlan
 
     @property
@@ -161,7 +169,7 @@ class FileSubject:
     def look_nodes(self, change: Changeset) -> tuple[str, ...]:
         return (LOOK,)
 
-    def changed(self, old: Dag, new: Dag) -> tuple[str, ...]:
+    def changed_places(self, old: Dag, new: Dag) -> tuple[str, ...]:
         keys = changed_regions(old.nodes[CELLS], new.nodes[CELLS])
         return tuple(region_name(self.plan.file, key) for key in keys)
 

@@ -381,7 +381,9 @@ class LiveGraph(FollowingRun):
         problem = "\n".join(
             f"{name} stays as it is: {one.problem}" for name, one in self.defined.items() if one.problem
         )
-        held, seconds, asked = dict[str, str](), 0.0, ""
+        held = dict[str, str]()
+        seconds = 0.0
+        asked = ""
         if found.problem:
             problem = f"the graph is unchanged: {found.problem}"
             behind |= dict.fromkeys(found.differing, _NOT_IN_GRAPH + found.problem)

@@ -118,14 +118,14 @@ def merged_cells(document: Document, history: Mapping[int, Sequence[str]]) -> tu
     return data, "".join(_diff(document.name, old, new))
 
 
-def _changed(history: Mapping[int, Sequence[str]]) -> dict[int, Sequence[str]]:
+def _changed_histories(history: Mapping[int, Sequence[str]]) -> dict[int, Sequence[str]]:
     return {number: texts for number, texts in sorted(history.items()) if len(set(texts)) > 1}
 
 
 def _in_notebook(file: str, cells: Mapping[int, str], history: Mapping[int, Sequence[str]]) -> dict[int, str]:
     """A cell is known by its text, because the owner may have added or moved cells."""
     new = {}
-    for number, texts in _changed(history).items():
+    for number, texts in _changed_histories(history).items():
         matching = [number] if cells.get(number) in texts else [key for key, text in cells.items() if text in texts]
         if len(matching) != 1 or matching[0] in new:
             raise _conflict(file, f"the code at {place(file, number)}")
@@ -139,7 +139,7 @@ def _in_script(file: str, cells: Mapping[int, str], history: Mapping[int, Sequen
     originals = _bare_lines("".join(texts[0] for _, texts in sorted(history.items())))
     parts: list[str] = []
     end = shift = 0
-    for number, texts in _join_adjacent(_changed(history)).items():
+    for number, texts in _join_adjacent(_changed_histories(history)).items():
         spans = [span for span in _find_spans(_bare_lines(cells[1]), texts) if span.start >= end]
         in_place = [span for span in spans if span.start == number - 1 + shift]
         has_twin = len(_find_spans(originals, texts[:1])) > 1  # which would be taken for it after her edit

@@ -6,11 +6,11 @@ from collections.abc import Hashable
 from contextlib import suppress
 from pathlib import Path
 
-from ...core.dag.cells import CELLS, has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.display.text_diff import FunctionText, TextDiff
 from ...core.dag.dag import Dag
 from ...core.dag.followers import FollowingRun, followers
+from ...core.dag.forms import form_of
 from ...core.machine.explain.diffs import labels_of, proposal_diff
 from ...core.machine.state import RunState
 from ...core.votes.proposal import Proposal
@@ -36,7 +36,7 @@ def reviewed_diff(state: RunState, proposal: Proposal, *, earlier: FunctionText 
 def diff_in_file(state: RunState, old: Dag, new: Dag, labels: tuple[str, str]) -> TextDiff | None:
     """Return how the owner's file differs between two graphs; None if it is unknown, or would not show it all."""
     follower = _follower(state)
-    if not (state.defined_in or follower) or has_regions(new.nodes.get(CELLS)):
+    if not (state.defined_in or follower) or not form_of(new).defines_nodes:
         return None
     nodes = max(len(old), len(new))
     if nodes > MAX_NODES or nodes * state.version > MOST_WORK:

@@ -9,9 +9,12 @@ from typing import NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS, has_regions, is_notebook
+from ...core.dag.cells import CELLS, is_notebook
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
+from ...core.dag.forms import form_of
+from ...core.dag.forms.node_form import NodeForm
+from ...core.dag.forms.region_form import RegionForm
 from ...core.dag.regions import regions_in
 from ...core.machine.explain.title import MAX_TITLE_LENGTH, change_in_words, title_of
 from ...core.machine.state import RunState, Version
@@ -65,8 +68,12 @@ class _Edit(NamedTuple):
 
 def pull(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
     """Write a run's changes into a file, the modules that it imports, or a folder: see `Run.pull`."""
-    if has_regions(state.dag.nodes.get(CELLS)):
-        return _pull_cells(connection, state, target, check=check)
+    pulls = {NodeForm: _pull_nodes, RegionForm: _pull_cells}  # here, because the core writes no files
+    return pulls[type(form_of(state.dag))](connection, state, target, check=check)
+
+
+def _pull_nodes(connection: Connection, state: RunState, target: Path, *, check: bool) -> Pulled:
+    """Pull the run of the owner's own graph."""
     partners = paired_with(target)
     notebook = next((path for path in (target, *partners) if path.suffix.lower() == ".ipynb"), None)
     nodes = histories(state, notebook=notebook is not None, earlier=stored_functions(connection.shipping))

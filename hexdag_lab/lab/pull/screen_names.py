@@ -16,8 +16,8 @@ def with_screen_names(diff: TextDiff, plan: FilePlan | None) -> TextDiff:
     if plan is None:
         return diff
 
-    def renamed(header: re.Match[str]) -> str:
+    def rename(header: re.Match[str]) -> str:
         name = _CELL.sub(lambda cell: plan.on_screen(int(cell[1])), header["name"])
         return f"--- before/{name}\n+++ after/{name}"
 
-    return diff._replace(text=_HEADER.sub(renamed, diff.text))
+    return diff._replace(text=_HEADER.sub(rename, diff.text))

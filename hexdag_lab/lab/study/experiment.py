@@ -10,10 +10,11 @@ from typing import Any, Self
 from ...agents import Agent, name_of
 from ...core.base.errors import HexdagError, NotAllowed
 from ...core.base.safe_text import safe, safe_line
-from ...core.dag.cells import CELLS, cells_in, files_in, has_regions
+from ...core.dag.cells import CELLS, cells_in, files_in
 from ...core.dag.code.display.text_diff import TextDiff
-from ...core.dag.code.source.text_nodes import full_source, own_params
+from ...core.dag.code.source.text_nodes import full_source
 from ...core.dag.dag import Dag
+from ...core.dag.forms import form_of
 from ...core.machine import messages as ms
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
@@ -196,7 +197,7 @@ class Experiment:
     def changed(self) -> tuple[str, ...]:
         """The nodes in which it differs from its parent, sorted; in the study of a file, the cells and modules."""
         parent = self.parent
-        return () if parent is None else study_of(self._state).terms.subject.changed(parent.dag, self.dag)
+        return () if parent is None else study_of(self._state).terms.subject.changed_places(parent.dag, self.dag)
 
     @property
     def cells(self) -> dict[int, str]:
@@ -211,10 +212,10 @@ class Experiment:
     @property
     def params(self) -> dict[str, dict[str, Any]]:
         """The values that its changeable nodes are given, by node. Defaults are not listed."""
-        if has_regions(self.dag.nodes.get(CELLS)):
-            return {}
-        dag, names = self.dag, (*study_of(self._state).terms.may_change, *self.record.change.added)
-        return {name: values for name in names if name in dag and (values := dict(own_params(dag.nodes[name])))}
+        dag = self.dag
+        form = form_of(dag)
+        names = (*study_of(self._state).terms.may_change, *self.record.change.added)
+        return {name: values for name in names if name in dag and (values := form.params(dag.nodes[name]))}
 
     @property
     def diff(self) -> str:

@@ -251,11 +251,15 @@ class Study:
             return self.simplest
         study = study_of(self._started())
         name = study.best if id_ == "best" else id_.id if isinstance(id_, Experiment) else str(id_)
-        found = Experiment(self._connection, self.id, name, self._by)
-        if name not in study.experiments or found.record.look or (isinstance(id_, Experiment) and id_ != found):
+        experiment = Experiment(self._connection, self.id, name, self._by)
+        if (
+            name not in study.experiments
+            or experiment.record.look
+            or (isinstance(id_, Experiment) and id_ != experiment)
+        ):
             fix = 'use "best", "baseline"' + (f' or an id up to "e{study.tried}"' if study.tried else "")
             raise Refused(f"there is no experiment {id_!r} in study {self.id}", rule="unknown-experiment", fix=fix)
-        return found
+        return experiment
 
     def table(self) -> Any:
         """Return a pandas DataFrame with a row for each experiment.

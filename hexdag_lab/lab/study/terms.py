@@ -183,9 +183,9 @@ def _with_warnings(
     notes += caveats_of("note", _notes(connection, view, terms, readable))
     if is_assumed and not (terms.metric and dag.nodes[terms.objective].metric == terms.metric):
         if named_direction(terms.metric or terms.objective) is None:  # a mere guess
-            doubts.insert(0, _assumed(terms, "doubt"))
+            doubts.insert(0, _direction_caveat(terms, "doubt"))
         else:
-            notes.insert(0, _assumed(terms, "note"))
+            notes.insert(0, _direction_caveat(terms, "note"))
     return _add_caveats(terms, *doubts, *notes)
 
 
@@ -193,7 +193,7 @@ def _best_of_node(spec: NodeSpec, metric: str) -> Direction | None:
     return spec.best if spec.metric in (metric, None) else None
 
 
-def _assumed(terms: StudyTerms, kind: CaveatKind) -> Caveat:
+def _direction_caveat(terms: StudyTerms, kind: CaveatKind) -> Caveat:
     name, other = terms.metric or terms.objective, "max" if terms.best == "min" else "min"
     way = better(terms.best).capitalize()
     return Caveat(kind, f"{way} is assumed to be better, based on the name {name}", f'if not, pass best="{other}"')

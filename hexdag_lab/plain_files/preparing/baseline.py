@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...core.base.errors import Refused
-from ...core.runs.sandbox import Denial, explain_denials
+from ...core.runs.sandbox import Denial, describe_denials, fix_for_denials
 from ...worker.failures import message_of
 from ..isolation import Isolation
 from ..labels import Array, RowNumbers, determines
@@ -188,8 +188,8 @@ class Baseline:
             fix = "if it only reports, move it below the cell with the score. Else allow it with --network, or "
             return Refused(text, rule="network", fix=f"{fix}sandbox=hx.Sandbox(network=True)")
         if failure.denials:
-            denied, _, fix = explain_denials(failure.denials, self.program.sandbox).partition("; ")
+            denied = describe_denials(failure.denials)
             text = f"{where} runs again for each fold, without your files, and {denied}"
-            return Refused(text, rule="baseline", fix=fix.replace("the owner can allow", "allow"))
+            return Refused(text, rule="baseline", fix=fix_for_denials(failure.denials, self.program.sandbox))
         text = f"{file.place(failure.statement)} fails with {how}: {error_text(failure.error)}"
         return Refused(text, rule="baseline", fix="let the code below the split work with any rows that it gives")

@@ -111,11 +111,11 @@ def reply_of(got: Exchanged) -> ChildReply | None:
 
 def failure_without_reply(got: Exchanged, seconds: float | None, memory: int, source: str) -> Failure:
     """Return why a child has not replied. `source` is the node's text, if it is one."""
-    kind, message = _reason(got, seconds, memory)
+    kind, what, fix = _reason(got, seconds, memory)
     trace = _trace_of_crash(got.crash, source) if got.limit is None and got.code and got.code < 0 else ""
     if own := [frame for frame in FRAME.finditer(trace) if not is_library_file(frame[1])]:
-        what, _, fix = message.partition("; ")
-        message = f"{what} in {own[-1][3]}, line {own[-1][2]} of {Path(own[-1][1]).name}; {fix}"
+        what += f" in {own[-1][3]}, line {own[-1][2]} of {Path(own[-1][1]).name}"
+    message = f"{what}; {fix}"
     return Failure(kind.__name__, message, _closed(trace), types=tuple(base.__name__ for base in kind.__mro__[:-1]))
 
 
@@ -131,38 +131,41 @@ def _trace_of_crash(dump: bytes, source: str) -> str:
     return "".join(frames)
 
 
-def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Exception], str]:
+def _reason(got: Exchanged, seconds: float | None, memory: int) -> tuple[type[Exception], str, str]:
+    """Return the kind of error, what has happened, and the fix."""
     match got.limit:
         case "time":
             return (
                 TimeoutError,
-                f"it was stopped after {seconds:g} s; make it faster, or give the study a longer timeout=",
+                f"it was stopped after {seconds:g} s",
+                "make it faster, or give the study a longer timeout=",
             )
         case "memory":
             text = f"it was stopped at {size(memory)} of memory"
-            return MemoryError, f"{text}; use less, or allow more with hx.Sandbox(memory=...)"
+            return MemoryError, text, "use less, or allow more with hx.Sandbox(memory=...)"
         case "processes":
             text = f"it started more than {limits.MOST_PROCESSES} processes or {limits.MOST_THREADS:,} threads"
-            return RuntimeError, f"{text}, and was stopped; start fewer"
+            return RuntimeError, f"{text}, and was stopped", "start fewer"
         case "disk":
             text = f"its temporary folder grew beyond {limits.MOST_DISK // GB} GB or {limits.MOST_FILES:,} files"
-            return OSError, f"{text}, and it was stopped; write less"
+            return OSError, f"{text}, and it was stopped", "write less"
         case "result":
-            return RuntimeError, f"its result has more than {size(limits.MOST_RESULT)}; return less data"
+            return RuntimeError, f"its result has more than {size(limits.MOST_RESULT)}", "return less data"
         case "printed":
             text = f"it printed more than {size(limits.MOST_PRINTED)}"
-            return RuntimeError, f"{text}, and was stopped; print less"
+            return RuntimeError, f"{text}, and was stopped", "print less"
     if got.code is None:
-        return RuntimeError, "the process that supervises the sandbox has died; submit the experiment again"
+        return RuntimeError, "the process that supervises the sandbox has died", "submit the experiment again"
     if got.code == -signal.SIGKILL:
-        return RuntimeError, "its process was killed, perhaps because the machine ran out of memory; use less memory"
+        return RuntimeError, "its process was killed, perhaps because the machine ran out of memory", "use less memory"
     if got.code < 0:
         text = f"its process crashed ({signal.strsignal(-got.code)})"
-        return RuntimeError, f"{text}; check the calls of compiled libraries, and look for infinite recursion"
+        return RuntimeError, text, "check the calls of compiled libraries, and look for infinite recursion"
     if got.reply and not got.code:
         return (
             RuntimeError,
-            "its process sent an answer that is not valid; write only to file descriptors that the node opened",
+            "its process sent an answer that is not valid",
+            "write only to file descriptors that the node opened",
         )
     text = f"its process exited with code {got.code} before the node returned"
-    return RuntimeError, f"{text}; return a value or raise an error instead"
+    return RuntimeError, text, "return a value or raise an error instead"

@@ -14,6 +14,7 @@ from hexdag_lab.core.machine.decide import unasked
 from hexdag_lab.core.votes.advice import Reviewer
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.core.votes.caveat import Caveat
 from hexdag_lab.core.votes.evidence import Evidence, SimplerExperiment
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.reviewers import BUILT_IN, auditor, engineer, statistician
@@ -93,6 +94,15 @@ def test_the_auditor_allows_lags_in_a_forecast_and_names_new_columns():
     ballot = auditor(forecast, CodeChange((), ("df['wet'] = df.rain.shift()",)))
     assert ballot.choice == "approve"
     assert "rain" in ballot.reason
+
+
+def test_the_auditor_objects_to_duplicate_rows_only_if_they_could_explain_the_gain():
+    copies = Caveat("doubt", "Rows repeat", topic="duplicates")
+    assert rejecting(replace(GOOD, caveats=(copies,))) == {"auditor"}
+    settled = replace(GOOD, caveats=(copies,), holds_without_duplicates=True)
+    assert rejecting(settled) == set()
+    assert "duplicate rows" in auditor(settled, CodeChange()).reason
+    assert rejecting(replace(settled, caveats=(copies, Caveat("doubt", "cell 7 fails")))) == {"auditor"}
 
 
 def test_a_reviewer_is_asked_again_after_a_crash_answers_once_and_is_in_no_tally():

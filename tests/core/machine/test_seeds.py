@@ -10,7 +10,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code.source.definitions import NodeSource
 from hexdag_lab.core.dag.node import DIGEST, REPLACED, SOURCE
-from hexdag_lab.core.machine.studies.seeds import only_seeds
+from hexdag_lab.core.machine.studies.repeats import only_seeds
 from hexdag_lab.worker.source import SourceText
 
 SETTINGS = {"depth": 3, "seed": 0}

@@ -18,7 +18,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.secrets import masked_code
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import failing_place
-from hexdag_lab.core.machine.studies.seeds import only_seeds
+from hexdag_lab.core.machine.studies.repeats import only_seeds
 from hexdag_lab.core.runs.files import Files, Site
 from hexdag_lab.core.votes.caveat import Caveat
 from hexdag_lab.core.votes.file_plan import FilePlan, TableColumn
@@ -169,6 +169,7 @@ def test_a_leak_or_a_check_withholds_the_verdict_and_a_module_is_measured_again(
     first = open_study(lab, script, caveats=caveats, agents=[agent])
     evidence = first.wait().evidence
     assert (evidence.verdict, evidence.why) == ("unchecked", "Line 2 needs the labels. Move it below the split.")
+    assert (evidence.subject, evidence.why in evidence.cuts) == ("file", False)
     assert (first.warnings.count(evidence.why), first.plan.notes) == (1, ("it is small",))
 
     second = open_study(lab, script, run_id="train-2", unclear="The holdout is shorter than a season.")

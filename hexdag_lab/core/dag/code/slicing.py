@@ -86,7 +86,7 @@ def changed_by(node: ast.stmt) -> set[str]:
                     names.add(root_of(receiver))
     for loop in run_at_once(node):
         if isinstance(loop, ast.For) and names & bound_by(loop.target):  # as in `for frame in [train, test]`
-            names |= _loaded(loop.iter)
+            names |= _names_read(loop.iter)
     return names - {""}
 
 
@@ -102,7 +102,8 @@ def bound_by(node: ast.AST) -> frozenset[str]:
 
 def read_by(nodes: Iterable[ast.stmt]) -> set[str]:
     """Return the global names that some statements read before they bind them."""
-    read, bound = set[str](), set[str]()
+    read = set[str]()
+    bound = set[str]()
     for node in nodes:
         read |= _read_by_one(node) - bound
         if not isinstance(node, ast.If | ast.Try):
@@ -113,19 +114,19 @@ def read_by(nodes: Iterable[ast.stmt]) -> set[str]:
 def _read_by_one(node: ast.stmt) -> set[str]:
     match node:
         case ast.For(target=target, iter=items, body=body, orelse=orelse):
-            return _loaded(items) | (read_by([*body, *orelse]) - bound_by(target))
+            return _names_read(items) | (read_by([*body, *orelse]) - bound_by(target))
         case ast.While(test=test, body=body, orelse=orelse) | ast.If(test=test, body=body, orelse=orelse):
-            return _loaded(test) | read_by(body) | read_by(orelse)
+            return _names_read(test) | read_by(body) | read_by(orelse)
         case ast.With(items=managers, body=body):
-            return read_by(body).union(*(_loaded(manager.context_expr) for manager in managers))
+            return read_by(body).union(*(_names_read(manager.context_expr) for manager in managers))
         case ast.AugAssign(target=ast.Name(id=name)):
-            return _loaded(node) | {name}
+            return _names_read(node) | {name}
         case ast.Delete(targets=targets):
-            return _loaded(node).union(*map(bound_by, targets))
-    return _loaded(node)
+            return _names_read(node).union(*map(bound_by, targets))
+    return _names_read(node)
 
 
-def _loaded(node: ast.AST) -> set[str]:
+def _names_read(node: ast.AST) -> set[str]:
     try:
         names = names_in(ast.unparse(node))
     except SyntaxError:  # such as `await` outside a function; it fails when it is run

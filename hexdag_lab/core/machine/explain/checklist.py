@@ -57,7 +57,7 @@ def score_line(evidence: Evidence) -> str:
     """Return what the test score is: "mean_absolute_error on 1,980 test rows; lower is better"."""
     if evidence.holdout_before is None:
         return ""
-    name = evidence.objective if evidence.is_of_file else evidence.holdout
+    name = evidence.style.score_name(evidence.objective, evidence.holdout)
     rows = f" on {evidence.rows:,} test rows" if evidence.rows else ""
     if evidence.is_cross_validated:
         rows += f" ({ONE_FOLD})"
@@ -96,10 +96,10 @@ def passed_by(evidence: Evidence) -> Iterator[str]:
     """Yield the checks that the change has passed."""
     if evidence.verdict == "better":
         yield "The gain is too large to be chance"
-    if evidence.isolated and not evidence.is_of_file:
-        yield "The new code had no hand in its own score"
-    elif evidence.isolated and evidence.confined and evidence.verdict != "unchecked":
-        yield "The new code never saw the test labels"
+    # Without a sandbox, or after a failed check, the code may have found the labels elsewhere.
+    is_checked = evidence.confined and evidence.verdict != "unchecked"
+    if evidence.isolated and (isolation := evidence.style.describe_isolation(is_checked=is_checked)):
+        yield isolation
     if evidence.holdout and evidence.has_fresh_holdout:
         yield "The test rows played no part in the search"
     if evidence.control == "faithful":
@@ -127,9 +127,9 @@ def validation_line(evidence: Evidence) -> str:
 def reason_of(state: RunState, proposal: Proposal) -> str:
     """Return a proposal's reason. A file's study without a goal has only a stock phrase, which says nothing new."""
     evidence = proposal.evidence
-    if evidence is not None and evidence.is_of_file and not terms_of(state, evidence.study).goal:
-        return ""
-    return proposal.reason
+    if evidence is None or evidence.style.shows_default_reason or terms_of(state, evidence.study).goal:
+        return proposal.reason
+    return ""
 
 
 def steps_of(evidence: Evidence) -> list[str]:

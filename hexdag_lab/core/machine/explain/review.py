@@ -8,11 +8,11 @@ from typing import NamedTuple
 from ...base.speedups import last_answer
 from ...base.wording import first_few
 from ...dag.catalog import LOW, operation_of
-from ...dag.cells import CELLS, has_regions
 from ...dag.changeset import Changeset
 from ...dag.code.source.text_nodes import is_text
 from ...dag.conflict import Conflict
 from ...dag.dag import Dag
+from ...dag.forms import form_of
 from ...dag.node import SOURCE, NodeSpec, part_of
 from ...runs.inputs import readers
 from ...runs.metrics import Ranking, directed_objective, objective_of
@@ -60,7 +60,7 @@ def objective_note(state: RunState, proposal: Proposal) -> ObjectiveNote | None:
     """Say how a proposal touches the objective or the nodes that it is computed on; None if it does not."""
     dag, change = _graph_before(state, proposal), proposal.changeset
     objective = objective_in(state, dag, proposal.base + 1)
-    if objective is None or (change.touches == (CELLS,) and has_regions(dag.nodes.get(CELLS))):
+    if objective is None or not form_of(dag).may_change_scoring(change):
         return None
     if text := _other_objective(state, dag, change, objective):
         return ObjectiveNote(text, warns=True)

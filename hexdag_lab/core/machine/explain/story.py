@@ -33,7 +33,8 @@ def story(events: Iterable[ev.AnyEvent], node: str) -> list[str]:
     it."""
     events = tuple(events)
     proposals = {event.proposal.id: event.proposal for event in events if isinstance(event, ev.ProposalMade)}
-    codes, told = _codes(events, node), [(event, sentence(event, node, proposals=proposals)) for event in events]
+    codes = _codes(events, node)
+    told = [(event, sentence(event, node, proposals=proposals)) for event in events]
     return [f"{event.seq:>4}  {text}{codes.get(event.seq, '')}" for event, text in told if text]
 
 

@@ -70,7 +70,8 @@ def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
 
 
 def advice_given(state: RunState, e: ev.AdviceGiven) -> RunState:
-    old, new = state.proposals[e.proposal], e.advice
+    old = state.proposals[e.proposal]
+    new = e.advice
     if e.ballot is not None:
         state = signature_used(state, new.by, e.ballot.proof)
     others = [advice for advice in old.advice if (advice.by, advice.is_member) != (new.by, new.is_member)]

@@ -52,7 +52,8 @@ def may_end(state: RunState, by: str) -> NotAllowed | None:
 
 
 def _unproposable(state: RunState, id_: str, m: ms.EndStudy) -> Refused | None:
-    study, seat = study_of(state), state.seats.get(m.by)
+    study = study_of(state)
+    seat = state.seats.get(m.by)
     found = study.experiments.get(id_)
     if found is None or found.look:
         return Refused(f"there is no experiment {id_!r} in this study", rule="unknown-experiment", fix="name one by id")

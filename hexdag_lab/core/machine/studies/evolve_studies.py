@@ -131,14 +131,14 @@ def _discarded(study: StudyState, e: ev.ExperimentDiscarded) -> StudyState:
     return _rank_with(study, discarded)
 
 
-def _flagged(study: StudyState, e: ev.ExperimentFlagged) -> StudyState:
+def _add_flag(study: StudyState, e: ev.ExperimentFlagged) -> StudyState:
     record = study.experiments[e.experiment]
     flags = FrozenDict({**record.flags, e.by: e.reason})
     counts = FrozenDict({**study.flag_counts, e.by: study.flag_counts.get(e.by, 0) + 1})
     return _rank_with(study._replace(flag_counts=counts), replace(record, flags=flags, is_set_aside=e.is_set_aside))
 
 
-def _unflagged(study: StudyState, e: ev.ExperimentUnflagged) -> StudyState:
+def _remove_flag(study: StudyState, e: ev.ExperimentUnflagged) -> StudyState:
     record = replace(study.experiments[e.experiment], is_set_aside=e.is_set_aside)
     if e.overrules:
         return _rank_with(study, replace(record, flags=FrozenDict(), is_cleared=True))
@@ -215,7 +215,7 @@ def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
     )
 
 
-def _charged(study: StudyState, e: ev.ExperimenterCharged) -> StudyState:
+def _record_cost(study: StudyState, e: ev.ExperimenterCharged) -> StudyState:
     return study._replace(charged=FrozenDict({**study.charged, e.agent: e.total}))
 
 
@@ -258,7 +258,7 @@ def _of_study(change: Callable[[StudyState, Any], StudyState]) -> Callable[[RunS
 STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StudyOpened: _opened,
     ev.StudyAttached: lambda state, event: state,
-    ev.ExperimenterCharged: _of_study(_charged),
+    ev.ExperimenterCharged: _of_study(_record_cost),
     ev.StudySlept: _of_study(_slept),
     ev.ExperimentSubmitted: _submitted,
     ev.EvaluationChanged: _of_study(_evaluation_changed),
@@ -269,8 +269,8 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ExperimenterPaused: _of_study(_experimenter_paused),
     ev.ExperimentDiscarded: _of_study(_discarded),
     ev.NoteWritten: _of_study(_note_written),
-    ev.ExperimentFlagged: _of_study(_flagged),
-    ev.ExperimentUnflagged: _of_study(_unflagged),
+    ev.ExperimentFlagged: _of_study(_add_flag),
+    ev.ExperimentUnflagged: _of_study(_remove_flag),
     ev.ExperimenterLeft: _of_study(_left),
     ev.StudyExtended: _of_study(_extended),
     ev.StudyEnded: _of_study(_ended),

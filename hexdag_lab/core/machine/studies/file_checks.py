@@ -22,12 +22,14 @@ class FileChecks(NamedTuple):
         remarks: The later cells that the change breaks.
         new_columns: The columns of the table that it newly uses.
         unclear: Why a gain on the holdout would not show that it is better.
+        holds_without_duplicates: See `Evidence`.
     """
 
     unchecked: str = ""
     remarks: tuple[str, ...] = ()
     new_columns: tuple[str, ...] = ()
     unclear: str = ""
+    holds_without_duplicates: bool = False
 
 
 def checks_progress(state: RunState, chosen: ExperimentRecord) -> Progress | None:
@@ -49,8 +51,13 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
     if result is None or result.codec != "json" or result.inline is None:
         return FileChecks("The checks of the changed file gave no result.")
     answer = json.loads(result.inline)
-    new_columns = tuple(map(str, answer.get("new_columns", ())))
-    return FileChecks(answer["unchecked"], tuple(answer["remarks"]), new_columns, answer.get("unclear", ""))
+    return FileChecks(
+        unchecked=answer["unchecked"],
+        remarks=tuple(answer["remarks"]),
+        new_columns=tuple(map(str, answer.get("new_columns", ()))),
+        unclear=answer.get("unclear", ""),
+        holds_without_duplicates=answer.get("holds_without_duplicates", False),
+    )
 
 
 def rows_to_settle(rows: int, change: float, interval: tuple[float, float], *, is_gain: bool) -> str:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from math import hypot, sqrt
 from statistics import mean
+from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...runs.experiment import BASELINE, ExperimentRecord
 from ...runs.metrics import named_direction
 from ...runs.sandbox import Measure
+from ...votes.caveat import Caveat, caveats_of
 from ...votes.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
 from ..state import RunState
 from .control import describe_control, spread_of
@@ -18,7 +20,7 @@ from .file_checks import file_checks, rows_to_settle
 from .fits import Fits
 from .holdout import confidence_of, few_differences, holdout_direction, verdict_of
 from .notes import notes_for_proposal
-from .seeds import only_seeds
+from .repeats import only_seeds
 from .simplest import lines_of, simplest_within
 from .state import StudyState
 
@@ -26,16 +28,26 @@ REASON = 300  #: characters of an experiment's reason in the evidence
 MUCH_WORSE = 0.1  #: the share by which another number must get worse to be pointed out
 
 
+class _Ruling(NamedTuple):
+    """A verdict with its reason. `cause` is the caveat that the reason already tells."""
+
+    verdict: HoldoutVerdict
+    why: str
+    cause: Caveat | None = None
+
+
 def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Evidence:
     """Return the evidence for an experiment whose fits have ended."""
     study = study_of(state)
     terms, baseline = study.terms, fits.before[0] if fits.before else None
     assert chosen.score is not None
-    verdict, why = _verdict(state, chosen, fits)
+    verdict, why, cause = _verdict(state, chosen, fits)
     metrics = _metrics(study, chosen)
     holdout = terms.subject.holdout
     checks = file_checks(state, chosen)
-    remarks = (*checks.remarks, *map(str, holdout.caveats))
+    caveats = [caveat for caveat in terms.all_caveats if caveat.kind == "exposure"]
+    caveats += caveats_of("doubt", checks.remarks)
+    caveats += [caveat for caveat in holdout.caveats if caveat != cause]
     return Evidence(
         study=terms.id,
         experiment=chosen.id,
@@ -55,7 +67,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         why=why,
         isolated=terms.isolated,
         confined=terms.sandbox is not None,
-        cuts=(*terms.cuts, *(text for text in remarks if text != why)),
+        cuts=tuple(map(str, caveats)),
         holdout_best=holdout_direction(state.dag, terms, baseline).best,
         confidence=confidence_of(len(study.proposed)),
         looks=len(study.proposed) + 1,
@@ -75,6 +87,9 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         new_columns=checks.new_columns,
         is_ordered=holdout.is_ordered,
         is_cross_validated=holdout.is_cross_validated,
+        subject=terms.subject.kind,
+        caveats=tuple(caveats),
+        holds_without_duplicates=checks.holds_without_duplicates,
     )
 
 
@@ -92,9 +107,9 @@ def _simpler(state: RunState, chosen: ExperimentRecord) -> SimplerExperiment | N
     return SimplerExperiment(simplest.id, simplest.score, lines, simplest.seconds)
 
 
-def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[HoldoutVerdict, str]:
+def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> _Ruling:
     if fits.change is None:
-        return "unchecked", fits.why
+        return _Ruling("unchecked", fits.why, fits.leak)
     baseline = fits.before[0]
     terms = study_of(state).terms
     best = holdout_direction(state.dag, terms, baseline).best
@@ -103,13 +118,14 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> tuple[Hol
         is_gain = (fits.change.mean > 0) == (best == "max")
         outlook = rows_to_settle(baseline.rows or 0, fits.change.mean, fits.change.interval, is_gain=is_gain)
     if why := few_differences(baseline, fits.change):
-        return "unclear", f"{why} {outlook}".rstrip()
+        return _Ruling("unclear", f"{why} {outlook}".rstrip())
     verdict = verdict_of(best, fits.change.interval)
     if verdict == "better" and only_seeds(state.dag, chosen.change):
-        return "unclear", "Only a seed differs, and a lucky seed is no better method."
+        return _Ruling("unclear", "Only a seed differs, and a lucky seed is no better method.")
     if verdict == "better" and (why := file_checks(state, chosen).unclear):
-        return "unclear", why
-    return verdict, outlook if verdict == "unclear" else ""
+        causes = (caveat for caveat in terms.subject.holdout.caveats if caveat.topic == "short_holdout")
+        return _Ruling("unclear", why, next(causes, None))
+    return _Ruling(verdict, outlook if verdict == "unclear" else "")
 
 
 def _holdout_uses(study: StudyState, chosen: ExperimentRecord) -> int:

@@ -14,6 +14,7 @@ from ...dag.node import SOURCE
 from ...runs.experiment import BASELINE, EXACT, Evaluation, ExperimentRecord
 from ...runs.run import NodeState
 from ...runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
+from ...votes.caveat import Caveat
 from ...votes.digits import rounded_pair
 from ..state import RunState
 from ..step import Step
@@ -39,7 +40,7 @@ class Fits(NamedTuple):
 
     missing        the fits that have not ended;  comparison  the comparison, if only that is missing
     before, after  the holdout's score for each fit of the baseline and of the experiment that counts
-    change         their comparison;  why  the reason that there is none
+    change         their comparison;  why  the reason that there is none;  leak  the caveat, if that is the reason
     random         whether a side gave other results when it ran again
     adoptable      whether the results of the sandbox are those that the run would compute
     seconds        the run time of the experiment's nodes, down to the objective
@@ -51,6 +52,7 @@ class Fits(NamedTuple):
     after: tuple[Measure, ...] = ()
     change: Measure | None = None
     why: str = ""
+    leak: Caveat | None = None
     random: bool = False
     adoptable: bool = True
     seconds: float | None = None
@@ -96,6 +98,7 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
         before=before,
         after=() if _mismatch(state, before, after) else after,
         why=why,
+        leak=None if _fault(state, chosen, fits, before, after) else terms.leak,
         random=random,
         adoptable=not (unlike_run or _sandbox_effect(state, chosen, fits)),
         seconds=_run_time(pairs[0][0].progress, pairs[0][1].progress),
@@ -176,12 +179,21 @@ def _obstacle(
     """Return why some fits give no verdict, as far as they have ended; "" if nothing speaks against one."""
     terms = study_of(state).terms
     return (
-        _sandbox_effect(state, chosen, fits)
-        or _failure(state, fits)
-        or _mismatch(state, before, after)
+        _fault(state, chosen, fits, before, after)
         or unchecked(state.dag, terms, before[0] if before else None)
         or next(filter(None, (without_interval(terms, measure) for measure in (*before, *after))), "")
     )
+
+
+def _fault(
+    state: RunState,
+    chosen: ExperimentRecord,
+    fits: list[ExperimentFit],
+    before: tuple[Measure, ...],
+    after: tuple[Measure, ...],
+) -> str:
+    """Return what has gone wrong in some fits themselves; else ""."""
+    return _sandbox_effect(state, chosen, fits) or _failure(state, fits) or _mismatch(state, before, after)
 
 
 def _sandbox_effect(state: RunState, chosen: ExperimentRecord, fits: list[ExperimentFit]) -> str:

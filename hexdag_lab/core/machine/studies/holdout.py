@@ -85,7 +85,7 @@ def unchecked(dag: Dag, terms: StudyTerms, baseline: Measure | None) -> str:
             "and keep those labels out of all that changed code takes."
         )
     if terms.leak:
-        return terms.leak
+        return str(terms.leak)
     if baseline is not None and (why := without_interval(terms, baseline)):
         return why
     return holdout_direction(dag, terms, baseline).doubt

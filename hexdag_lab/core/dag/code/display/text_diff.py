@@ -18,13 +18,11 @@ from typing import Any, NamedTuple
 
 from ....base.safe_text import python_lines, visible
 from ....base.wording import natural
-from ...cells import has_regions
-from ...cells import place as cell_place
 from ...changeset import Changeset
 from ...code_change import changed_names
 from ...dag import Dag
+from ...forms import form_of
 from ...node import REPLACED, NodeSpec
-from ...regions import changed_regions
 from ...structure.entry import Entry
 from ...wiring import MANY, Wire
 from ..identity.function_code import defaults_in
@@ -123,6 +121,7 @@ class Differ:
 
     def graph(self, dag: Dag, change: Changeset) -> None:
         """Add the diffs of all nodes that a change adds, removes, changes or rewires."""
+        form = form_of(dag)
         still_used = _DefinitionsInUse(dag, change)
         changed_wires = _changed_wires(change)
         for name in sorted({*change.nodes, *changed_wires}, key=natural):
@@ -130,18 +129,16 @@ class Differ:
             new = _entry_after(change, name, old, changed_wires.get(name, {}))
             if any(self._hidden.covers(entry.spec) for entry in (old, new) if entry is not None):
                 self.section(name, old="", new=f"# This change is {HIDDEN}.", whole=False)
-            elif old and new and has_regions(old.spec) and has_regions(new.spec):
-                self._add_cell_diffs(old.spec, new.spec)
+            elif old and new and (texts := form.changed_texts(old.spec, new.spec)) is not None:
+                self._add_text_diffs(texts)
             else:
                 self._add_node_diff(name, old, new, still_used)
 
-    def _add_cell_diffs(self, old: NodeSpec, new: NodeSpec) -> None:
-        """Add a diff for each cell and module of the notebook or script that a node runs.
+    def _add_text_diffs(self, texts: Mapping[str, tuple[str, str]]) -> None:
+        """Add a diff for each pair of an old and a new text, such as those of a cell.
 
         Secrets are only masked in the lines that the old cell has, since a mask in a new line could hide code."""
-        file = new.params["file"]
-        for key, (old_cell, new_cell) in changed_regions(old, new).items():
-            name = key if isinstance(key, str) else f"{file}, {cell_place(file, key)}"
+        for name, (old_cell, new_cell) in texts.items():
             masked_by_line = dict(zip(_lines(old_cell), _lines(masked_code(old_cell, keep_lines=True)), strict=False))
             before = _with_lines_replaced(old_cell, masked_by_line)
             after = _with_lines_replaced(new_cell, masked_by_line)

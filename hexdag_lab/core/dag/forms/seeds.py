@@ -7,19 +7,16 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ...base.typed import Typed
-from ...dag.cells import has_regions, statements_of
-from ...dag.changeset import Changeset
-from ...dag.code.source.text_nodes import is_text, own_data
-from ...dag.code.syntax import Function, written_defaults
-from ...dag.dag import Dag
-from ...dag.node import SOURCE, NodeSpec
-from ...dag.regions import regions_in
+from ..cells import statements_of
+from ..code.source.text_nodes import is_text, own_data
+from ..code.syntax import Function, written_defaults
+from ..node import SOURCE, NodeSpec
 
 _SEED = re.compile(
     r"(?i:(?:^|[_.-])(?:(?:random|pythonhash)?seed|random[_-]?state|rng|prngkey)(?:_?(?:\d+|all|everything|value))?)$"
@@ -44,16 +41,8 @@ class _Code(NamedTuple):
     seeds: frozenset[str]
 
 
-def only_seeds(dag: Dag, change: Changeset) -> bool:
-    """Whether a change leaves code and parameters the same, apart from values that are named or used like seeds."""
-    if change.empty or change.added or change.removed or change.edges:
-        return False
-    return all(node.new is not None and _same(dag.nodes[name], node.new) for name, node in change.nodes.items())
-
-
-def _same(old: NodeSpec, new: NodeSpec) -> bool:
-    if has_regions(old):
-        return _cells_without_seeds(old) == _cells_without_seeds(new)
+def is_same_function(old: NodeSpec, new: NodeSpec) -> bool:
+    """Return whether two nodes have the same code and parameters, apart from seeds."""
     before = _code_of(old)
     after = _code_of(new) if is_text(new) else before
     if is_text(new) and not (before.tree and before.tree == after.tree):
@@ -61,9 +50,10 @@ def _same(old: NodeSpec, new: NodeSpec) -> bool:
     return _values(old, before) == _values(new, after)
 
 
-def _cells_without_seeds(spec: NodeSpec) -> str:
+def dump_without_seeds(texts: Iterable[str]) -> str:
+    """Return the syntax of some cells without seeds and imports; "" if it cannot be read."""
     try:
-        statements = [statement for text in regions_in(spec).values() for statement in statements_of(text)]
+        statements = [statement for text in texts for statement in statements_of(text)]
         tree, _ = _without_seeds(ast.Module(statements, []))
     except _UNREADABLE:
         return ""

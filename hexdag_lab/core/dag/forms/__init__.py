@@ -1,0 +1,14 @@
+"""The forms in which a run holds its owner's code. A new one is a file here, which `form_of` names."""
+
+from __future__ import annotations
+
+from ..cells import CELLS, has_regions
+from ..dag import Dag
+from .form import CodeForm
+from .node_form import NodeForm
+from .region_form import RegionForm
+
+
+def form_of(dag: Dag) -> CodeForm:
+    """Return the form of a graph. The graph tells, because a run is also compared and pulled without a study."""
+    return RegionForm() if has_regions(dag.nodes.get(CELLS)) else NodeForm()

@@ -1,0 +1,61 @@
+"""The code of an ordinary notebook or script: regions of text, which are parameters of one node of ours."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from ...base.wording import listed
+from ..cells import CELLS, has_regions, place
+from ..changeset import Changeset
+from ..dag import Dag
+from ..node import NodeSpec
+from ..regions import changed_regions, files_of, regions_in, with_regions
+from .seeds import dump_without_seeds
+from .texts import about_code, normalize_text
+
+
+class RegionForm:
+    """The `CodeForm` of a file's run."""
+
+    defines_nodes = False
+
+    def describe(self, old: Dag, new: Dag) -> Iterator[str]:
+        return _about_regions(old.nodes.get(CELLS), new.nodes[CELLS])
+
+    def titles(self, base: Dag, change: Changeset) -> Iterator[str]:
+        new = change.new_specs.get(CELLS)
+        if has_regions(new):
+            yield from _about_regions(base.nodes[CELLS], new)
+            yield "change the model"
+
+    def changed_texts(self, old: NodeSpec, new: NodeSpec) -> dict[str, tuple[str, str]] | None:
+        if not has_regions(new):  # a proposal from outside the study may change our own nodes
+            return None
+        file = new.params["file"]
+        changed = changed_regions(old, new)
+        return {key if isinstance(key, str) else f"{file}, {place(file, key)}": changed[key] for key in changed}
+
+    def params(self, spec: NodeSpec) -> dict[str, Any]:
+        return {}
+
+    def normalize(self, spec: NodeSpec) -> NodeSpec:
+        if not has_regions(spec):
+            return spec
+        return with_regions(spec, {key: normalize_text(text) for key, text in regions_in(spec).items()})
+
+    def is_same_but_for_seeds(self, old: NodeSpec, new: NodeSpec) -> bool:
+        return dump_without_seeds(regions_in(old).values()) == dump_without_seeds(regions_in(new).values())
+
+    def may_change_scoring(self, change: Changeset) -> bool:
+        return change.touches != (CELLS,)  # other nodes deal the rows and compute the metric
+
+
+def _about_regions(old: NodeSpec | None, new: NodeSpec) -> Iterator[str]:
+    """Yield sentences about a change of a file's cells and modules, the most telling first."""
+    file = new.params["file"]
+    keys = list(changed_regions(old, new) or regions_in(new))
+    cells = [key for key in keys if isinstance(key, int)]
+    where = listed(files_of(file, keys))
+    yield from about_code([*regions_in(old).values()], [*regions_in(new).values()], where)
+    yield f"change {where}" if len(cells) < len(keys) else f"change {place(file, cells[0], cells[-1])} of {file}"
