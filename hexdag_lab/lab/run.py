@@ -318,18 +318,28 @@ class Run:
         """
         wait_until = partial(wait, self.feed, timeout=timeout, stuck=people_only, enough=has_all_results)
         state = wait_until(_rests)
-        if (live := live_graph_of(self._connection, self.id)) is not None and live.deferred and in_cell():
-            state = wait_until(_rests)  # a node was running with older code
+        if self._rerun_deferred():
+            state = wait_until(_rests)
         if remake_lost(self._connection, state):
             wait_until(_has_all)
         self._connection.surroundings.warn(self.id)
         return outcome(self._connection, self.view)
+
+    def _rerun_deferred(self) -> bool:
+        """Start the nodes again that were running when their cells changed. Returns whether there may be any."""
+        live = live_graph_of(self._connection, self.id)
+        if live is None or not live.deferred or not in_cell():
+            return False
+        live.update()
+        return True
 
     def __await__(self) -> Generator[Any, None, dict[str, Any]]:
         return self._awaited().__await__()
 
     async def _awaited(self) -> dict[str, Any]:
         state = await awaited(self.feed, _rests, people_only, enough=has_all_results)
+        if self._rerun_deferred():
+            state = await awaited(self.feed, _rests, people_only, enough=has_all_results)
         if await asyncio.to_thread(remake_lost, self._connection, state):
             await awaited(self.feed, _has_all, people_only, enough=has_all_results)
         await asyncio.to_thread(self._connection.surroundings.warn, self.id)

@@ -196,6 +196,21 @@ def test_a_node_that_was_running_when_its_constant_changed_runs_again_after_its_
     assert notebook.get("results") == {"gated": 5}
 
 
+@pytest.mark.parametrize("waiting", ["run.wait(20)", "await run"])
+def test_it_also_runs_again_if_it_ends_while_a_cell_waits(notebook, tmp_path, monkeypatch, waiting):
+    def rests(state):
+        (tmp_path / "gate").touch()
+        return state.resting
+
+    cell = GATED.replace("(scaled)", "()").replace("scaled", "RATE")
+    notebook.open().cells("import os, time", "RATE = 2", cell, "run.status")
+    gated_is(notebook, "RUNNING")
+    notebook.cells("RATE = 5", cell, "run.status")
+    monkeypatch.setattr("hexdag_lab.lab.run._rests", rests)
+    notebook.cell(f"results = {waiting}")
+    assert notebook.get("results") == {"gated": 5}
+
+
 def test_the_imports_of_a_new_worker_do_not_count_as_work_to_repeat(notebook, monkeypatch):
     clock, load = [0.0], execute_module.load
 
