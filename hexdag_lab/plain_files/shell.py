@@ -34,7 +34,15 @@ def shell_for(names: dict[str, Any]) -> CellShell:
 def _start_shell() -> CellShell:
     # It starts in a namespace of its own, so `In`, `Out` and `exit` never get into the pickles of hers.
     profile = tempfile.mkdtemp(prefix="ipython-")  # goes with the temporary folder of this process
-    return CellShell.instance(ipython_dir=profile, config=Config({"HistoryManager": {"enabled": False}}))
+    # A process has only one shell, and that of an attempt already has one, which records what is displayed.
+    recorder = InteractiveShell.instance() if InteractiveShell.initialized() else None
+    if recorder is not None:
+        recorder.clear_instance()
+    shell = CellShell.instance(ipython_dir=profile, config=Config({"HistoryManager": {"enabled": False}}))
+    if recorder is not None:
+        shell.display_pub = recorder.display_pub
+        shell.display_formatter = recorder.display_formatter
+    return shell
 
 
 class _MainModule:

@@ -9,9 +9,11 @@ import sys
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
+import hexdag_lab as hx
 from hexdag_lab.core.dag.cells import statements_of
 from hexdag_lab.lab.pull.changed_cells import read_cells
 from tests.plain_files.samples import notebook_text
+from tests.plain_files.visits import HEAD, MODEL, SPLIT, XY, write_script
 
 RUNNER = """
 import json, sys
@@ -125,3 +127,29 @@ def test_settings_await_and_colab_need_no_ipython(tmp_path):
         "Colab's files.upload()",
     ]
     assert not has_ipython
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_magics_also_work_in_experiments_and_in_the_last_check(tmp_path):
+    write_script(tmp_path, "")
+    (tmp_path / "settings.ipynb").write_text(notebook_text(["LIMIT = 3"]))
+    (tmp_path / "more.py").write_text("SCALE = 2\n")
+    cells = [
+        "%matplotlib inline\n%load_ext autoreload\n%autoreload 2\n" + HEAD,
+        "%%writefile steps.py\ndef clip(rows, limit):\n    return rows.assign(b=rows.b.clip(-limit, limit))\n",
+        "%%bash\ncp visits.csv copy.csv",
+        "%run settings.ipynb\n%run more.py",
+        "pwd",
+        "import asyncio\nfrom steps import clip\nawait asyncio.sleep(0)\ndf = pd.read_csv('copy.csv')",
+        "%env MODE=fast\ndf = clip(df, LIMIT * SCALE)\n" + XY + SPLIT,
+        "%%time\n" + MODEL + "display(score)",
+    ]
+    (tmp_path / "job.ipynb").write_text(notebook_text(cells))
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        study = hx.improve(tmp_path / "job.ipynb", lab=lab, agents=[], folds=1)
+        number = max(study.cells)
+        text = study.cells[number].replace("Ridge()", "Tree(min_samples_leaf=10, random_state=0)")
+        assert study.submit(cells={number: text}).wait().error is None
+        assert study.plan.table == "pd.read_csv('copy.csv')"
+        assert study.propose().evidence.verdict == "better"
