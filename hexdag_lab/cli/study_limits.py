@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import argparse
 
+from ..core.votes.file_plan import SHORT_SEARCH as SHORT_SEARCH
 from ..core.votes.study import experiment_limit
-from ..lab.study.short_search import SHORT_SEARCH as SHORT_SEARCH
 from ..lab.study.short_search import short_search_seconds as short_search_seconds
 from .named_agents import BUILT_IN
 

@@ -105,6 +105,7 @@ def cell_process(enter: Callable[[Path], object], work: Callable[..., None], *ar
             pickle.dump((enter, temporary.parent), process.stdin, protocol=5)
             pickle.dump((work, arguments), process.stdin, protocol=5)
             process.stdin.flush()
+        del arguments  # they may hold her table
         yield CellProcess(process, folder / "output")
 
 

@@ -63,6 +63,7 @@ def run_file(
     enter = partial(isolate, program.sandbox, plan.directory, program.all_text(), not obstacle())
     with ExitStack() as stack:
         process = stack.enter_context(cell_process(enter, prepare, draft._replace(plan=plan, program=program)))
+        del draft  # that process has her table now
         return PlannedFile(_receive(process, "Checking for leaks", report), process, stack.pop_all())
 
 
@@ -86,8 +87,8 @@ def _stamp_sources(draft: PlanDraft, began: int) -> Files:
     """Hash the originals of what the run has read. One that has changed meanwhile equals no later version."""
     reads = {}
     for path, kind in draft.reads:
-        found = status(path) if kind == "file" and draft.copy.kind != "none" else None
-        reads[path, kind] = found is not None and began <= found.st_mtime_ns <= time.time_ns()
+        file = status(path) if kind == "file" and draft.copy.kind != "none" else None
+        reads[path, kind] = file is not None and began <= file.st_mtime_ns <= time.time_ns()
     directory = draft.plan.directory
     return Files(stamps_of(reads, directory, Disk(Site())), directory, socket.gethostname())
 

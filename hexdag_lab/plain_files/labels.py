@@ -24,6 +24,7 @@ DEPTH = 4  #: of the containers and objects in which labels are looked for
 MOST_MEMBERS = 100
 MIN_WIDE_COLUMNS = 20
 MAX_LABEL_LENGTH = 100
+MAX_HASHED_ROWS = 20_000  #: at a time, because hashing makes several copies of them
 THREAD_TOLERANCE = 1e-4  #: the share by which predictions can differ with the number of threads
 
 
@@ -171,6 +172,15 @@ def places_of(parts: Sequence[Any], labels: Array) -> list[LabelPlace]:
     return [LabelPlace(index, None) for index in sources] or places
 
 
+def source_column(table: Any, labels: Array) -> int | None:
+    """Return the only column of which some labels can be a coarser class, as with `test["quality"] > 6`."""
+    if length(table) != len(labels) or not hasattr(table, "iloc") or table.ndim != 2 or not codes_of(labels).any():
+        return None
+    plain = (column for column in range(table.shape[1]) if has_plain_values(table.iloc[:, column]))
+    sources = [column for column in plain if determines(column_of(table, column), labels)]
+    return sources[0] if len(sources) == 1 else None
+
+
 def has_plain_values(vector: Any) -> bool:
     """Return whether a vector begins with numbers or short texts. An array of documents would take gigabytes."""
     values = islice(vector, FIRST_ROWS)
@@ -226,16 +236,19 @@ def _tables_in(value: Any, depth: int, seen: set[int]) -> Iterator[Any]:
         yield from _tables_in(member, depth - 1, seen)
 
 
-def repeated_rows(train: Sequence[Any], test: Sequence[Any]) -> int:
+def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> int:
     """Return how many test rows are equal to a training row in all parts; 0 if that cannot be told."""
     from ..worker.scores.row_hashes import mixed, row_hashes
 
-    def hashes(parts: Sequence[Any]) -> Array:
-        combined = np.zeros(length(parts[0]), np.uint64)
+    def hash_rows(rows: RowNumbers) -> Array:
+        combined = np.zeros(len(rows), np.uint64)
         for part in parts:
-            combined = mixed(combined ^ row_hashes(part, with_gaps=True))
+            combined = mixed(combined ^ row_hashes(take(part, rows), with_gaps=True))
         return combined
 
     with suppress(Exception):  # the owner's objects
-        return int(np.isin(hashes(test), hashes(train)).sum())
+        count = length(parts[0])
+        batches = np.array_split(np.arange(count), 1 + count // MAX_HASHED_ROWS)
+        hashes = np.concatenate(list(map(hash_rows, batches)))
+        return int(np.isin(hashes[test], hashes[train]).sum())
     return 0

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from ..core.dag.code.own_code import is_library_file
 from ..core.dag.code.secrets import masked
+from ..worker.results.memory import copied, interned
 from .generators import GeneratorStates, restore_generators
 from .running import Names, enter
 
@@ -44,8 +45,8 @@ class PickledValue(NamedTuple):
         return pickle.loads(self.data, buffers=self.buffers)[1]
 
     def load(self) -> Any:
-        """Return a new copy of the value."""
-        return pickle.loads(self.data, buffers=[buffer.copy() for buffer in self.buffers])[1]
+        """Return a new copy of the value. In an attempt, its large arrays are mapped."""
+        return pickle.loads(self.data, buffers=map(copied, self.buffers))[1]
 
 
 class _WritablePickler(cloudpickle.Pickler):  # type: ignore[misc]
@@ -70,9 +71,14 @@ class FrozenNames(NamedTuple):
     settings: dict[str, Any]
     left_out: dict[str, str]
 
+    @property
+    def size(self) -> int:
+        """Its bytes."""
+        return PickledValue(self.data, self.buffers).size
+
     def thawed(self, *, copy: bool = True) -> Names:
         """Return the namespace, and continue where it was frozen. Without `copy`, this works only once."""
-        buffers = [buffer.copy() if copy or not buffer.flags.writeable else buffer for buffer in self.buffers]
+        buffers = [copied(buffer) if copy or not buffer.flags.writeable else buffer for buffer in self.buffers]
         names: Names
         names, values = pickle.loads(self.data, buffers=buffers)
         names.update(values)
@@ -99,7 +105,7 @@ def _pickled(names: Names, values: Any) -> tuple[bytes, list[NDArray[np.uint8]]]
     pickler = _WritablePickler(file, protocol=5, buffer_callback=buffers.append)
     pickler.globals_ref[id(names)] = new_globals  # so that the cells' functions see the new namespace
     pickler.dump((new_globals, values))
-    return file.getvalue(), [np.frombuffer(buffer.raw(), np.uint8).copy() for buffer in buffers]
+    return file.getvalue(), [interned(buffer.raw()) for buffer in buffers]
 
 
 def _unpicklable(names: Names, value: Any) -> str:

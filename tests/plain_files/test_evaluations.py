@@ -71,6 +71,8 @@ RANDOM = {
     "score = LogisticRegression().fit(X.iloc[fit], y[fit]).score(X.iloc[held], y[held])\n",
     "a threshold": f"{READ}df['high'] = df.cost > 2\nX, y = df[FEATURES], df.high\n{SPLIT}"
     "score = LogisticRegression().fit(X_train, y_train).score(X_test, y_test)\n",
+    "a threshold below the split": f"{READ}train, test = train_test_split(df, random_state=0)\n"
+    "score = LogisticRegression().fit(train[FEATURES], train.cost > 2).score(test[FEATURES], test.cost > 2)\n",
     "a clone": f"from sklearn.base import clone\nfrom sklearn.pipeline import make_pipeline\n{READ}{XY}{SPLIT}"
     f"model = clone(make_pipeline(Ridge())).fit(X_train, y_train)\n{SCORE}",
     "untidy habits": f"""{READ}limit = 3

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import asdict, field
+from math import ceil
 from textwrap import fill
 from typing import Any, Literal
 
@@ -22,6 +24,8 @@ ColumnRole = Literal["label", "used", "unused", "hidden"]
 
 WIDTH, HEADING_WIDTH = 80, 12  #: of a printed plan
 MOST_OTHERS = 6  #: other scores that a plan lists
+SHORT_SEARCH = 180.0  #: seconds; with the start and the final fits, a small notebook has its verdict in five minutes
+MIN_EXPERIMENTS = 10  #: with fewer, a search seldom finds anything
 #: A line is not broken within a place or an option, which people search for and copy.
 _UNBROKEN = re.compile(r"\b(cell|line)s? \[?\d+\]?(, line \d+)?|--[\w-]+ \S+")
 _NOT_IN_JSON = (
@@ -167,6 +171,7 @@ class FilePlan:
         model_input: What the model is fitted on.
         gaps: The code between each changeable cell and the next, without secrets.
         options: A digest of `args`, `may_change` and `allow_columns`; empty if none was given.
+        memory: The bytes that an experiment needs, estimated from the first run; 0 in a study of 0.3.
     """
 
     file: str
@@ -215,6 +220,7 @@ class FilePlan:
     model_input: ModelInput = ModelInput()
     gaps: tuple[str, ...] = ()
     options: str = ""
+    memory: int = 0
 
     @property
     def all_caveats(self) -> tuple[Caveat, ...]:
@@ -305,7 +311,18 @@ class FilePlan:
         rows.append(("Evidence", self.validation or f"{search}; the {self.test_rows:,} test rows decide, once"))
         if self.copy is not None:
             rows.append(("Your files", self._first_run()))
-        return [*rows, *(("Note", note) for note in self.notes)]
+        return [*rows, *(("Note", note) for note in self.notes), *self._cost_rows()]
+
+    def _cost_rows(self) -> Iterator[tuple[str, str]]:
+        if not self.memory:
+            return
+        yield "Estimate", f"an experiment takes about {ceil(self.seconds):,} s and {self.memory / 1e9:.1f} GB of memory"
+        needed = MIN_EXPERIMENTS * self.seconds
+        if needed > SHORT_SEARCH:
+            fix = f"--seconds {60 * ceil(needed / 60)}"
+            if self.folds > 1:
+                fix += ", or --folds 1 for quicker ones"
+            yield "Warning", f"three minutes allow a worker fewer than ten experiments; pass {fix}"
 
     def _first_run(self) -> str:
         if self.copy == "none":

@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import ceil
 
 from ...core.machine.studies.state import StudyState
+from ...core.votes.file_plan import SHORT_SEARCH
 
-SHORT_SEARCH = 180.0  #: seconds; with the start and the final fits, a small notebook has its verdict in five minutes
 MIN_FITS = 5  #: how often the unchanged cells could run in a short search
 MIN_SECONDS_LEFT = 30.0  #: for an experiment of the owner
 

@@ -83,7 +83,7 @@ class ScoreChoice:
         reads_best_score = "best_score_" in self._run.file.text() or bool(self._modules)
         for score in self._run.trace.scores:
             call = score.call
-            if reads_best_score or not call.text.endswith("best_score_"):
+            if reads_best_score or call.source != "search":
                 key = score.moment.statement, score.sites, score.route.names, call.metric, call.keywords_text, call.text
                 places[key] = [*places.pop(key, []), score]
         return list(places.values())
@@ -112,7 +112,7 @@ class ScoreChoice:
         trace = self._run.trace
         last = scored.scores[-1]
         events = [
-            sum(one.moment.clock < last.moment.clock for one in kind) for kind in (trace.divisions, trace.results)
+            sum(event.moment.clock < last.moment.clock for event in kind) for kind in (trace.divisions, trace.results)
         ]
         key = scored.labels.tobytes(), len(scored.scores), last.predicted_rows, last.validation is None, *events
         if self._splitters.get(key) is None:
@@ -140,7 +140,7 @@ class ScoreChoice:
 
     def choose(self, cell: int | None, metric: str) -> ScoreCandidate:
         """Return the default, or the last score in a cell and of a metric. Raises `Refused` if none fits."""
-        matching = [one for one in self.candidates if self._matches(one.seen, cell, metric)]
+        matching = [candidate for candidate in self.candidates if self._matches(candidate.seen, cell, metric)]
         if not matching and cell is not None and not is_notebook(self._run.file.name):
             matching = self._in_script_cell(cell, metric)
         if not matching:
@@ -152,33 +152,33 @@ class ScoreChoice:
                 reversed(matching), key=lambda one: (one.splitter.is_cross_validation, one.seen.call.is_implied)
             )
         if chosen.is_repeated:  # a loop that draws a learning curve ends with the model that was scored before
-            same = (one for one in matching if one.scorer.name == chosen.scorer.name)
-            chosen = next((one for one in same if one.has_same_predictions(chosen)), chosen)
+            same = (candidate for candidate in matching if candidate.scorer.name == chosen.scorer.name)
+            chosen = next((candidate for candidate in same if candidate.has_same_predictions(chosen)), chosen)
         return chosen
 
     def _default(self) -> ScoreCandidate:
         """The model that the file goes on to use, else the best, by the first metric that it gets."""
         models = self._run.trace.models
         sizes = {len(score.call.arguments[0]) for score in self._run.trace.scores} | models.fitted_rows
-        uses = {model: models.use_of(model, sizes) for model in {one.seen.model for one in self.candidates}}
+        uses = {model: models.use_of(model, sizes) for model in {candidate.seen.model for candidate in self.candidates}}
 
         def rank(candidate: ScoreCandidate) -> tuple[int, bool, bool]:
             return uses[candidate.seen.model], not candidate.splitter.is_cross_validation, not candidate.is_repeated
 
         top = max(map(rank, self.candidates))
-        rivals = [one for one in self.candidates if rank(one) == top]
-        rivals = [one for one in rivals if _have_same_rows(one, rivals[-1])]
-        rivals.sort(key=lambda one: one.seen.call.is_implied)
+        rivals = [candidate for candidate in self.candidates if rank(candidate) == top]
+        rivals = [rival for rival in rivals if _have_same_rows(rival, rivals[-1])]
+        rivals.sort(key=lambda rival: rival.seen.call.is_implied)
         scorer = rivals[0].scorer
-        comparable = [one for one in rivals if one.scorer.name == scorer.name]
-        best = (min if scorer.best == "min" else max)(comparable, key=lambda one: one.value)
-        return next(one for one in rivals if one is best or _have_same_model(one, best))
+        comparable = [rival for rival in rivals if rival.scorer.name == scorer.name]
+        best = (min if scorer.best == "min" else max)(comparable, key=lambda rival: rival.value)
+        return next(rival for rival in rivals if rival is best or _have_same_model(rival, best))
 
     def _matches(self, score: SeenScore, number: int | None, metric: str) -> bool:
         if not names_metric(metric, score.call.label) or metric.partition(":")[2] not in ("", _turn_of(score)):
             return False
         statements = [self._run.statements[score.moment.statement]]
-        if score.call.text.endswith("best_score_"):
+        if score.call.source == "search":
             later = self._run.statements[score.moment.statement :]
             statements += [statement for statement in later if "best_score_" in ast.unparse(statement.node)][:1]
         if number is None or is_notebook(self._run.file.name):
@@ -201,7 +201,7 @@ class ScoreChoice:
         statement = self._run.statements[score.moment.statement]
         if is_notebook(self._run.file.name):
             return statement.cell
-        others = [one.seen for one in self.candidates if one.seen.moment.statement == score.moment.statement]
+        others = [other.seen for other in self.candidates if other.seen.moment.statement == score.moment.statement]
         others = [other for other in others if other.sites != score.sites and other.call.metric == score.call.metric]
         for site in score.sites if others else ():
             if site.file == self._run.file.name and not any(site in other.sites for other in others):
@@ -212,7 +212,7 @@ class ScoreChoice:
         """Return a score as a plan lists it."""
         seen = candidate.seen
         text = seen.call.text if len(candidate.calls) == 1 else f"the mean of {seen.call.text}"
-        if seen.call.text.endswith("best_score_") or "classification_report(" in text:  # these name no metric
+        if seen.call.source in ("search", "report"):  # these name no metric
             text = f"{candidate.scorer.name} of {text}"
         if seen.route.names:
             text += f" for {', '.join(seen.route.names)[:60]}"
@@ -242,15 +242,19 @@ def _turn_of(score: SeenScore) -> str:
 def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
     """Her function replaces the metrics within it, unless it only returns one of scikit-learn's."""
     dropped = set()
-    for outer in (one for one in candidates if one.seen.call.own and one.seen.validation is None):
+    for outer in (
+        candidate for candidate in candidates if candidate.seen.call.own and candidate.seen.validation is None
+    ):
         sites = outer.seen.sites
-        inner = [one for one in candidates if one.seen.sites[: len(sites)] == sites != one.seen.sites]
-        plain = [one for one in inner if not one.seen.call.is_implied and not one.seen.call.own]
-        if any(np.isclose(one.value, outer.value) for one in plain):
+        inner = [
+            candidate for candidate in candidates if candidate.seen.sites[: len(sites)] == sites != candidate.seen.sites
+        ]
+        plain = [candidate for candidate in inner if not candidate.seen.call.is_implied and not candidate.seen.call.own]
+        if any(np.isclose(candidate.value, outer.value) for candidate in plain):
             dropped.add(outer.seen)
         else:
-            dropped.update(one.seen for one in inner)
-    return [one for one in candidates if one.seen not in dropped]
+            dropped.update(candidate.seen for candidate in inner)
+    return [candidate for candidate in candidates if candidate.seen not in dropped]
 
 
 def _have_same_rows(one: ScoreCandidate, other: ScoreCandidate) -> bool:

@@ -74,8 +74,8 @@ class FileRecorder:
         accesses.written = set(map(original, written))
         accesses.folders = {original(path) for path in written if Path(path).is_dir()}
         for path in (*opened, *packaged, *written):
-            if (found := status(path)) and S_ISREG(found.st_mode):
-                accesses.sizes[original(path)] = found.st_size
+            if (on_disk := status(path)) and S_ISREG(on_disk.st_mode):
+                accesses.sizes[original(path)] = on_disk.st_size
         if keeps_contents:
             accesses.contents = dict(self._contents(opened))
         self._made |= written
@@ -91,8 +91,8 @@ class FileRecorder:
         path, kind = read
         if kind == "listing":  # the working directory gets new files all the time
             return not Path.cwd().is_relative_to(path)
-        found = status(path)
-        is_made_unseen = found is not None and path not in written and self._began <= found.st_mtime_ns <= began
+        on_disk = status(path)
+        is_made_unseen = on_disk is not None and path not in written and self._began <= on_disk.st_mtime_ns <= began
         return path not in self._made and not is_made_unseen
 
     def _contents(self, paths: list[str]) -> Iterator[tuple[str, bytes]]:

@@ -22,7 +22,9 @@ def model_statements(run: PlainRun, splitter: Splitter, score: int) -> range:
     if splitter.is_cross_validation or earliest > score:  # the model is made first, and then the rows are divided
         fallback = splitter.moment.statement
         earliest = run.data_is_ready(fallback)
-    feeding = sorted(index for index in leading_to([one.node for one in statements], score) if index >= earliest)
+    feeding = sorted(
+        index for index in leading_to([statement.node for statement in statements], score) if index >= earliest
+    )
     training = [index for index in feeding if len(splitter.holdout.train) in run.facts[index].lengths]
     start = next(iter(_creation(run, feeding) or training[-1:]), fallback)
     if splitter.is_cross_validation:

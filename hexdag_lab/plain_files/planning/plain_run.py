@@ -6,11 +6,13 @@ import ast
 import os
 import platform
 import re
+import resource
 import sys
 import time
 import traceback
 from bisect import bisect
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
@@ -74,6 +76,7 @@ class PlainRun:
         facts: Those of each statement.
         failed: By the index of the statement.
         snapshots: Likewise.
+        peak_memory: The most bytes that this process has had during the run.
     """
 
     def __init__(self, file: PlainFile, path: Path, names: Names, copy: PrivateCopy) -> None:
@@ -84,6 +87,7 @@ class PlainRun:
         self.failed: dict[int, StatementFailure] = {}
         self.snapshots: dict[int, SplitSnapshot] = {}
         self._path = path
+        self.peak_memory = 0
         self._names = names | {hooks.NAME: hooks}
         self._files = FileRecorder(copy)
         self._recorder = Recorder(copy.root, self._take_snapshot, self.writer_of)
@@ -116,6 +120,12 @@ class PlainRun:
                 if not self.trace.scores:
                     break
                 broken_cell = statement.cell
+        self.peak_memory = _peak_memory()
+
+    def release(self) -> None:
+        """Free her tables, and the copies of them."""
+        for tables in (self._names, self.snapshots, self.trace.divisions, self.trace.selections, self.trace.results):
+            tables.clear()
 
     def _run_one(self, index: int) -> BaseException | None:
         statement = self.statements[index]
@@ -247,6 +257,14 @@ class PlainRun:
         elif isinstance(error, FileNotFoundError):
             fix = "put the file there, or correct its path, which is relative to the folder of " + self.file.name
         return Refused(f"{where} fails: {error_text(error)}", rule="cell-fails", fix=fix)
+
+
+def _peak_memory() -> int:
+    # On Linux, `ru_maxrss` begins with that of the parent, which may be a large kernel.
+    with suppress(OSError, IndexError):
+        return 1024 * int(Path("/proc/self/status").read_bytes().partition(b"VmHWM:")[2].split()[0])
+    unit = 1 if sys.platform == "darwin" else 1024
+    return unit * resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
 
 def _only_shows(node: ast.stmt, facts: StatementFacts) -> bool:

@@ -22,7 +22,7 @@ from ...core.votes.file_plan import FilePlan, ModelInput
 from ...worker.files.watch import FileRead
 from ..cell_names import first_lines
 from ..child import CellProgress, Sender
-from ..labels import are_equal, repeated_rows, take
+from ..labels import are_equal, repeated_rows
 from ..namespace import PickledValue
 from ..private_copy import PrivateCopy
 from ..replaying.program import FileProgram, ScoreMatch, SideStatement, statement_keys
@@ -68,7 +68,9 @@ def run_first(send: Sender, copy: PrivateCopy, request: FileRequest) -> None:
     sys.path.insert(0, str(Path(path).parent))
     run = PlainRun(request.file, Path(path), names, copy)
     run.run(lambda done, total, now: send(CellProgress(done, total, now)))
-    send(Planner(request, run).draft())
+    draft = Planner(request, run).draft()
+    run.release()  # the draft is about to be in two processes
+    send(draft)
 
 
 class Planner:
@@ -110,7 +112,7 @@ class Planner:
 
     def _plan(self) -> FilePlan:
         run, score = self._run, self._score
-        found = self._choice.describe(score)
+        chosen = self._choice.describe(score)
         # A long list shows only its end, where the other metrics of her model belong.
         candidates = sorted(self._choice.candidates, key=score.has_same_predictions)
         others = (self._choice.describe(other) for other in candidates if other is not score)
@@ -121,10 +123,10 @@ class Planner:
             file=self._file.name,
             path=self._request.path,
             directory=self._directory,
-            metric=found.metric,
-            value=found.value,
+            metric=chosen.metric,
+            value=chosen.value,
             cell=run.statements[self._scoring].cell,
-            call=masked_code(found.call),
+            call=masked_code(chosen.call),
             best=score.scorer.best,
             may_change=(0, 0),
             train_rows=len(self._splitter.holdout.train),
@@ -132,10 +134,11 @@ class Planner:
             folds=0,
             others=tuple(others),
             caveats=(*self._splitter.caveats, *caveats_of("note", self._notes()), *self._doubts()),
-            line=found.cell if is_script else 0,
+            line=chosen.cell if is_script else 0,
             prompts=self._request.prompts,
             first_lines=first_lines(self._file),
             copy=run.copy.kind,
+            memory=run.peak_memory,
             is_guarded=run.copy.is_guarded,
             is_ordered=self._splitter.arrangement.is_ordered,
             is_cross_validated=self._splitter.is_cross_validation,
@@ -175,7 +178,11 @@ class Planner:
                 "memorises rows looks better than it is"
             )
             yield Caveat("doubt", text, "if they are copies, drop them before the split")
-        stricter = [one.name for one in self._run.trace.divisions if "Group" in one.name or "Time" in one.name]
+        stricter = [
+            division.name
+            for division in self._run.trace.divisions
+            if "Group" in division.name or "Time" in division.name
+        ]
         if stricter and not splitter.arrangement.qualifier:
             together = "a group" if "Group" in stricter[0] else "a period"
             text = (
@@ -197,8 +204,7 @@ class Planner:
         tables = self._arguments() or splitter.tables
         if not tables:
             return 0
-        sides = ([take(table, rows) for table in (*tables, splitter.labels)] for rows in splitter.holdout[:2])
-        return repeated_rows(*sides)
+        return repeated_rows([*tables, splitter.labels], splitter.holdout.train, splitter.holdout.scored)
 
     # -- for the later runs
 
@@ -206,8 +212,10 @@ class Planner:
         run = self._run
         everything = self._file.statements()
         broken = {run.statements[index].cell for index in run.failures()}
-        never_run = [one for one in everything if one.cell in broken] + everything[len(run.statements) :]
-        needed = {ast.dump(one.node) for one in run.statements[: self._model.stop]}
+        never_run = [statement for statement in everything if statement.cell in broken] + everything[
+            len(run.statements) :
+        ]
+        needed = {ast.dump(statement.node) for statement in run.statements[: self._model.stop]}
         earlier_splits = reversed(run.trace.divisions_before(self._split, "call"))
         return FileProgram(
             file=self._without_secrets(),
@@ -223,7 +231,7 @@ class Planner:
             cuts={division.rows: division.pairs[0] for division in earlier_splits if division.pairs},
             side_statements=dict(self._side_statements()),
             excused=frozenset(ast.dump(run.statements[index].node) for index in run.failures(excused=True)),
-            omitted=frozenset({ast.dump(one.node) for one in never_run} - needed),
+            omitted=frozenset({ast.dump(statement.node) for statement in never_run} - needed),
             packages=(*installed_modules(self._import_names()), f"{FILE_NODES}graph"),
             folders=tuple(
                 sorted({path for facts in run.facts[: self._split.statement] for path in facts.files.folders})
@@ -271,7 +279,7 @@ class Planner:
     def _side_statements(self) -> Iterator[tuple[tuple[str, int], SideStatement]]:
         run = self._run
         match = self._match()
-        counted = {one.moment.statement for one in run.trace.scores if one.route == match.route}
+        counted = {score.moment.statement for score in run.trace.scores if score.route == match.route}
         needed = {self._scoring, self._split.statement, *(result.written_by for result in run.trace.results)}
         # A read is replayed only as often as she makes it, so a skipped one would be left for changed code.
         needed |= {result.moment.statement for result in run.trace.results if not result.is_own}
@@ -345,7 +353,9 @@ class Planner:
 
     def _reads(self) -> list[FileRead]:
         reads = [read for facts in self._run.facts[: self._model.stop] for read in facts.files.inputs]
-        reads += [(self._run.copy.original(self._module_file(one.path)), "file") for one in self._modules.values()]
+        reads += [
+            (self._run.copy.original(self._module_file(module.path)), "file") for module in self._modules.values()
+        ]
         return list(dict.fromkeys(reads))
 
     def _import_names(self) -> Iterator[str]:

@@ -202,7 +202,7 @@ class Recorder(CodeFollower):
         splits = [division for division in self.trace.divisions if division.kind == "call"]
         has_numbers = any(division.rows == count for division in splits)
         # Freezing her variables takes time, and most subscripts only filter.
-        has_split_table = any(getattr(one.arrays[0], "ndim", 1) > 1 and one.rows >= count for one in splits)
+        has_split_table = any(getattr(split.arrays[0], "ndim", 1) > 1 and split.rows >= count for split in splits)
         nearby = []
         if (is_head_or_tail or has_key or has_numbers) and not has_split_table:
             self._before_split()
@@ -230,10 +230,10 @@ class Recorder(CodeFollower):
 
     def on_creation(self, call: OwnerCall) -> Any:
         """Note where a model is made."""
-        made = call.run()
-        if hasattr(type(made), "predict"):
-            self.trace.models.of(made).site = call.site
-        return made
+        created = call.run()
+        if hasattr(type(created), "predict"):
+            self.trace.models.of(created).site = call.site
+        return created
 
     def on_fit(self, call: OwnerCall) -> Any:
         """Note what a model is fitted on."""
@@ -299,7 +299,8 @@ class Recorder(CodeFollower):
             if np.ndim(value) == 0 and np.isclose(value, call.value, rtol=1e-12, atol=0):
                 score.call = call._replace(units=Units(is_root=True), text=f"sqrt({call.text})")
             elif score.fold_values is not None and np.array_equal(value, score.fold_values):
-                text = f"sqrt({call.text.removesuffix('.mean()')}).mean()"
+                sign = "-" if call.is_negated else ""
+                text = f"sqrt({sign}{score.sites[-1].text}).mean()"
                 score.call = call._replace(units=Units(is_root=True), text=text, value=np.sqrt(value).mean() ** 2)
 
 

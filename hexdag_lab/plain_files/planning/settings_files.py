@@ -49,8 +49,8 @@ def _text_of(file: Path, test_rows: int) -> str:
     words = len(re.findall(r"\w+", text))
     if file.suffix in _MAYBE_DATA and (words >= test_rows or is_secret(file.stem, text.strip())):
         return ""
-    return masked_code(_SETTING.sub(_masked, text))
+    return masked_code(_SETTING.sub(_mask_secret, text))
 
 
-def _masked(setting: re.Match[str]) -> str:
+def _mask_secret(setting: re.Match[str]) -> str:
     return setting["start"] + HIDDEN if is_secret(setting["name"], setting["value"]) else setting[0]

@@ -31,7 +31,7 @@ def in_objective(score: SeenScore) -> Refused:
 def check_stacking(run: PlainRun, splitter: Splitter) -> None:
     """Raise `Refused` if a score's model is fitted on out-of-fold predictions, which have seen its test labels."""
     statement = splitter.moment.statement
-    feeding = leading_to([one.node for one in run.statements], statement)
+    feeding = leading_to([other.node for other in run.statements], statement)
     for division in run.trace.divisions:
         index = division.moment.statement
         is_of_all_rows = division.rows == len(splitter.labels) and len(division.pairs) > 1
@@ -46,7 +46,9 @@ def check_stacking(run: PlainRun, splitter: Splitter) -> None:
 def _feeds_features(run: PlainRun, source: int, target: int) -> bool:
     """Two loops may share only the names of their variables."""
     written = changed_by(run.statements[source].node) | bound_by(run.statements[source].node)
-    return not written.isdisjoint(read_by(one.node for one in run.statements[source + 1 : target + 1]) & run.data_names)
+    return not written.isdisjoint(
+        read_by(other.node for other in run.statements[source + 1 : target + 1]) & run.data_names
+    )
 
 
 def why_no_score(run: PlainRun) -> Refused:

@@ -48,7 +48,8 @@ class BaselineRun(ProgramReplay):
     Attributes:
         failures: The statements that have failed.
         causes: Those of them that are no plots and save no files.
-        variables: What her code has at the score.
+        variables: What her code has at the score, until the next run begins.
+        packages: The modules of their classes.
         seconds: How long it took down to the split, and from there on.
     """
 
@@ -57,14 +58,18 @@ class BaselineRun(ProgramReplay):
         self.failures: list[BaselineFailure] = []
         self.causes: list[BaselineFailure] = []
         self.variables: Variables = {}
+        self.packages: set[str] = set()
         self.seconds = (0.0, 0.0)
         self.at_split: Callable[[Variables], None] = lambda variables: None
+        self._baseline = baseline
         self._first = baseline.first
         self._isolation = baseline.isolation
         self._leniency = Leniency()
 
     def run(self) -> None:
         """Run, and raise nothing."""
+        self._baseline.release_last_run()
+        self._baseline.last_run = self
         began = time.perf_counter()
         try:
             super().run()
@@ -73,6 +78,11 @@ class BaselineRun(ProgramReplay):
         ended = time.perf_counter()
         dealt = self.dealt_at or ended
         self.seconds = (dealt - began, ended - dealt)
+
+    def release(self) -> None:
+        """Also free her variables at the score."""
+        super().release()
+        self.variables = {}
 
     def execute(self, statement: CellStatement, side: SideStatement | None) -> None:
         """Run a statement."""
@@ -113,6 +123,7 @@ class BaselineRun(ProgramReplay):
         is_dealt = determines(self.fit.labels, labels)
         if is_dealt:
             self.variables = her_variables()
+            self.packages = {type(value).__module__ for value in self.variables.values()}
         return is_dealt
 
 
@@ -121,6 +132,7 @@ class Baseline:
 
     Attributes:
         program: Hers, with the failures that `accept` has excused.
+        last_run: The only run that still has her variables.
     """
 
     def __init__(self, first: FirstRun, program: FileProgram, isolation: Isolation, root: str) -> None:
@@ -129,8 +141,14 @@ class Baseline:
         self.isolation = isolation
         self.root = root
         self.splitter = first.splitter
+        self.last_run: BaselineRun | None = None
         self.true_donors = np.arange(len(first.splitter.labels))
         self._entropy = np.random.Generator(np.random.PCG64())  # a known shuffle could be undone
+
+    def release_last_run(self) -> None:
+        """Make room for another run."""
+        if self.last_run is not None:
+            self.last_run.release()
 
     def hide(self, fold: Fold, donors: RowNumbers | None = None) -> RowNumbers:
         """Return for each row whose label it shows, once those of a fold are hidden too."""

@@ -283,4 +283,4 @@ def _margin(line: str) -> str:
 def _has_block(node: ast.stmt, low: int, high: int) -> bool:
     """Whether some lines are whole statements of one block within a function or loop."""
     bodies = (getattr(part, "body", []) for part in ast.walk(node) if isinstance(part, ast.stmt))
-    return any(low in [one.lineno for one in body] and high in [one.end_lineno for one in body] for body in bodies)
+    return any(low in [node.lineno for node in body] and high in [node.end_lineno for node in body] for body in bodies)

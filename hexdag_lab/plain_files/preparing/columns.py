@@ -15,12 +15,13 @@ import pandas as pd
 from ...core.base.errors import Refused
 from ...core.base.wording import listed
 from ...core.votes.caveat import Caveat
-from ...core.votes.file_plan import ColumnRole, TableColumn
+from ...core.votes.file_plan import ColumnRole, ModelInput, TableColumn
 from ..labels import Array, RowNumbers, codes_of, length
 from ..replaying.probes import ColumnProbe
 from ..splitters.arrangement import ID_NAME
 from ..splitters.time_order import InTime, as_times
 from ..tables import as_frame, column_names, hash_values, read_column
+from ..tracing.models import describe_input
 from .baseline import Baseline
 from .survey import SurveyResult
 
@@ -53,7 +54,7 @@ class ColumnSurvey:
     Attributes:
         hidden: The unused columns that tell the label, unless she allows them.
         unused: The other columns that do not reach the model.
-        features: What the last step of her model is fitted on; None if that was not seen.
+        model_input: What the last step of her model is fitted on; None if that was not seen.
     """
 
     def __init__(self, baseline: Baseline, survey: SurveyResult) -> None:
@@ -65,7 +66,7 @@ class ColumnSurvey:
         self._targets = _as_targets(self._splitter.labels[self._splitter.holdout.train])
         self.hidden: list[str] = []
         self.unused: list[str] = []
-        self.features: Any = None
+        self.model_input: ModelInput | None = None
         self._check_allowed()
         self._sort()
 
@@ -103,8 +104,10 @@ class ColumnSurvey:
         fit = survey.run.fit._replace(labels=survey.predicted.labels)
         number = survey.predicted.fit_number
         probe = ColumnProbe(baseline.program, survey.run.code, survey.run.start, fit, baseline.root, number)
-        self.features = probe.unshuffled.features
-        plainly_used = self._plainly_used(self.features) if names else set()
+        if probe.unshuffled.features is not None:
+            self.model_input = describe_input(probe.unshuffled.features, None, ())
+        plainly_used = self._plainly_used(probe.unshuffled.features) if names else set()
+        probe.unshuffled.release()
         names = [name for name in names if name not in plainly_used]
         telling = [name for name in names if name not in baseline.first.request.allow_columns and self._tells(name)]
         # These get all the time that they need: one that is missed would be a leak.
@@ -126,7 +129,9 @@ class ColumnSurvey:
         if length(features) != len(self._targets):
             return set()
         ranks = {codes_of(column).tobytes() for column in features[positions].T}
-        numeric = {name: one.values[:200] for name, one in self._columns.items() if one.values.dtype.kind in "biuf"}
+        numeric = {
+            name: column.values[:200] for name, column in self._columns.items() if column.values.dtype.kind in "biuf"
+        }
         return {name for name, values in numeric.items() if codes_of(values.to_numpy()).tobytes() in ranks}
 
     def _tells(self, name: str) -> bool:
@@ -157,7 +162,7 @@ class ColumnSurvey:
         roles: dict[str, ColumnRole] = dict.fromkeys(self.unused, "unused")
         roles.update(dict.fromkeys(self.hidden, "hidden"))
         roles.update(dict.fromkeys(self._labels, "label"))
-        return tuple(TableColumn(name, one.dtype, roles.get(name, "used")) for name, one in self._columns.items())
+        return tuple(TableColumn(name, column.dtype, roles.get(name, "used")) for name, column in self._columns.items())
 
     def caveats(self) -> Iterator[Caveat]:
         """Yield what she should know of the columns."""

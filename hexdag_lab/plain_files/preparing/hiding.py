@@ -116,7 +116,7 @@ class LabelFinder:
         if may_be_computed and not layout.columns:
             for path, rows in layout.rows.items():
                 layout.columns.extend(
-                    _hidden(path, tables[path], one, rows) for one in self._rising(tables[path], rows)
+                    _hidden(path, tables[path], column, rows) for column in self._rising(tables[path], rows)
                 )
         layout.columns.extend(list(self._of_other_rows(tables, layout)))
         return layout
@@ -159,7 +159,7 @@ class LabelFinder:
                 with suppress(TypeError, ValueError, AssertionError):  # indexes of different kinds
                     yield known.index.get_indexer(table.index if hasattr(table, "iloc") else range(length(table)))
 
-    def _shared(self, frame: pd.DataFrame, *, of_labels: bool = False) -> Iterator[tuple[Array, Array]]:
+    def _shared_hashes(self, frame: pd.DataFrame, *, of_labels: bool = False) -> Iterator[tuple[Array, Array]]:
         """Yield the hashes of each column that a frame shares by name: its own, and those of the split's rows."""
         known = {name: other[name] for other in reversed(self._frames) for name in other if name in frame.columns}
         names = [name for name in known if (name in self._label_names) == of_labels]
@@ -170,17 +170,17 @@ class LabelFinder:
         matched = rows >= 0
         if matched.sum() < MIN_MATCHED_ROWS:
             return False
-        pairs = ((ours[matched], theirs[rows[matched]]) for ours, theirs in self._shared(frame))
+        pairs = ((ours[matched], theirs[rows[matched]]) for ours, theirs in self._shared_hashes(frame))
         return any((ours == theirs).all() and (ours != ours[0]).any() for ours, theirs in pairs)
 
     def _by_values(self, frame: pd.DataFrame) -> RowNumbers | None:
         """Match rows by the columns that she has not changed, beginning with the one that has the most values."""
         keys = np.zeros(len(frame), np.uint64), np.zeros(len(self._labels), np.uint64)
-        keys = _refine(keys, sorted(self._shared(frame), key=lambda pair: -len(pd.unique(pair[1]))))
+        keys = _refine(keys, sorted(self._shared_hashes(frame), key=lambda pair: -len(pd.unique(pair[1]))))
         if len(pd.unique(keys[1])) <= len(self._labels) / 4:  # columns with few values match any table
             return None
         # The labels only tell equal rows apart. Alone, they would match themselves in any order.
-        return _match(_refine(keys, self._shared(frame, of_labels=True)))
+        return _match(_refine(keys, self._shared_hashes(frame, of_labels=True)))
 
     def _label_columns(self, table: Any, rows: RowNumbers, *, sure_only: bool = False) -> list[int | None]:
         matched = np.flatnonzero(rows >= 0)
@@ -220,7 +220,7 @@ class LabelFinder:
             frame = as_frame(tables[path])
             if frame is None or not hasattr(tables[path], "columns") or names.isdisjoint(column_names(frame)):
                 continue
-            keys = ((ours, theirs) for ours, theirs in self._shared(frame) if len(pd.unique(ours)) == len(ours))
+            keys = ((ours, theirs) for ours, theirs in self._shared_hashes(frame) if len(pd.unique(ours)) == len(ours))
             if any(np.isin(theirs[self._scored], ours).mean() > 0.5 for ours, theirs in keys):
                 numbers = (number for number, name in enumerate(column_names(tables[path])) if name in names)
                 yield from (_hidden(path, tables[path], number, None) for number in numbers)
@@ -240,11 +240,11 @@ def _refine(keys: tuple[Array, Array], columns: Iterable[tuple[Array, Array]]) -
 
 
 def _match(keys: tuple[Array, Array]) -> RowNumbers:
-    rows: RowNumbers = pd.Index(_numbered(keys[1])).get_indexer(_numbered(keys[0]))
+    rows: RowNumbers = pd.Index(_number_repeats(keys[1])).get_indexer(_number_repeats(keys[0]))
     return rows
 
 
-def _numbered(keys: Array) -> Array:
+def _number_repeats(keys: Array) -> Array:
     """Tell equal rows apart by their order."""
     repeats = pd.Series(keys).groupby(keys).cumcount().to_numpy()
     return keys ^ mixed(repeats)

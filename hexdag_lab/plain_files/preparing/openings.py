@@ -46,17 +46,17 @@ class LabelOpening(NamedTuple):
         start = self.start._replace(rows=self.layout.rows)
         reads = dict(start.reads)
         for key in reads.keys() & {patch.path[0] for patch in patches}:
-            value = _patched(key, reads[key].value.load(), patches)
+            value = _apply_patches(key, reads[key].value.load(), patches)
             reads[key] = reads[key]._replace(value=PickledValue.of(value))
         names = start.names
         if names is not None and any(patch.path[0] == NAMES for patch in patches):
-            variables = _patched(NAMES, names.thawed(), patches)
+            variables = _apply_patches(NAMES, names.thawed(), patches)
             wanted = variables.keys() - {"__builtins__"}
             names = freeze_namespace(variables, wanted, names.generators)._replace(left_out=names.left_out)
         return start._replace(reads=reads, names=names)
 
 
-def _patched(root: object, value: Any, patches: Iterable[ColumnPatch]) -> Any:
+def _apply_patches(root: object, value: Any, patches: Iterable[ColumnPatch]) -> Any:
     for path, column, values in patches:
         if path[0] == root:
             write_column(member_at(value, path[1:]), column, values)
@@ -80,7 +80,7 @@ class Openings:
 
     def at_top(self, results: Iterable[SeenResult] | None = None) -> Start:
         """Return the start at the first statement, by default with all her reads as they were."""
-        reads = _recorded(self._reads if results is None else results)
+        reads = _index_reads(self._reads if results is None else results)
         return Start(0, self._first.request.directory, None, reads, self._first.settings)
 
     def at_readers(self) -> Iterator[LabelOpening]:
@@ -109,19 +109,23 @@ class Openings:
 
     def at_functions(self) -> Iterator[LabelOpening]:
         """Yield the openings whose table is the result of her function: the earliest ones, and the last."""
-        above = [one for one in self._first.results if one.is_own and one.moment.clock < self._splitter.moment.clock]
+        above = [
+            result
+            for result in self._first.results
+            if result.is_own and result.moment.clock < self._splitter.moment.clock
+        ]
         calls = Counter(result.key.function for result in self._first.results)
         above = [result for result in above if calls[result.key.function] == 1]
         above = [result for result in above if self._with_table(self.at_top([result]), [result]) is not None]
         del above[MAX_OWN_TABLES - 1 : -1]
         for result in above:
             outside = [read for read in self._reads if not result.began < read.moment.clock < result.moment.clock]
-            reads = [self._emptied(read) if read.moment.clock < result.began else read for read in outside]
+            reads = [self._without_rows(read) if read.moment.clock < result.began else read for read in outside]
             opening = self._with_table(self.at_top([*reads, result]), [result])
             if opening is not None:
                 yield opening._replace(is_complete=False)
 
-    def _emptied(self, read: SeenResult) -> SeenResult:
+    def _without_rows(self, read: SeenResult) -> SeenResult:
         """Her function may compute the labels from this table, and changed code could do so too."""
         value = read.value.view()
         for path, table in list(tables_in(value)):
@@ -160,15 +164,17 @@ class Openings:
         names = frozen.thawed()
         names.update({name: self._copy.with_original_paths(value) for name, value in names.items()})
         wanted = reached(read_by(nodes[index:]), names)
-        dropped = self._dropped(names, wanted, nodes)
+        dropped = self._names_to_drop(names, wanted, nodes)
         available = (wanted | without_data(names, wanted)) - dropped
         above = {name for node in nodes[:index] for name in bound_by(node)}
-        reads = [one for one in self._reads if one.moment.statement >= index or self._is_import(one.moment.statement)]
+        reads = [
+            read for read in self._reads if read.moment.statement >= index or self._is_import(read.moment.statement)
+        ]
         start = Start(
             statement=index,
             directory=first.snapshot.directory,
             names=freeze_namespace(names, wanted, frozen.generators)._replace(left_out=frozen.left_out),
-            reads=_recorded(reads),
+            reads=_index_reads(reads),
             files=first.settings,
             dropped=frozenset(dropped),
             lacking=frozenset(above - available - bound_by(nodes[first.split])),
@@ -186,7 +192,7 @@ class Openings:
     def _is_import(self, index: int) -> bool:
         return isinstance(self._first.statements[index].node, ImportStatement)
 
-    def _dropped(self, names: dict[str, Any], wanted: set[str], nodes: list[ast.stmt]) -> set[str]:
+    def _names_to_drop(self, names: dict[str, Any], wanted: set[str], nodes: list[ast.stmt]) -> set[str]:
         """The data that only the split needs, and the functions that have made data, which could do so again."""
         first = self._first
         if first.is_nested:
@@ -232,7 +238,7 @@ class Openings:
         )
 
 
-def _recorded(results: Iterable[SeenResult]) -> dict[ReadKey, RecordedRead]:
+def _index_reads(results: Iterable[SeenResult]) -> dict[ReadKey, RecordedRead]:
     reads: dict[ReadKey, RecordedRead] = {}
     for result in results:
         opened = Path(result.source).name if result.is_opened else ""

@@ -15,6 +15,7 @@ from ...core.base.errors import Refused
 from ...core.dag.cells import is_notebook
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.slicing import bound_by, read_by
+from ...core.runs.sandbox import MB
 from ...core.votes.caveat import Caveat, sentences
 from ...core.votes.file_plan import FilePlan, ModelInput
 from ..child import CellProgress, Sender
@@ -30,7 +31,6 @@ from ..replaying.program import VERSION, DealtFit, Start
 from ..replaying.replay import installed_modules, prepare_process
 from ..splitters.arrangement import Fold, keep_rare_rows
 from ..tables import is_table
-from ..tracing.models import describe_input
 from ..tracing.own_modules import module_finder
 from .baseline import Baseline, BaselineRun
 from .changeable import ChangeableCode, span_of
@@ -43,6 +43,7 @@ FOLDS = 4
 SLOW_SECONDS = 15.0  #: of one fit, from which an experiment uses one fold
 MIN_TRAIN_ROWS = 100  #: of which one fold says something
 MIN_SAVED_SECONDS = 0.1  #: above the split, from which a second copy of her data pays
+MAX_BYTES_PER_SAVED_SECOND = 20 * MB  #: of that copy, which is stored, and sent to each machine
 
 
 def prepare(send: Sender, isolation: Isolation, draft: PlanDraft) -> None:
@@ -68,6 +69,7 @@ class Preparation:
         self._holdout = baseline.splitter.holdout
         self._survey = Survey(baseline, openings)
         self._chosen = self._survey.choose()
+        baseline.release_last_run()
         if not codes_of(self._chosen.truth).any():
             text = "the last of its folds, which would decide, has only one class"
             raise Refused(text, rule="no-score", fix="use stratified folds, or fewer")
@@ -110,6 +112,7 @@ class Preparation:
             may_change=span_of(file.name, code.texts),
             files=tuple(code.files),
             folds=len(self._folds),
+            seconds=self._estimate_seconds(),
             validation=self._splitter.describe(len(self._folds)),
             caveats=tuple(caveats),
             above=file.above(min(code.texts, default=1)).text(),
@@ -124,11 +127,16 @@ class Preparation:
             split_place=code.place_of(self._splitter.moment.site),
         )
 
+    def _estimate_seconds(self) -> float:
+        """The folds have not run yet, so the one fit on all training rows stands for each, by its share of them."""
+        above, below = self._chosen.run.seconds
+        return sum(above + below * len(fold.train) / len(self._holdout.train) for fold in self._folds)
+
     def _model_input(self, of_pipeline: ModelInput) -> ModelInput:
         """The steps of a pipeline may fill gaps, encode categories, or make a sparse matrix."""
-        if self._columns.features is None:
+        inner = self._columns.model_input
+        if inner is None:
             return of_pipeline
-        inner = describe_input(self._columns.features, None, ())
         return replace(inner, has_weights=of_pipeline.has_weights, targets=of_pipeline.targets)
 
     # -- the inputs
@@ -141,11 +149,12 @@ class Preparation:
         folds, fold_labels, seconds = self._run_folds(openings, report)
         test = baseline.fit(self._holdout, donors, *openings)._replace(labels=chosen.predicted.labels)
         predictions = [chosen.predicted.predictions]
-        reshuffled = [self._reshuffled(), *self._beginnings()]
+        reshuffled = [self._reshuffle(), *self._beginnings()]
         true_rows = self._true_rows()
+        baseline.release_last_run()
         starts = [opening.start_with(test.patches[opening.start.statement]) for opening in openings]
         gets = tuple(self._describe_variables(starts[-1], folds.fits[0]))
-        packages = (*baseline.program.packages, *installed_modules(_packages_of(chosen.run)))
+        packages = (*baseline.program.packages, *installed_modules(chosen.run.packages))
         program = baseline.program._replace(
             blocks=self.code.texts, frozen=self.code.frozen, packages=tuple(dict.fromkeys(packages))
         )
@@ -168,7 +177,10 @@ class Preparation:
 
     def _shortcut(self) -> Iterator[LabelOpening]:
         """Yield the opening at the split, if it saves the experiments time that change nothing above it."""
-        if self._opening.table is None or self._seconds_above() < MIN_SAVED_SECONDS:
+        snapshot = self._first.snapshot
+        if self._opening.table is None or snapshot is None:
+            return
+        if not self._takes_above_split(MIN_SAVED_SECONDS + snapshot.names.size / MAX_BYTES_PER_SAVED_SECOND):
             return
         for opening in self._survey.at_variables()[:1]:
             opening = self._hiding_columns(opening)
@@ -177,21 +189,25 @@ class Preparation:
             if self._survey.is_faithful(run) and not run.causes and not self._survey.exposure(opening, run):
                 yield opening
 
-    def _seconds_above(self) -> float:
+    def _takes_above_split(self, seconds: float) -> bool:
         """The first run in this process has also paid for imports, so it is timed again."""
-        if self._chosen.run.seconds[0] < MIN_SAVED_SECONDS:
-            return self._chosen.run.seconds[0]
+        if self._chosen.run.seconds[0] < seconds:
+            return False
         run = BaselineRun(self._baseline, self._chosen.run.start, self._chosen.run.fit)
         run.at_split = lambda variables: run.end()
         run.run()
-        return run.seconds[0]
+        run.release()
+        return run.seconds[0] >= seconds
 
     def _run_folds(
         self, openings: list[LabelOpening], report: Callable[[int, int, str], None]
     ) -> tuple[FitsInput, LabelsInput, float]:
         """Run her code on each fold. One on which it fails is left out."""
         baseline = self._baseline
-        fits, predictions, truths, seconds = [], [], [], 0.0
+        fits = []
+        predictions = []
+        truths = []
+        seconds = 0.0
         for number, fold in enumerate(self._folds):
             report(number, len(self._folds), f"fold {number + 1}")
             donors = baseline.hide(fold, self._survey.donors)
@@ -229,7 +245,7 @@ class Preparation:
         position[codes[donors]] = np.arange(len(donors))
         return shown[position[codes[wanted]]] if (position[codes[wanted]] >= 0).all() else None
 
-    def _reshuffled(self) -> DealtFit:
+    def _reshuffle(self) -> DealtFit:
         """Return a fit on the holdout with other hidden labels."""
         baseline = self._baseline
         scored = self._holdout.scored
@@ -337,7 +353,8 @@ class Preparation:
     def _describe_variables(self, start: Start, fit: DealtFit) -> Iterator[tuple[str, str]]:
         """Yield what the model's code gets on the first fold."""
         first, program = self._first, self._baseline.program
-        names = Inspection(program, program.edit({}, {}), start, fit, self._baseline.root).variables()
+        inspection = Inspection(program, program.edit({}, {}), start, fit, self._baseline.root)
+        names = inspection.variables()
         wanted = reached(read_by(statement.node for statement in first.statements[first.model : first.end]), names)
         wanted |= bound_by(first.statements[first.split].node) & names.keys()
         if first.is_nested:
@@ -345,10 +362,7 @@ class Preparation:
         for name in sorted(wanted):
             if name[:2] != "__" and not _is_code(names[name]):
                 yield name, describe(names[name])
-
-
-def _packages_of(run: BaselineRun) -> Iterator[str]:
-    return (type(value).__module__ for value in run.variables.values())
+        inspection.release()
 
 
 def _is_code(value: Any) -> bool:

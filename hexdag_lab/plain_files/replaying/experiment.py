@@ -101,6 +101,7 @@ class FileExperiment:
         if not columns:
             return []
         probe = ColumnProbe(self._program, self._code, start, fit, self._root, fit_number)
+        probe.unshuffled.release()
         unused = set(probe.unused_among(columns, time.monotonic() + PROBING_SECONDS))
         return [name for name in columns if name not in unused]
 

@@ -32,7 +32,7 @@ class InputProbe(ProgramReplay):
         if len(self.fitted) != self.fit_number:
             return super().fit_model(call)
         self.call = call
-        self.features = self.unheard(_transformed, call.receiver, call.argument(0, "X"), call.argument(1, "y"))
+        self.features = self.unheard(_transform, call.receiver, call.argument(0, "X"), call.argument(1, "y"))
         return self.end()
 
     def digest(self) -> str:
@@ -42,8 +42,14 @@ class InputProbe(ProgramReplay):
             return digest_tables(self.predicted.predictions) if self.predicted else ""
         return digest_tables(self.features, self.call.args[1:], self.call.keywords)
 
+    def release(self) -> None:
+        """Also free what the model gets."""
+        super().release()
+        self.call = None
+        self.features = None
 
-def _transformed(estimator: Any, features: Any, labels: Any) -> Any:
+
+def _transform(estimator: Any, features: Any, labels: Any) -> Any:
     from sklearn.base import clone
 
     while estimator is not None:
@@ -82,10 +88,13 @@ class ColumnProbe:
         return self.unused_among(columns[:half], deadline) + self.unused_among(columns[half:], deadline)
 
     def _matter(self, columns: Sequence[str]) -> bool:
+        probe = self._probe(columns)
         try:
-            return self._probe(columns).digest() != self.digest
+            return probe.digest() != self.digest
         except Exception:  # her code cannot do without their order
             return True
+        finally:
+            probe.release()
 
 
 class Inspection(ProgramReplay):

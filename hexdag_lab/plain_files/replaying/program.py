@@ -109,7 +109,9 @@ class FileProgram(NamedTuple):
     def edit(self, texts: Mapping[int, str], files: Mapping[str, str]) -> EditedProgram:
         """Return her code with other text in some cells and modules."""
         texts = {**self.blocks, **texts}
-        modules = {name: one._replace(text=files.get(one.path, one.text)) for name, one in self.modules.items()}
+        modules = {
+            name: module._replace(text=files.get(module.path, module.text)) for name, module in self.modules.items()
+        }
         file = self._with_texts(texts)
         statements = file.statements()
         end = len(statements) - self.later

@@ -88,6 +88,7 @@ class ProgramReplay(Dealer):
     def predict(self) -> Predicted:
         """Run, and return what her metric gets. Raises her code's error, or `SchemaError`."""
         self.run()
+        self.release()
         if self.predicted is None:
             raise SchemaError(self._what_to_keep())
         return self.predicted
@@ -95,7 +96,7 @@ class ProgramReplay(Dealer):
     def run(self) -> None:
         """Run the statements that lead to the score."""
         indexes = indexes_from(self.program, self.start, self.code)
-        needed = self.needed(indexes)
+        needed = self.statements_to_run(indexes)
         keys = statement_keys(self.code.statements)
         with self.following(), suppress(RunEnded):
             self._enter()
@@ -115,10 +116,16 @@ class ProgramReplay(Dealer):
                         self.names.pop(name, None)
         self.loaded |= watcher().data_sets | {Path(path).name for path in private_files().read}
 
+    def release(self) -> None:
+        """Free her tables and models now. They are part of cycles, so the next run would start beside them."""
+        self.names.clear()
+        self.fitted.clear()
+        self._predictor = None
+
     def _is_pinned(self) -> bool:
         return self.seed is None or self.dealt_at is None
 
-    def needed(self, indexes: list[int]) -> set[int]:
+    def statements_to_run(self, indexes: list[int]) -> set[int]:
         """Return the statements that run."""
         return needed_statements(self.program, self.code, indexes) if self.start.skips else set(indexes)
 

@@ -84,7 +84,8 @@ def _imports_hers(node: ast.stmt, program: FileProgram) -> bool:
 
 def _check_imports(above: list[ast.stmt], nodes: list[ast.stmt], fixed: list[ast.stmt]) -> None:
     """The frozen variables would hide that an import is gone."""
-    before, after = _imports(above), _imports(nodes)
+    before = _imports(above)
+    after = _imports(nodes)
     used_above = {name.id for name in name_nodes(*fixed)}
     unbound = read_by(nodes)
     for name, _ in sorted(before - after):

@@ -23,7 +23,7 @@ class WholeRun(ProgramReplay):
     broken: tuple[str, ...] = ()
     blocker = ""
 
-    def needed(self, indexes: list[int]) -> set[int]:
+    def statements_to_run(self, indexes: list[int]) -> set[int]:
         """Return all statements."""
         return set(indexes)
 

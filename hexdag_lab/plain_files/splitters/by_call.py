@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, Self
 
 import numpy as np
 
-from ..labels import Array, RowNumbers
+from ..labels import Array, RowNumbers, column_of, source_column, take
 from ..tracing.trace import Division, Trace
 from .arrangement import Arrangement, Fold
 from .deal import Deal
@@ -87,12 +87,22 @@ class CallSplitter(Splitter):
         return Deal(len(self.labels), fold.train, fold.scored, self.options, cuts)
 
 
+def _labels_of(division: Division, rows: RowNumbers, scored: Array) -> Array | None:
+    labels = all_labels(division.arrays, rows, scored)
+    if labels is not None or len(division.arrays) > 1 or len(rows) != len(scored):
+        return labels
+    # She splits one frame, and may compute the labels from it afterwards.
+    [table] = division.arrays
+    column = source_column(take(table, rows), scored)
+    return None if column is None else column_of(table, column)
+
+
 def _lineage(trace: Trace, scored: ScoredLabels) -> list[_Side]:
     sides = []
     labels = scored.labels
     for division in trace.divisions_before(scored.moment, "call"):
         for side in (TEST, TRAIN) if division.pairs else ():
-            whole = all_labels(division.arrays, division.pairs[0][side], labels)
+            whole = _labels_of(division, division.pairs[0][side], labels)
             if whole is not None:
                 sides.append(_Side(division, side, whole))
                 labels = whole

@@ -48,13 +48,15 @@ class SubscriptSplitter(Splitter):
     def _of(
         cls, trace: Trace, labels: Array, holdout: Fold, alike: list[RowSelection], apart: list[RowNumbers]
     ) -> Self:
-        dealing = [one for one in alike if any(np.array_equal(one.rows, rows) for rows in holdout[:2])]
+        dealing = [
+            selection for selection in alike if any(np.array_equal(selection.rows, rows) for rows in holdout[:2])
+        ]
         first = dealing[0]
         of_sites = {selection.moment.site: selection.table for selection in reversed(dealing)}
         tables = [*reversed(of_sites.values()), *first.nearby]
         arrangement = _arrangement(trace, tables, holdout, len(labels))
         if arrangement is None:
-            test = next(one for one in dealing if np.array_equal(one.rows, holdout.scored))
+            test = next(selection for selection in dealing if np.array_equal(selection.rows, holdout.scored))
             text = f"`{test.moment.site.text}` takes test rows that are neither the latest nor those of split ids"
             fix = (
                 "test on the last rows, or split ids with train_test_split and take their rows with isin. Only if no "

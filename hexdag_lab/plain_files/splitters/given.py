@@ -77,7 +77,8 @@ class GivenSplitter(Splitter):
 
     def describe(self, folds: int) -> str:
         """Say in one line how she validates, and what a study makes of it."""
-        train, test = len(self.holdout.train), len(self.holdout.scored)
+        train = len(self.holdout.train)
+        test = len(self.holdout.scored)
         plain = f"split; experiments use the {train:,} training rows; the {test:,} test rows decide, once"
         return f"a given {super().describe(folds) or plain}"
 

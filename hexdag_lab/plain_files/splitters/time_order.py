@@ -182,5 +182,6 @@ def by_position(tables: Iterable[Any], holdout: Fold, rows: int) -> InTime:
 
 
 def _follows(times: Array, holdout: Fold) -> bool:
-    train, scored = times[holdout.train], times[holdout.scored]
+    train = times[holdout.train]
+    scored = times[holdout.scored]
     return bool(train.max() <= scored.min() and train.max() < scored.max())

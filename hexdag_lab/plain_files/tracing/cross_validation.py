@@ -85,6 +85,7 @@ class CrossValidation(NamedTuple):
             sign = "-" if scorer._sign < 0 else ""
             ending = ".best_score_" if is_search(result) else ".mean()"
             call = _metric_call(scorer, self.y, as_array(self.y))
+            call = call._replace(source="search" if is_search(result) else "call")
             yield call._replace(value=float(values.mean()), text=f"{sign}{text}{ending}", is_negated=bool(sign)), values
 
     def fit_call(self, call: OwnerCall, splitter: Any, pair: Pair) -> OwnerCall:

@@ -20,7 +20,7 @@ from ..tables import is_table
 from . import hooks
 from .hooks import AnyFunction, CallSite, CodeListener, RawSite
 from .readers import is_reader
-from .watching import MetricCall, Pair, is_metric, units_at, watcher
+from .watching import MetricCall, MetricSource, Pair, is_metric, units_at, watcher
 
 CROSS_VALIDATIONS = ("cross_val_score", "cross_validate", "cross_val_predict")
 PREDICTIONS = ("predict", "predict_proba", "decision_function", "score", "forecast")
@@ -175,20 +175,20 @@ class CodeFollower(CodeListener):
 
     def _call_report(self, call: OwnerCall) -> Any:
         result = call.run()
-        self._imply(call.site, "accuracy_score", call.argument(0, "y_true"), call.argument(1, "y_pred"))
+        self._imply(call.site, "report", "accuracy_score", call.argument(0, "y_true"), call.argument(1, "y_pred"))
         return result
 
     def on_formula(self, site: RawSite, metric: str, left: Any, right: Any) -> None:
         """Get the operands of a formula that spells out a metric."""
         if length(left) == length(right) > 1:
-            self._handle(lambda call: self._imply(call.site, metric, left, right), site, None)
+            self._handle(lambda call: self._imply(call.site, "formula", metric, left, right), site, None)
 
-    def _imply(self, site: CallSite, metric: str, left: Any, right: Any) -> None:
+    def _imply(self, site: CallSite, source: MetricSource, metric: str, left: Any, right: Any) -> None:
         with suppress(TypeError, ValueError):  # they are no labels and predictions
             arrays = as_array(left), as_array(right)
             value = getattr(sys.modules["sklearn.metrics"], metric).__wrapped__(*arrays)
             units = units_at(metric, site.file, site.end)
-            self.on_metric(MetricCall(metric, arrays, {}, float(value), units.wrap(site.text), units, is_implied=True))
+            self.on_metric(MetricCall(metric, arrays, {}, float(value), units.wrap(site.text), units, source=source))
 
     def _call_head_or_tail(self, call: OwnerCall) -> Any:
         count = call.argument(0, "n")

@@ -91,13 +91,13 @@ class _Instrumenter(ast.NodeTransformer):
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
         site = self._site(node)
-        takes_root = _called(node) == "sqrt" and len(node.args) == 1
+        takes_root = _callee_name(node) == "sqrt" and len(node.args) == 1
         self._find_formula(node)
         self.generic_visit(node)
         if takes_root:
             node.args = [_hook("root", node, *node.args)]
         is_builtin = isinstance(node.func, ast.Name) and node.func.id in _PLAIN_BUILTINS
-        if not is_builtin and _called(node) not in ("Lab", "improve"):  # `attempt` must still see ours
+        if not is_builtin and _callee_name(node) not in ("Lab", "improve"):  # `attempt` must still see ours
             node.func = _hook("call", node, site, node.func)
         return node
 
@@ -127,7 +127,7 @@ class _Instrumenter(ast.NodeTransformer):
         return node
 
     def _find_formula(self, node: ast.expr) -> None:
-        averaged = _averaged(node)
+        averaged = _operand_of_mean(node)
         if averaged is not None and (spelled := _spelled_metric(averaged)):
             operands, metric, operation = spelled
             self._formulas[operands] = (self._site(node), metric, operation)
@@ -146,18 +146,18 @@ def _hook(name: str, place: ast.AST, *arguments: ast.expr) -> ast.expr:
     return ast.copy_location(ast.Call(function, list(arguments), []), place)
 
 
-def _called(node: ast.Call) -> str:
+def _callee_name(node: ast.Call) -> str:
     return str(getattr(node.func, "attr", None) or getattr(node.func, "id", ""))
 
 
 def _operand(node: ast.expr, *functions: str) -> ast.expr | None:
     """Return `x` of `f(x)`, `np.f(x)` or `x.f()`."""
-    if not isinstance(node, ast.Call) or _called(node) not in functions or node.keywords or len(node.args) > 1:
+    if not isinstance(node, ast.Call) or _callee_name(node) not in functions or node.keywords or len(node.args) > 1:
         return None
     return node.args[0] if node.args else getattr(node.func, "value", None)
 
 
-def _averaged(node: ast.expr) -> ast.expr | None:
+def _operand_of_mean(node: ast.expr) -> ast.expr | None:
     match node:
         case ast.BinOp(left=total, op=ast.Div(), right=ast.Call(func=ast.Name(id="len"))):
             return _operand(total, "sum")
@@ -186,7 +186,7 @@ def _spelled_metric(node: ast.expr) -> tuple[ast.expr, str, str] | None:
 def _outline(node: ast.AST) -> str:
     if not isinstance(node, ast.Call):
         return "…"
-    function = ".".join(attribute_chain(node.func)) or f"….{_called(node)}"
+    function = ".".join(attribute_chain(node.func)) or f"….{_callee_name(node)}"
     arguments = [_outline_of_argument(argument) for argument in node.args]
     return f"{function}({', '.join(arguments)})"
 

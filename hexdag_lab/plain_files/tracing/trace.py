@@ -143,4 +143,8 @@ class Trace:
 
     def divisions_before(self, moment: RunMoment, kind: str) -> list[Division]:
         """Return the divisions of a kind before a moment, the latest first."""
-        return [one for one in reversed(self.divisions) if one.kind == kind and one.moment.clock < moment.clock]
+        return [
+            division
+            for division in reversed(self.divisions)
+            if division.kind == kind and division.moment.clock < moment.clock
+        ]

@@ -11,7 +11,7 @@ from functools import cache, wraps
 from itertools import islice
 from threading import get_ident
 from types import FrameType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
@@ -24,6 +24,7 @@ from .instrument import MAX_CALL_LENGTH
 
 Pair = tuple[RowNumbers, RowNumbers]
 """The training rows and the test rows of a split."""
+MetricSource = Literal["call", "formula", "report", "search"]
 SplitHandler = Callable[[list[Any], dict[str, Any], Callable[[], Pair]], Pair]
 #: The methods that stand between her call and the library's function.
 _RELAYS = ("_handle", "as_written", "on_prediction", "run")
@@ -32,8 +33,7 @@ _RELAYS = ("_handle", "as_written", "on_prediction", "run")
 class MetricCall(NamedTuple):
     """A call of a metric: its first two arguments, its other ones unless they are the defaults, and its text.
 
-    `own` is the call of her own function. An implied metric is one that a formula or a report computes, and
-    a negated one is that of a scorer for which lower is better."""
+    `own` is the call of her own function. A negated metric is that of a scorer for which lower is better."""
 
     metric: str
     arguments: tuple[Array, Array]
@@ -42,8 +42,13 @@ class MetricCall(NamedTuple):
     text: str
     units: Units = Units()
     own: OwnCall | None = None
-    is_implied: bool = False
+    source: MetricSource = "call"
     is_negated: bool = False
+
+    @property
+    def is_implied(self) -> bool:
+        """Whether her code computes it without calling the metric."""
+        return self.source in ("formula", "report")
 
     @property
     def keywords_text(self) -> str:
@@ -85,7 +90,9 @@ class CallWatcher:
     ) -> Iterator[None]:
         """Report the metrics and the splits of her code in this block and thread."""
         outer = self._on_metric, self._on_split, self._thread
-        self._on_metric, self._on_split, self._thread = on_metric, on_split, get_ident()
+        self._on_metric = on_metric
+        self._on_split = on_split
+        self._thread = get_ident()
         try:
             yield
         finally:
@@ -116,7 +123,8 @@ class CallWatcher:
                 (_, first), (_, second), *rest = signature.bind(*args, **keywords).arguments.items()
                 given = {name: item for name, item in rest if repr(item) != repr(signature.parameters[name].default)}
                 arguments = as_array(first), as_array(second)
-                name, units = function.__name__, _call_units(caller, function.__name__)
+                name = function.__name__
+                units = _call_units(caller, name)
                 sign = "-" if _is_negated(sys._getframe(1)) else ""
                 text = units.wrap(sign + _call_text(caller))
                 self._on_metric(MetricCall(name, arguments, given, float(value), text, units))

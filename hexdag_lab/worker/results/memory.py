@@ -23,6 +23,7 @@ from numpy.typing import NDArray
 Bytes = NDArray[np.uint8]
 
 MAPPED = 2**20  #: bytes from which a mapping is cheaper than a copy
+INTERNED = 2**18  #: bytes from which it pays to look for an equal copy
 MOST_MAPPINGS = 20_000  #: Linux allows a process 65,530 of all kinds
 
 
@@ -66,6 +67,22 @@ def copied(buffer: Any) -> Bytes:
     if again is not None and _is_equal(source, again):
         return again
     return source.copy()  # unlike `bytearray`, numpy releases the GIL during the copy
+
+
+_interned: weakref.WeakValueDictionary[int, Bytes] = weakref.WeakValueDictionary()
+
+
+def interned(buffer: Any) -> Bytes:
+    """Return a copy of a buffer that must not be changed, because large ones with equal bytes share it."""
+    source = bytes_of(buffer)
+    if source.nbytes < INTERNED:
+        return source.copy()
+    for known in _interned.values():
+        if known.nbytes == source.nbytes and _is_equal(known, source):
+            return known
+    copy = source.copy()
+    _interned[id(copy)] = copy
+    return copy
 
 
 def _block_of(buffer: Any) -> Block | None:

@@ -1,0 +1,48 @@
+"""Her table is held once, and the plan says what an experiment will need."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from hexdag_lab.core.votes.file_plan import FilePlan
+from hexdag_lab.plain_files.namespace import PickledValue
+from hexdag_lab.worker.results.memory import Block, Sealed, copied, sealed
+from tests.plain_files.visits import MODEL, READ, SPLIT, XY, prepare, write_script
+
+PLAN = FilePlan("a.py", "/a.py", "/", "r2_score", 0.5, 1, "r2_score(y, p)", "max", (1, 2), 75, 25, 4, memory=12 * 10**8)
+
+
+def test_equal_tables_are_recorded_once_and_each_run_still_gets_its_own():
+    table = np.arange(200_000.0)
+    read = PickledValue.of(table)
+    variables = PickledValue.of([table, table.copy(), table + 1])
+    assert [buffer is read.buffers[0] for buffer in variables.buffers] == [True, True, False]
+    first, second, _ = variables.load()
+    table[0] = first[0] = -1
+    assert (second[0], read.load()[0]) == (0, 0)
+
+
+def test_an_attempt_maps_the_table_for_each_fold():
+    stored = PickledValue.of(np.arange(200_000.0))
+    [of_worker] = sealed(stored.buffers)
+    of_attempt = stored._replace(buffers=[copied(of_worker)])
+    owner = table = of_attempt.load()
+    while isinstance(owner, np.ndarray):
+        owner = owner.base
+    assert isinstance(owner, Block) == isinstance(of_worker, Sealed)
+    table[0] = -1
+    assert of_attempt.load()[0] == 0
+
+
+def test_the_plan_warns_if_three_minutes_allow_fewer_than_ten_experiments():
+    assert replace(PLAN, seconds=18).rows()[-1] == ("Estimate", "an experiment takes about 18 s and 1.2 GB of memory")
+    warning = dict(replace(PLAN, seconds=40).rows())["Warning"]
+    assert warning.endswith("fewer than ten experiments; pass --seconds 420, or --folds 1 for quicker ones")
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_the_estimate_has_the_memory_that_her_code_needs_only_for_a_moment(tmp_path):
+    plan = prepare(write_script(tmp_path, f"np.ones(50_000_000).sum()\n{READ}{XY}{SPLIT}{MODEL}"), folds=1).plan
+    assert plan.memory > 400_000_000
