@@ -44,8 +44,7 @@ def states() -> str:
     }
     parts = [
         "### A proposal",
-        diagram(TRANSITIONS),
-        "\n".join(f"- `{state}`: {MEANING[state]}" for state in TRANSITIONS),
+        table(("state", "meaning", "may become"), TRANSITIONS, MEANING),
         "### A node in a run",
         table(("state", "properties", "may become"), NODE_TRANSITIONS, node_facts),
         "### A run",
