@@ -422,6 +422,14 @@ class Searching(Protocol):
 
 
 @runtime_checkable
+class ComparingVersions(Protocol):
+    """A pool whose workers may have other versions of packages than the leader."""
+
+    async def other_versions(self, modules: Sequence[str]) -> str:
+        """Name the workers that have other versions of some modules, with the fix; empty if there is none."""
+
+
+@runtime_checkable
 class Confining(Protocol):
     """A pool that runs tasks with `confined` in a sandbox."""
 

@@ -130,7 +130,8 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
             terminal.say(console, terminal_study.line(study, study.experiment(id_)))
         if (idle := study.idle) and idle != told_idle:
             told_idle = idle
-            console.print(Text(f"idle, because no agent can work: {idle}", "yellow"), soft_wrap=True)
+            why = idle if state.running else f"idle, because no agent can work: {idle}"
+            console.print(Text(why, "yellow"), soft_wrap=True)
         left = f"{len(running)} running, {duration(state.deadline - time.time())} left"
         if state.proposing:
             left = "measuring the test score"

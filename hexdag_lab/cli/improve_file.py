@@ -75,7 +75,9 @@ def improve_file(
         def open_lab() -> Lab:
             return stack.enter_context(improving_lab(options))
 
-        lab = open_lab() if _has_lab(options.store) and not options.check else None
+        # A wrong address is reported before the file runs.
+        opens_first = _has_lab(options.store) or options.pool not in ("dask", "inline")
+        lab = open_lab() if opens_first and not options.check else None
         study = None if lab is None or options.again else unfinished_study(lab, request, options.agents)
         if lab is not None and study is not None:
             _say_it_continues(study, request, options)
@@ -99,10 +101,15 @@ def improve_file(
             if options.again and (note := take_over_from_last(lab, study)):
                 print(format_rows(("Note", safe_line(note))))
             say_what_is_new(study, warned)
-        options.continues = f"`hexdag-lab improve {shlex.quote(options.run)}` continues the study"
+        options.continues = f"`{_command(options)}` continues the study"
         options.continues += f".\nFor a verdict on the best so far, first run `hexdag-lab finish-study {study.run.id}`."
         code = _follow(lab, study, request, options)
         return code, as_data(lab, study)
+
+
+def _command(options: argparse.Namespace) -> str:
+    pool = ["--pool", options.pool] if "://" in options.pool else []
+    return shlex.join(["hexdag-lab", "improve", options.run, *pool])
 
 
 def _say_it_continues(study: Study, request: FileRequest, options: argparse.Namespace) -> None:

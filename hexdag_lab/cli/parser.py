@@ -147,7 +147,9 @@ def must_exist(store: str) -> None:
 
 def improving_lab(options: argparse.Namespace) -> Lab:
     """The lab of `improve`. With `--detach`, a service leads it, which is started if there is none."""
-    lab = Lab(pool=options.pool, store=options.store, controller="process" if options.detach else "here")
+    lab = Lab(
+        pool=options.pool, store=options.store, blobs=options.blobs, controller="process" if options.detach else "here"
+    )
     if options.detach and not (asyncio.run(leader_of(options.store)) or "").endswith(store_schema.SERVICE):
         lab.close()
         raise ValueError("another program leads this lab, and a study pauses when that ends; end it, or omit --detach")

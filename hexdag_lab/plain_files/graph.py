@@ -48,6 +48,16 @@ def graph(file: str, texts: Mapping[int, str], files: Mapping[str, str]) -> Dag:
     return Dag.of(NodeSpec(CELLS, cells, params=params), *(NodeSpec(node.__name__, node) for node in others))
 
 
+def spread_folds(dag: Dag, count: int) -> Dag:
+    """Return the same graph with a node for each fold, so that the folds run on several workers."""
+    if count == 1:
+        return dag
+    folds = [NodeSpec(f"fold_{number:02}", fold_predictions, params={"number": number}) for number in range(count)]
+    joined = NodeSpec("predictions", join_folds).after(*(fold.name for fold in folds))
+    others = [spec for spec in dag.nodes.values() if spec.name != joined.name]
+    return Dag.of(*others, *folds, joined)
+
+
 def cells(file: str, texts: dict[str, str], files: dict[str, str], look: str) -> Result:
     """The text of the cells and modules that may change."""
     return {"texts": texts, "files": files, "look": look}
@@ -56,6 +66,17 @@ def cells(file: str, texts: dict[str, str], files: dict[str, str], look: str) ->
 def predictions(cells: Result, program: Any, folds: Any) -> Any:
     """What her program predicts for each fold of the training rows."""
     return _run(FileExperiment.predict, cells, program, folds)["predictions"]
+
+
+def fold_predictions(cells: Result, program: Any, folds: Any, number: int) -> Any:
+    """What it predicts for one fold."""
+    fold = folds._replace(fits=[folds.fits[number]], predictions=[folds.predictions[number]])
+    return _run(partial(FileExperiment.predict, first=number), cells, program, fold)["predictions"][0]
+
+
+def join_folds(**of_folds: Any) -> Any:
+    """The predictions of all folds, in their order."""
+    return [of_folds[name] for name in sorted(of_folds)]
 
 
 def score(predictions: Any, fold_labels: Any, metrics: Any) -> Result:

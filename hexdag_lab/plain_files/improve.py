@@ -36,6 +36,7 @@ from ..lab.study.terms import StudyRequest, check_limits
 from ..tuner.agent import Tuner
 from .cell_names import prompts_of
 from .child import INSIDE
+from .cluster import STAY_HERE, check_cluster
 from .first_run import prepare_folds, run_file
 from .isolation import seen_from
 from .prepared_file import PreparedFile
@@ -241,14 +242,24 @@ def _directory(path: Path, source: PlainFile) -> Path:
 
 def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None) -> Run:
     """Start the run of a prepared file, and wait for its baseline."""
-    from .graph import graph  # pandas takes a while to load
+    from .graph import graph, spread_folds  # pandas takes a while to load
 
-    run = lab.start(graph(prepared.plan.file, prepared.texts, prepared.files), prepared.inputs, run_id)
+    connection = connection_of(lab)
+    dag = graph(prepared.plan.file, prepared.texts, prepared.files)
+    if connection.cluster is not None:  # on one machine, a process for each fold costs more than it gains
+        dag = spread_folds(dag, len(prepared.inputs["folds"].fits))
+    run = lab.start(dag, prepared.inputs, run_id)
     try:
         run.wait()
     except RunFailed as error:
+        if connection.cluster is not None:  # the preparation has computed the same on this machine
+            text = f"the cluster cannot compute {prepared.plan.call}: {error}"
+            fix = connection.other_versions(prepared.plan.packages) or f"see the logs of its workers, or {STAY_HERE}"
+            raise Refused(text, rule="baseline", fix=fix) from None
         text = f"{prepared.plan.call} cannot be computed on folds of the training rows: {error}"
         raise Refused(text, rule="baseline", fix="choose another score, or use more rows") from None
+    if connection.cluster is not None:
+        connection.keep_results_of(run.id)  # or a lost worker would take the baseline along
     return run
 
 
@@ -277,6 +288,7 @@ def open_file_study(
         plan = replace(plan, sources=replace(plan.sources, home=connection.site.home))
     studies = _studies_of(lab, plan.path)
     earlier = sum(study.proposal is not None for study in studies)
+    other_versions = check_cluster(lab, plan)
     if run is None:
         run = start_file_run(lab, prepared, _free_run_id(lab, plan.file))
     terms = terms._replace(
@@ -285,7 +297,7 @@ def open_file_study(
         earlier_notes=latest_notes(studies[-1].notes) if studies else (),
         sandbox=seen_from(plan.directory, terms.sandbox),
         agents=agents_for(connection, run.id, default_agents() if agents is None else agents),
-        plan=replace(plan, earlier_studies=earlier),
+        plan=replace(plan, earlier_studies=earlier, caveats=plan.caveats + other_versions),
     )
     return open_study(connection, run.id, terms, name_of(by or lab.owner))
 
@@ -377,6 +389,8 @@ def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | st
     if _options_digest(request) not in ("", plan.options):
         text = f"{plan.file} has the study {study.id}, with other arguments, changeable files or allowed columns"
         raise Refused(text, rule="study", fix="leave them out to continue it, or start anew with --again (again=True)")
+    if study.open:
+        check_cluster(lab, plan)
     wanted = default_agents() if agents is None else agents
     for agent in [wanted] if isinstance(wanted, Agent | str) else wanted:
         if isinstance(agent, Agent) and agent.id in study.terms.agents and agent.id not in lab.agents:

@@ -43,7 +43,7 @@ def add(commands: Commands) -> None:
         "--forget", action="append", default=[], metavar="URL", help="a lab that used these blobs and no longer exists"
     )
     du = commands.add("du", _du, "show what uses the lab's disk space")
-    prune = commands.add("prune", _prune, "drop the large results that only old versions use")
+    prune = commands.add("prune", _prune, "drop results of old versions, and data of ended studies")
     prune.add_argument("run", nargs="*", help="the ids of the runs; default: all runs of the store")
     for command in (du, prune):
         command.add_argument(
@@ -153,7 +153,7 @@ def _du(options: argparse.Namespace) -> None:
     must_exist(options.store)
     found = asyncio.run(work())
     rows: list[tuple[str, ...]] = [("run", "versions", "current", "replaced", "other", "journal")]
-    rows += [(run, str(versions), *map(size, sizes)) for run, versions, *sizes in found.runs]
+    rows += [(run, str(versions), *map(size, sizes)) for run, versions, *sizes, _ in found.runs]
     width = max(len(row[0]) for row in rows)
     for first, *others in rows:
         print(first.ljust(width), *(cell.rjust(9) for cell in others))
@@ -162,6 +162,8 @@ def _du(options: argparse.Namespace) -> None:
     if replaced := sum(run.replaced for run in found.runs):
         keep = "" if options.keep == KEEP else f" --keep {options.keep}"
         print(f"`hexdag-lab prune{keep}` frees the {size(replaced)} of replaced results")
+    if data := sum(run.study_data for run in found.runs):
+        print(f"`hexdag-lab prune` frees the {size(data)} of data of ended studies, and keeps their evidence")
     if found.unused:
         print(f"this lab does not use {size(found.unused)} of the blobs; see `hexdag-lab gc --dry-run`")
 

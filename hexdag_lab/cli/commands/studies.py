@@ -35,6 +35,8 @@ def add(commands: Commands) -> None:
     add_options(improve)
     text = "hand the study to a leader in the background, and print how to watch and stop it"
     improve.add_argument("--detach", action="store_true", help=text)
+    text = "storage that all workers share, as a path or a URL; default: they fetch the data through Dask"
+    improve.add_argument("--blobs", metavar="URL", help=text)
     ledger = commands.add("experiments", _experiments, "list the experiments of a study, or show one of them", "run")
     ledger.add_argument("experiment", nargs="?", help='show its diff, error and output: an id such as e3, or "best"')
     ledger.add_argument("--follow", action="store_true", help="show each experiment as it ends, until the study ends")

@@ -18,14 +18,14 @@ from . import effects as ef
 from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
-from .execution import attempt_failures, attempts, changed_files, locks, lost_results, pruning, run_control
+from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control
 from .proposals import advice, agent_suspension, apply_proposal, outcomes, proposals, signatures
 from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
-from .studies import opening, requests, study
+from .studies import file_data, opening, requests, study
 from .trials import trials
 
 
@@ -175,15 +175,6 @@ def _finish(step: Step, m: ms.Finish) -> None:
     step.reply(refused or True)
 
 
-def _prune(step: Step, m: ms.Prune) -> None:
-    if (refused := pruning.may_drop(step.state, m.by, "prune")) is not None:
-        return step.reply(refused)
-    found = pruning.prunable(step.state, max(1, m.keep), pruning.MOST_BLOBS)
-    if found.results:
-        step.emit(ev.ResultsPruned, by=m.by, keep=m.keep, results=found.results, blobs=found.blobs)
-    return step.reply(len(found.results))
-
-
 def _no_study(step: Step, m: ms.Message) -> None:
     step.reply(Refused(f"{step.state.run} is a run, not a study", rule="study", fix="open one with run.improve(…)"))
 
@@ -213,7 +204,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Pause: _pause,
     ms.Resume: _resume,
     ms.Finish: _finish,
-    ms.Prune: _prune,
+    ms.Prune: file_data.prune,
     ms.Want: lost_results.want,
     ms.MarkFiles: changed_files.mark_files,
     ms.Propose: proposals.propose,

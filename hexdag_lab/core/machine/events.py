@@ -34,6 +34,7 @@ from .event import Base as Base
 from .event import Event as Event
 from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
+from .studies.events import EvaluationPlaced as EvaluationPlaced
 from .studies.events import EvaluationsDropped as EvaluationsDropped
 from .studies.events import ExperimentChosen as ExperimentChosen
 from .studies.events import ExperimentDiscarded as ExperimentDiscarded
@@ -163,12 +164,14 @@ class ResultsPruned(Event):
     Attributes:
         results: Their digests.
         blobs: The blobs that the run no longer needs.
+        is_data: Whether they are the inputs of a file's ended study instead.
     """
 
     by: str
     keep: int
     results: tuple[str, ...]
     blobs: tuple[str, ...]
+    is_data: bool = False
 
 
 @record
@@ -803,7 +806,7 @@ AnyEvent = (
     | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
-    | VoterAdded | RequestAnswered
+    | VoterAdded | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these

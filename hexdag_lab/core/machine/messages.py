@@ -179,6 +179,7 @@ class Prune(_Order):
     results. One commit may not take them all, so repeat this until it is 0."""
 
     keep: int
+    study_data: bool = False  #: whether its studies have ended, so that their copies of a file's data go too
 
 
 @record
@@ -411,6 +412,7 @@ class Started(_OfAttempt):
     worker: str = ""
     repeat: int = 0
     why: str = ""
+    is_remote: bool = False  #: whether the worker is not one of the lab's own
 
 
 @record

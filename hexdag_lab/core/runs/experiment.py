@@ -16,6 +16,7 @@ BASELINE = "baseline"  #: the id of the experiment that changes nothing
 CONTROL = "control"  #: the id of the baseline when it runs afresh in the sandbox
 STOPPED = "Stopped"  #: the kind of failure of an experiment that was not allowed to finish
 NO_METRICS: FrozenDict[float] = FrozenDict()
+NO_WORKERS: FrozenDict[str] = FrozenDict()
 NO_FLAGS: FrozenDict[str] = FrozenDict()
 
 ControlOutcome = Literal["faithful", "random", "changed"]
@@ -65,6 +66,7 @@ class ExperimentRecord:
     replaces_model  a built-in agent has put another kind of model in the place of the owner's
     code_key  the digest of its graph without comments and layout
     flags    member -> objection;  is_set_aside  these prevail;  is_cleared  the owner has overruled them
+    workers  node -> the worker of a cluster that has last begun it
     """
 
     id: str
@@ -91,6 +93,12 @@ class ExperimentRecord:
     flags: FrozenDict[str] = NO_FLAGS
     is_set_aside: bool = False
     is_cleared: bool = False
+    workers: FrozenDict[str] = NO_WORKERS
+
+    @property
+    def place(self) -> str:
+        """The names of its workers."""
+        return ", ".join(sorted(set(self.workers.values())))
 
     @property
     def handicap(self) -> float:

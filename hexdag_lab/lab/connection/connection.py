@@ -332,6 +332,21 @@ class Connection:
         if (asked := tuple(sorted(names))) and self.goes_on(run):
             answer(self.client.command(run, store_schema.NeedPackages(asked)))
 
+    @property
+    def cluster(self) -> Any:
+        """The scheduler's address or the Dask client that the lab was given; None for any other pool."""
+        pool = self._entrance.pool
+        is_address = isinstance(pool, str) and "://" in pool
+        return pool if is_address or hasattr(pool, "scheduler") else None
+
+    def other_versions(self, modules: Iterable[str]) -> str:
+        """Name the workers that have other versions of some modules, with the fix; empty if there is none."""
+        try:
+            answer(self.client.command("", store_schema.NeedVersions(tuple(modules))))
+        except Refused as refused:
+            return str(refused)
+        return ""
+
     def cannot_confine(self) -> str:
         """Return why the lab's workers cannot confine code, with the fix; empty if they can.
 

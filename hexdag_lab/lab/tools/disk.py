@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, StoreUnavailable
 from ...core.base.wording import size
-from ...core.machine.execution.pruning import blobs_in, prunable
+from ...core.machine.execution.pruning import blobs_in, has_pruned_inputs, prunable
 from ...core.machine.state import RunState
+from ...core.machine.studies.file_data import prunable_data
 from ...core.votes.study import is_study, parent_of
 from ...runtime.artifacts.results import being_stored
 from ...runtime.follower import Remote
@@ -45,10 +46,26 @@ def mark_pruned(connection: Connection, run: str, keep: int, by: str) -> None:
     _storage(connection)
     _await_writes(connection, run)
     connection.unread.load(lambda id_, version: id_ == run and version <= connection.feed(run).state.version - keep)
-    while _asked(connection, run, store_schema.PruneRun(by, keep)):
-        pass
-    if connection.feed(run).state.started:
-        connection.read(run)
+    studies = connection.run(_studies_to_prune(_storage(connection), run))
+    for id_ in (run, *studies):  # the run first: from then on, nobody can reopen a study
+        while _asked(connection, id_, store_schema.PruneRun(by, keep, study_data=bool(studies))):
+            pass
+        if connection.feed(id_).state.started:
+            connection.read(id_)
+
+
+async def _studies_to_prune(storage: LabStorage, run: str) -> list[str]:
+    """The studies of a file's run, if nothing needs their data any more."""
+    ids = [id_ for id_ in await listed_runs(storage.store) if is_study(id_) and parent_of(id_) == run]
+    if not ids:
+        return []
+    with suppress(Damaged):
+        state, _ = await storage.journal.state(run)
+        if prunable_data(state).results or has_pruned_inputs(state):
+            studies = [(await storage.journal.state(id_))[0] for id_ in ids]
+            if all(study.resting for study in studies):
+                return ids
+    return []
 
 
 def delete(connection: Connection, run: str, by: str) -> int:
@@ -140,6 +157,7 @@ class RunUsage(NamedTuple):
         replaced: The results that pruning all runs would free.
         other: Results that pruning keeps, inputs, code, previews, and archived events.
         journal: Its events in the store.
+        study_data: The part of `other` that pruning frees, because a file's study has ended.
     """
 
     run: str
@@ -148,6 +166,7 @@ class RunUsage(NamedTuple):
     replaced: int
     other: int
     journal: int
+    study_data: int = 0
 
 
 class LabUsage(NamedTuple):
@@ -165,6 +184,7 @@ class _Names(NamedTuple):
     replaced: set[str]
     other: set[str]
     journal: int
+    study_data: set[str]
 
 
 async def usage(storage: LabStorage, keep: int) -> LabUsage:
@@ -179,8 +199,11 @@ async def usage(storage: LabStorage, keep: int) -> LabUsage:
     current = {run: take(names.current) for run, names in runs.items()}
     other = {run: take(names.other) for run, names in runs.items()}
     take(await names_outside_runs(storage.store))
+    data = {run: take(names.study_data) for run, names in runs.items()}
     rows = [
-        RunUsage(run, names.versions, current[run], take(names.replaced), other[run], names.journal)
+        RunUsage(
+            run, names.versions, current[run], take(names.replaced), other[run] + data[run], names.journal, data[run]
+        )
         for run, names in runs.items()
     ]
     return LabUsage(rows, sum(sizes.values()), total, _file_size(storage.place.url))
@@ -197,7 +220,9 @@ async def _names(storage: LabStorage, run: str, ids: list[str], keep: int) -> _N
         other |= await names_in_run(store, journal, id_) - (replaced if id_ == run else set())
         archived = (await journal.archive(id_)).archive.seq
         size += sum(len(row.data) for row in await journal.rows(id_, archived))
-    return _Names(state.version, blobs_in(rec.result for rec in state.nodes.values()), replaced, other, size)
+    data = set(prunable_data(state).blobs) if await _studies_to_prune(storage, run) else set()
+    current = blobs_in(rec.result for rec in state.nodes.values())
+    return _Names(state.version, current, replaced, other - data, size, data)
 
 
 def _file_size(url: str) -> int | None:

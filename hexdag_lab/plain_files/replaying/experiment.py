@@ -65,10 +65,10 @@ class FileExperiment:
                 raise SchemaError(f"{self._given.scorer.name} is the metric, and may not change; keep what it uses")
         return predicted
 
-    def predict(self, rows: FitsInput) -> Result:
-        """Return the predictions of each fit."""
+    def predict(self, rows: FitsInput, first: int = 0) -> Result:
+        """Return the predictions of each fit. `first` is the number of the first one among all folds."""
         predictions = []
-        for number, fit in enumerate(rows.fits):
+        for number, fit in enumerate(rows.fits, first):
             with silence() if number else nullcontext():
                 predictions.append(self._predict(self._latest, fit, number).predictions)
         return {"predictions": predictions}

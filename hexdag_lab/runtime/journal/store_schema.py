@@ -179,6 +179,13 @@ class NeedPackages:
 
 
 @record
+class NeedVersions:
+    """Asks the leader whether its workers have its versions of some modules. It refuses with those that do not."""
+
+    modules: tuple[str, ...]
+
+
+@record
 class NeedSandbox:
     """Asks the leader whether its workers can confine code. It refuses with the reason if one of them cannot."""
 
@@ -189,6 +196,7 @@ class PruneRun:
 
     by: str
     keep: int
+    study_data: bool = False
 
 
 @record
@@ -198,9 +206,9 @@ class DeleteRun:
     by: str
 
 
-LeaderRequest = Fetch | Drain | ContinueRun | NeedPackages | NeedSandbox | PruneRun | DeleteRun
+LeaderRequest = Fetch | Drain | ContinueRun | NeedPackages | NeedVersions | NeedSandbox | PruneRun | DeleteRun
 #: commands that the leader executes itself, outside of its steps
-REQUESTS = (Fetch, Drain, ContinueRun, NeedPackages, NeedSandbox, PruneRun, DeleteRun)
+REQUESTS = (Fetch, Drain, ContinueRun, NeedPackages, NeedVersions, NeedSandbox, PruneRun, DeleteRun)
 
 
 class Command(NamedTuple):

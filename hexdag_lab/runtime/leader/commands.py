@@ -21,7 +21,7 @@ from typing import Any
 from ...core.base.errors import HexdagError, Refused
 from ...core.dag.code.packages import not_installed
 from ...core.machine import messages as ms
-from ...ports import NOT_CONFINING, Confining, Pool, Row, Searching, Store
+from ...ports import NOT_CONFINING, ComparingVersions, Confining, Pool, Row, Searching, Store
 from ...worker.sandbox.confine import obstacle
 from ..artifacts.results import Results
 from ..artifacts.shipping import Shipping
@@ -187,6 +187,9 @@ async def serve(
             if lacking := not_installed(names) if found is None else found:
                 text = f"no worker has the package {', '.join(lacking)}"
                 answer = Refused(text, rule="package", fix="use what is installed, or ask the owner to install it")
+        case store_schema.NeedVersions(modules) if isinstance(pool, ComparingVersions):
+            if why := await pool.other_versions(modules):
+                answer = Refused(why, rule="versions")
         case store_schema.NeedSandbox():
             if why := await _cannot_confine(pool):
                 answer = Refused(why, rule="sandbox")

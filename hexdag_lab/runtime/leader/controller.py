@@ -322,7 +322,7 @@ class Controller:
                 if isinstance(request, store_schema.DeleteRun):
                     answer: int | Refused = await self._delete(work, run, request.by)
                 elif self.has(run):
-                    message = ms.Prune(time.time(), request.by, request.keep)
+                    message = ms.Prune(time.time(), request.by, request.keep, request.study_data)
                     answer = await asyncio.wrap_future(self.command(run, message))
                 else:
                     answer = await work.prune(run, request)
@@ -484,7 +484,13 @@ class Controller:
             case RunNotice():
                 self._surroundings.add(item.run, message)
                 return
-            case store_schema.Fetch() | store_schema.Drain() | store_schema.NeedPackages() | store_schema.NeedSandbox():
+            case (
+                store_schema.Fetch()
+                | store_schema.Drain()
+                | store_schema.NeedPackages()
+                | store_schema.NeedVersions()
+                | store_schema.NeedSandbox()
+            ):
                 self._task(serve(item, self._pool, self._results, self._inbox.put, self._tell_health))
                 return
             case store_schema.ContinueRun():

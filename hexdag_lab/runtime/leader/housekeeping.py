@@ -46,7 +46,7 @@ class Housekeeping:
         if summary is None:
             return await no_such_run(self._store, run)
         state, _ = await self._journal.state(run)
-        batch, message = Batch({run: state}), ms.Prune(time.time(), request.by, request.keep)
+        batch, message = Batch({run: state}), ms.Prune(time.time(), request.by, request.keep, request.study_data)
         batch.apply(run, message, Item(run, message))
         if batch.events:
             link = continued(run, await last_link(self._store, run, state.seq), state.seq)

@@ -136,6 +136,8 @@ def _row(study: StudyState, record: ExperimentRecord, margin: float | None) -> E
         "discarded": wording.clean(why_excluded(study, record), LONGEST_CELL),
         "lines": record.lines,
     }
+    if record.workers:
+        row["workers"] = wording.clean(record.place, LONGEST_CELL)
     if not running:
         row["figures"] = figures(study, record)
         row["figures"]["score"] = "" if record.score is None else rounded_score(record.score, margin)

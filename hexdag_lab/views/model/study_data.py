@@ -136,6 +136,7 @@ class ExperimentRow(TypedDict):
     discarded: str
     lines: int | None
     figures: NotRequired[ExperimentFigures]
+    workers: NotRequired[str]
 
 
 class OutputData(TypedDict):

@@ -136,6 +136,8 @@ def line(study: Study, one: Experiment) -> Text:
         text += f", {metric['name']} {metric['text']}"
         text += " (much worse)" if metric["is_much_worse"] else ""
     text += f", in {texts['time']}" if texts["score"] and record.seconds else ""
+    if record.workers:
+        text += f", on {wording.clean(record.place, LONGEST)}"
     text += f", {wording.clean(one.error, LONGEST)}" if one.error else ""
     text += f" {wording.clean(_remark(state, record), LONGEST)}".rstrip()
     text += f'  "{wording.clean(one.reason, LONGEST)}"' if one.reason else ""

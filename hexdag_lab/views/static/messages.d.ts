@@ -959,6 +959,7 @@ export interface ExperimentRow {
   discarded: string;
   lines: number | null;
   figures?: ExperimentFigures;
+  workers?: string;
 }
 /**
  * An experiment's figures as text. `change` is against its parent, and `is_clear` if `noise` cannot explain it.

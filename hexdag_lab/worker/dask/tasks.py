@@ -13,7 +13,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from functools import cache
+from functools import cache, partial
 from typing import Any, NamedTuple
 
 from dask.sizeof import sizeof
@@ -22,7 +22,7 @@ from distributed.system import MEMORY_LIMIT
 from distributed.utils import sync
 
 from ...blobs import FileBlobs
-from ...core.base.errors import HexdagError, StoreUnavailable
+from ...core.base.errors import HexdagError
 from ...core.base.serial import loads
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
@@ -36,6 +36,7 @@ from ..versions import OVER, Versions, VersionWanted
 from . import internals
 from .attempt_runner import AttemptRunner
 from .board import Trail
+from .fetching import BlobFetcher
 from .lab_worker import LabWorker, executing, pause
 from .outbox import Outbox
 from .unstarted import Rerun, held, hold, pending
@@ -145,10 +146,16 @@ def probe(url: str, theirs: str) -> str:
 
 class _Tasks(WorkerPlugin):
     """Calls `begins()` on the worker's loop before a task of a lab starts, and `ended()` after it has ended, right
-    before the worker reports that to the scheduler."""
+    before the worker reports that to the scheduler. Calls `closes()` when the worker closes."""
 
-    def __init__(self, topic: str, begins: Callable[[], None], ended: Callable[[], None]) -> None:
+    def __init__(
+        self, topic: str, begins: Callable[[], None], ended: Callable[[], None], closes: Callable[[], None]
+    ) -> None:
         self._mark, self._begins, self._ended = f"-{topic}_", begins, ended
+        self._closes = closes
+
+    def teardown(self, worker: Worker) -> None:
+        self._closes()
 
     def transition(self, key: Any, start: str, finish: str, **more: Any) -> None:
         if type(key) is not str or self._mark not in key:
@@ -179,10 +186,12 @@ class _Reporter:
         self._keeping = ThreadPoolExecutor(1, thread_name_prefix="hexdag-keep")  # its thread starts on first use
         self.unwritten = 0  #: large results that still have to be saved
         self._versions = Versions(self._fetch_version)
-        blobs = _blobs_at(blobs_url)
+        blobs = _blobs_at(blobs_url, is_labs_own=bool(folder))
+        self._source = blobs or BlobFetcher(topic, worker, partial(self.outbox.say, ""))
+        self._plugin = f"{topic}-{id(self)}"  # a plugin of the same name would close this one
         self.world = Services(
             worker=str(worker.name),
-            fetch=blobs.get if blobs else _nowhere,
+            fetch=self._source.get,
             keep=blobs.put if blobs else None,
             dag=self._dag,
             later=self._later,
@@ -200,8 +209,8 @@ class _Reporter:
             sync(
                 self.worker.loop,
                 self.worker.plugin_add,
-                plugin=_Tasks(self.topic, self._begins, self._ended),
-                name=self.topic,
+                plugin=_Tasks(self.topic, self._begins, self._ended, self.remove_fetched),
+                name=self._plugin,
             )
         except (AttributeError, TypeError, RuntimeError):
             return False
@@ -217,9 +226,14 @@ class _Reporter:
         if isinstance(self.worker, LabWorker):
             self.worker.pace(busy=False)  # if another task starts, `_begins` runs before anything is sent
 
+    def remove_fetched(self) -> None:
+        if isinstance(self._source, BlobFetcher):
+            self._source.close()
+
     def leave(self) -> None:
         """Unregister from Dask."""
-        self.worker.loop.add_callback(self.worker.plugins.pop, self.topic, None)
+        self.remove_fetched()
+        self.worker.loop.add_callback(self.worker.plugins.pop, self._plugin, None)
 
     def sayer(self, task: Task, hurry: bool) -> Callable[[Any], None]:
         def say(message: Any) -> None:
@@ -354,15 +368,20 @@ def unwritten(topic: str) -> int:
     return sum(reporter.unwritten for key, reporter in list(_reporters.items()) if key[0] == topic)
 
 
-def _blobs_at(url: str | None) -> FileBlobs | None:
+def remove_fetched(topic: str) -> None:
+    """Called on a worker when a lab closes: remove the copies of its blobs."""
+    for reporter in list(_reporters.values()):
+        if reporter.topic == topic:
+            reporter.remove_fetched()
+
+
+def _blobs_at(url: str | None, *, is_labs_own: bool) -> FileBlobs | None:
+    if not url:
+        return None
     try:
-        return FileBlobs(url) if url else None
+        blobs = FileBlobs(url)
+        # A worker that joins later gets tasks before the lab has probed it.
+        is_elsewhere = not is_labs_own and blobs.folder is not None and not blobs.exists()
     except (HexdagError, ValueError):  # for example, the package for this kind of URL is not installed
         return None
-
-
-def _nowhere(sha256: str) -> bytes:
-    raise StoreUnavailable(
-        f"cannot read blob {sha256[:12]}: this worker has no access to the lab's blob store; "
-        "pass the lab blobs= with a URL that all workers can reach"
-    )
+    return None if is_elsewhere else blobs

@@ -164,6 +164,7 @@ SENTENCES = [
     (ev.ExperimenterCharged(1, 0.0, "claude", 5.0), "claude has spent or reserved $5.00"),
     (ev.StudyAttached(1, 0.0, "lab"), "another controller resumes the study"),
     (ev.ExperimentSubmitted(1, 0.0, ExperimentRecord("e2", "hal", CHANGE, "e1")), "hal submits e2, based on e1"),
+    (ev.EvaluationPlaced(1, 0.0, "e1", "fit", "w0"), "e1 runs on worker w0"),
     (ev.EvaluationChanged(1, 0.0, Evaluation("ab12", "fit", NodeState.RUNNING)), "an evaluation of fit is RUNNING"),
     (ev.ExperimentEnded(1, 0.0, "e2", 0.25), "e2 scores 0.25"),
     (ev.ExperimentEnded(1, 0.0, "e2", None, "fit", Failure("KeyError", "'x'")), "e2 failed: KeyError: 'x'"),

@@ -17,11 +17,11 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.runtime.pools.dask.pool import DaskPool
-from hexdag_lab.runtime.pools.dask.tasks import with_blobs
 from hexdag_lab.runtime.pools.inline import InlinePool
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from hexdag_lab.worker.context import CodeBlob
 from hexdag_lab.worker.results import values
+from hexdag_lab.worker.results.stored import carried
 from hexdag_lab.worker.surroundings.process import here
 from tests.worker.sandbox.confined import MARKS, is_gone, task_of
 
@@ -93,12 +93,12 @@ def test_a_pool_confines_attempts_and_kills_those_that_nobody_wants(
 
 def test_a_worker_without_the_blob_store_gets_and_returns_the_bytes(tmp_path: Path) -> None:
     blobs, heard = FileBlobs(tmp_path.as_uri()), list[Any]()
-    task, code = task_of(lambda text: text.upper(), {"text": stored(blobs, "x" * 5000)})
+    task, code = task_of(lambda text: text.upper(), {"text": carried(stored(blobs, "x" * 5000), blobs.get)})
 
     async def main() -> None:
         pool = InlinePool(1)
         await pool.open(lambda run, message: heard.append(message))
-        await pool.submit(with_blobs([task], blobs.url), lambda _: code)
+        await pool.submit([task], lambda _: code)
         await until(lambda: isinstance(heard[-1], ms.Succeeded | ms.Failed))
         await pool.close()
 

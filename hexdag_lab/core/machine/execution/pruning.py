@@ -33,6 +33,9 @@ class Prunable(NamedTuple):
     size: int
 
 
+NOTHING_PRUNABLE = Prunable((), (), 0)
+
+
 def may_drop(state: RunState, by: str, verb: str) -> NotAllowed | None:
     """Why somebody may not prune or delete a run; None if they may."""
     seat = state.seats.get(by)
@@ -62,6 +65,32 @@ def prunable(state: RunState, keep: int, most: int | None = None) -> Prunable:
         else:
             used.add(kept)
     return Prunable(tuple(sizes), tuple(sorted(blobs - blobs_in(used))), sum(sizes.values()))
+
+
+def prunable_inputs(state: RunState, limit: int | None = None) -> Prunable:
+    """Return the large inputs of a run, up to `limit` blobs."""
+    inputs: dict[str, Kept] = {}
+    for _, kept in sorted(state.inputs.items()):
+        if kept.blobs and (limit is None or len(blobs_in(inputs.values())) < limit):
+            inputs[kept.sha256] = kept
+    # Equal columns are stored once, so a result may share a blob with an input.
+    needed = blobs_in(_in_use(_without_inputs(state, inputs), state.version))
+    blobs = sorted(blobs_in(inputs.values()) - needed)
+    return Prunable(tuple(inputs), tuple(blobs), sum(kept.size for kept in inputs.values()))
+
+
+def has_pruned_inputs(state: RunState) -> bool:
+    """Whether the data of a file's run or study were pruned."""
+    return any(kept.where == PRUNED for kept in state.inputs.values())
+
+
+def _without_inputs(state: RunState, digests: Container[str]) -> RunState:
+    def mark(inputs: Mapping[str, Kept]) -> FrozenDict[Kept]:
+        pruned = {name: kept._replace(where=PRUNED) for name, kept in inputs.items() if kept.sha256 in digests}
+        return FrozenDict({**inputs, **pruned})
+
+    versions = tuple(version._replace(inputs=mark(version.inputs)) for version in state.versions)
+    return state._replace(inputs=mark(state.inputs), versions=versions)
 
 
 def blobs_in(values: Iterable[Kept | None]) -> set[str]:
@@ -101,6 +130,8 @@ def _tried(state: RunState, *, open_: bool) -> list[Tried]:
 def results_pruned(state: RunState, e: ev.ResultsPruned) -> RunState:
     """Mark results as pruned, wherever the state has them."""
     results = frozenset(e.results)
+    if e.is_data:
+        return _without_inputs(state, results)
 
     def marked(nodes: Overlay[NodeRecord]) -> Overlay[NodeRecord]:
         found = {name: rec._replace(result=kept) for name, rec in nodes.items() if (kept := _pruned(rec, results))}

@@ -126,6 +126,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.experiment.by} submits {event.experiment.id}, based on {event.experiment.parent}"
         case ev.EvaluationChanged():
             return f"an evaluation of {event.evaluation.node} is {event.evaluation.state}"
+        case ev.EvaluationPlaced():
+            return f"{event.experiment} runs on worker {event.worker}"
         case ev.ExperimentEnded():
             score = None if event.score is None else rounded_score(event.score, margin_of(event.noise))
             outcome = "has ended" if score is None else f"scores {score}"
@@ -159,6 +161,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.experiment} is proposed as {event.id}"
         case ev.EvaluationsDropped():
             return "the results of the other experiments are deleted"
+        case ev.ResultsPruned(is_data=True):
+            return f"{event.by} pruned the data of the study"
         case ev.ResultsPruned():
             count = len(event.results)
             return f"{event.by} pruned {count} large result{'s' * (count != 1)} of old versions"

@@ -15,12 +15,14 @@ from ...votes.study import MARK, THE_STUDY, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..execution.pruning import has_pruned_inputs
 from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
 from .experiments import barred, end_finished, take_back
 from .finding import evidence_of
 from .fits import Fits, complete_fits
+from .opening import DATA_PRUNED, START_ANEW
 from .progress import progress
 from .requests import answer_of, room_to_answer
 
@@ -57,6 +59,8 @@ def _unproposable(state: RunState, id_: str, m: ms.EndStudy) -> Refused | None:
     found = study.experiments.get(id_)
     if found is None or found.look:
         return Refused(f"there is no experiment {id_!r} in this study", rule="unknown-experiment", fix="name one by id")
+    if has_pruned_inputs(state):
+        return Refused(DATA_PRUNED, rule="study", fix=START_ANEW)
     if found.change.empty:
         baseline = number(study.terms.baseline.mean)
         text = f"no experiment beats the baseline's {baseline}" if id_ == study.best else f"{id_} changes nothing"

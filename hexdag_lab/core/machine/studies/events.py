@@ -52,6 +52,15 @@ class EvaluationChanged(Event):
 
 
 @record
+class EvaluationPlaced(Event):
+    """A worker of a cluster has begun to evaluate a node for an experiment."""
+
+    experiment: str
+    evaluated: str
+    worker: str
+
+
+@record
 class ExperimentEnded(Event):
     """An experiment has its score, a look has its preview, or the node `failed` has a failure."""
 

@@ -77,6 +77,12 @@ def _evaluation_changed(study: StudyState, e: ev.EvaluationChanged) -> StudyStat
     )
 
 
+def _evaluation_placed(study: StudyState, e: ev.EvaluationPlaced) -> StudyState:
+    record = study.experiments[e.experiment]
+    placed = replace(record, workers=FrozenDict({**record.workers, e.evaluated: e.worker}))
+    return study._replace(experiments=study.experiments.set(record.id, placed))
+
+
 def _outages_after(study: StudyState, evaluation: Evaluation) -> FrozenDict[str]:
     if evaluation.state is NodeState.RUNNING:
         return study.outages
@@ -262,6 +268,7 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StudySlept: _of_study(_slept),
     ev.ExperimentSubmitted: _submitted,
     ev.EvaluationChanged: _of_study(_evaluation_changed),
+    ev.EvaluationPlaced: _of_study(_evaluation_placed),
     ev.ExperimentEnded: _of_study(_experiment_ended),
     ev.ControlEnded: _of_study(_control_ended),
     ev.ExperimenterFailed: _of_study(_experimenter_failed),

@@ -217,6 +217,15 @@ def _noise(measure: Measure, parent: Kept | None) -> float | None:
     return measure.noise if measure.against == parent.sha256 else None
 
 
+def note_worker(step: Step, m: ms.Started) -> None:
+    """Record where an experiment runs."""
+    study = study_of(step.state)
+    key = study.running.get(str(m.fence), "")
+    payer = study.experiments.get(study.payers.get(key, ""))
+    if payer is not None and payer.state is NodeState.RUNNING and payer.workers.get(m.node, "") != m.worker:
+        step.emit(ev.EvaluationPlaced, experiment=payer.id, evaluated=m.node, worker=m.worker)
+
+
 def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.Unbegun | ms.Suspended) -> None:
     """Record how an evaluation has ended. A report of an attempt that was taken back changes nothing."""
     study = study_of(step.state)

@@ -16,11 +16,15 @@ from ...votes.study import Basis, StudyExtension, StudyTerms, is_study, parent_o
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..execution.pruning import has_pruned_inputs
 from ..explain.outdated import why_outdated
 from ..state import RunState
 from ..step import Step
 from .progress import NEVER, key_of
 from .scope import chain, needed, unfit_graph
+
+DATA_PRUNED = "the data of this study were pruned"
+START_ANEW = "start a new one with `hexdag-lab improve FILE --again` (again=True)"
 
 
 def openings(state: RunState) -> dict[str, Proposal]:
@@ -141,6 +145,8 @@ def extension_checks(state: RunState, extension: StudyExtension) -> tuple[Check,
     study, anew = extension.study, "open another study with run.improve(…)"
     if study not in opened(state):
         return (Check("study", False, f"study {study} has not started", fix="wait for the vote on its terms"),)
+    if has_pruned_inputs(state):
+        return (Check("study", False, DATA_PRUNED, fix=START_ANEW),)
     if not (0 <= extension.experiments < 10**9 and 0 <= extension.seconds < 1e9):
         return (Check("study", False, "an extension adds to the limits", fix="give numbers of 0 or more"),)
     if why := next(_changes(state, terms_of(state, study), everything=False), ""):
@@ -232,6 +238,12 @@ def taken_over(state: RunState, proposal: Proposal) -> list[str]:
     """Return the nodes whose results the approval of an open proposal takes over from a study."""
     found = _handover(state, proposal)
     return [] if found is None else found[0]
+
+
+def runs_after_approval(state: RunState, proposal: Proposal) -> bool:
+    """Return whether a node may have to run if an open proposal is approved."""
+    nodes = _handover(state, proposal)
+    return nodes is None or bool(nodes[1])
 
 
 def _handover(state: RunState, proposal: Proposal) -> tuple[list[str], list[str]] | None:

@@ -13,7 +13,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
-from . import ending, experiments, intervening, team
+from . import ending, experiments, file_data, intervening, team
 from .control import advance_control
 from .evolve_studies import study_of
 
@@ -65,6 +65,8 @@ def decide(step: Step, m: ms.Message) -> None:
             _run_reports(step, m)
         case _ if type(m) in _OF_MEMBERS:
             _OF_MEMBERS[type(m)](step, m)
+        case ms.Started() if m.is_remote:
+            experiments.note_worker(step, m)
         case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Lost() | ms.Unbegun() | ms.Suspended():
             experiments.report(step, m)
         case ms.Dispatch() if not step.state.resting:
@@ -75,6 +77,8 @@ def decide(step: Step, m: ms.Message) -> None:
                 ending.conclude(step)
         case ms.Tick() | ms.Slept():
             _time_passes(step, m)
+        case ms.Prune() if m.study_data:
+            file_data.prune(step, m)
         case ms.PoolChanged():
             pool_changed(step, m)
         case ms.ExperimenterAbsent() | ms.ExperimenterDone() | ms.ExperimenterIdle():

@@ -55,7 +55,6 @@ class DaskConnection:
         self._warned: set[str] = set()
         self._sends_ahead = True
         self.blobs = blobs  #: None unless all workers can reach them
-        self.labs_blobs = blobs
 
     async def open(self, topics: Mapping[str, Heard]) -> None:
         """Start or reach the scheduler, and subscribe to its events by topic. Raises `PoolUnavailable`."""
@@ -149,7 +148,7 @@ class DaskConnection:
             return PoolUnavailable(
                 f"the lab's own Dask cluster did not start: {error}; the end of its log:\n{self._own.log_tail()}"
             )
-        return nobody_at(self.address, error, ', or use pool="dask" for a cluster of the lab\'s own')
+        return nobody_at(self.address, error, ", correct the address, or leave out --pool (pool=) to use this machine")
 
     async def _disconnect(self, timeout: float) -> None:
         await cancelled(list(self._probes))
@@ -261,11 +260,20 @@ class DaskConnection:
             await self._probe(new)
         return workers
 
-    async def on_workers(self, function: Callable[..., Any], addresses: list[str] | None) -> dict[str, Any]:
+    async def on_workers(
+        self, function: Callable[..., Any], addresses: list[str] | None, timeout: float | None = None
+    ) -> dict[str, Any]:
         """Run a function on some workers, or on all. Returns the results by address, without workers that failed."""
-        async with asyncio.timeout(ANSWER_TIMEOUT):  # a suspended worker does not answer
+        async with asyncio.timeout(timeout or ANSWER_TIMEOUT):  # a suspended worker does not answer
             said = await self._client.run(function, workers=addresses, on_error="return")
         return {address: value for address, value in said.items() if not isinstance(value, BaseException)}
+
+    async def differences(self, address: str, needed: Sequence[str]) -> str:
+        """How a worker's versions differ from ours, also of the `needed` packages; empty if it does not answer."""
+        with suppress(OSError):
+            async with asyncio.timeout(ANSWER_TIMEOUT):
+                return await packages.worker_differences(self._client, address, needed)
+        return ""
 
     async def retire(self, address: str) -> bool:
         """Copy a worker's results to other workers, and stop it. Returns False if no other worker can take them."""
@@ -287,7 +295,7 @@ class DaskConnection:
 
     async def _probe_worker(self, address: str, ours: str) -> None:
         """Warn of other versions, and check that the worker can read the blob `ours` and write one. If any worker
-        cannot, results stay in the memory of workers."""
+        cannot, workers fetch blobs from the lab, and results stay in their memory."""
         with suppress(OSError):  # the worker or the scheduler is gone
             other = await packages.worker_differences(self._client, address) if self.shared else ""
             if other and other not in self._warned:

@@ -14,6 +14,7 @@ import secrets
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from ....core.base.errors import HexdagError, NotFinished, PoolUnavailable
@@ -37,9 +38,11 @@ from ....core.machine.messages import (
 from ....core.runs.attempt import AttemptId, Task
 from ....core.runs.surroundings import Surroundings, WorkerSurroundings
 from ....core.runs.worker import Worker, WorkerState
-from ....ports import Put, ReadCode
+from ....core.votes.study import is_study
+from ....ports import Blobs, Put, ReadCode
 from ....worker.dask import internals, lab_worker
 from ....worker.dask.attempt_runner import labs_here
+from ....worker.dask.fetching import ChunkWanted
 from ....worker.dask.resources import needed
 from ....worker.dask.tasks import held_keys, picked, version_keys
 from ....worker.dask.unstarted import Rerun
@@ -48,8 +51,9 @@ from ...thread import cancelled, set_within
 from ..local.libraries import FIRST_WORKER
 from ..priority import Priorities
 from .attempts import AttemptRecord, Attempts
+from .blob_sender import BlobSender
 from .connection import DaskConnection
-from .tasks import Bundler, PoolSurroundings, TaskBuilder, with_blobs
+from .tasks import Bundler, PoolSurroundings, TaskBuilder
 from .worker_commands import GraphVersions, WorkerCommands
 from .worker_table import Holders, WorkerTable
 
@@ -70,6 +74,8 @@ class DaskPool:
 
     def __init__(self, cluster: Any, blobs: str | None = None, grouping: bool = True) -> None:
         self._connection = DaskConnection(cluster, blobs)
+        self.blobs: Blobs | None = None  #: set by the lab, for the workers that cannot reach them
+        self._sender = BlobSender(self._connection)
         self._bundler = Bundler(grouping)
         self._table = WorkerTable(self._connection.shared)
         self._topic = f"hexdag-{secrets.token_hex(6)}"  # unique, because other labs may use the same scheduler
@@ -116,6 +122,9 @@ class DaskPool:
         if self._watching is not None:
             await cancelled([self._watching, *self._commands.under_way])
         self._up = False
+        if self._connection.alive and not self.reaches_blobs:
+            with suppress(OSError):  # that worker removes them when it ends
+                await self._commands.remove_fetched()
         if self._connection.alive and self._connection.shared:
             self._attempts.release(list(self._attempts.needed))
             self._builder.release()
@@ -139,6 +148,9 @@ class DaskPool:
     def _scheduler_down(self) -> None:
         """The scheduler is gone: report all its attempts as lost."""
         self._up, self._offered = False, (0, 0, ())
+        if self._connection.shared:
+            fix = "restart it and its workers, or press Ctrl-C and continue without --pool (pool=)"
+            _log.warning("the scheduler at %s is gone, and the work waits for it; %s", self.address, fix)
         self._connection.kill_workers()
         for address in self._table.workers:
             self._report_missed_starts(address)
@@ -160,8 +172,6 @@ class DaskPool:
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         self._read_code = code
-        if self._up and self._connection.blobs is None and any(task.confined for task in tasks):
-            tasks = await asyncio.to_thread(with_blobs, tasks, self._connection.labs_blobs)
         if not self._up or not self._connection.alive:  # the watcher may not have noticed yet
             for task in tasks:
                 self._attempts.wait(task, code)
@@ -259,6 +269,7 @@ class DaskPool:
         self._withdraw([attempt for attempt in self._attempts.of_run(run) if attempt not in kept])
         self._priorities.end(run)
         self._versions.end(run)
+        self._sender.clear()
         self._forget()
         if self._up:
             with suppress(OSError):
@@ -286,6 +297,9 @@ class DaskPool:
     async def lacking(self, packages: Sequence[str]) -> list[str] | None:
         return await self._commands.lacking(packages) if self._connection.alive else None
 
+    async def other_versions(self, modules: Sequence[str]) -> str:
+        return await self._commands.other_versions(modules) if self._connection.alive else ""
+
     async def cannot_confine(self) -> str | None:
         return await self._commands.cannot_confine() if self._connection.alive else None
 
@@ -310,10 +324,14 @@ class DaskPool:
         elif isinstance(message, Rerun):
             self._rerun(message.key)
         elif isinstance(message, WorkerSurroundings):
+            if self._versions.is_of_file(run):  # its inputs have all that the file has read and set
+                return
             for notice in self._surroundings.differences(run, message):
                 self._put(run, notice)
         elif isinstance(message, VersionWanted):
             self._commands.begin(self._versions.show(run, message.version))
+        elif isinstance(message, ChunkWanted):
+            self._commands.begin(self._sender.answer(message, self.blobs))
         elif isinstance(message, ResultKept):
             self._holders.note(message.result, self._attempts.had((run, message.node, message.fence)))
             self._put(run, message)
@@ -328,6 +346,8 @@ class DaskPool:
         attempt = (run, message.node, message.fence)
         self._attempts.hear(attempt, time.monotonic())
         if isinstance(message, Started):
+            if self._connection.shared and is_study(run):
+                message = replace(message, is_remote=True)
             return self._attempts.began(attempt, message)
         if isinstance(message, Succeeded):
             self._holders.note(message.result, message.worker)

@@ -8,19 +8,14 @@ import secrets
 import socket
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ....blobs import FileBlobs
-from ....core.base.errors import HexdagError
 from ....core.runs.attempt import Task
 from ....core.runs.bundle import KindMeasure, bundled
 from ....core.runs.surroundings import RunNotice, Surroundings, WorkerSurroundings
-from ....core.runs.value import Kept
 from ....ports import ReadCode
 from ....worker.dask.tasks import run_bundle, run_task
-from ....worker.results.stored import carried
 from ....worker.surroundings.process import save
 from .connection import DaskConnection
 
@@ -75,25 +70,6 @@ class TaskBuilder:
     def clear(self) -> None:
         """The cluster is gone, and with it all cached code."""
         self._code.clear()
-
-
-def with_blobs(tasks: Sequence[Task], url: str | None) -> list[Task]:
-    """Put the bytes of their blobs into confined tasks, for workers that cannot reach the blob store at `url`."""
-
-    def inline(kept: Kept | None) -> Kept | None:
-        if kept is not None and kept.inline is None and url is not None:
-            with suppress(HexdagError, OSError):  # the attempt fails, and names the input
-                return carried(kept, FileBlobs(url).get)
-        return kept
-
-    def complete(task: Task) -> Task:
-        if task.confined is None:
-            return task
-        confined = task.confined._replace(modules=inline(task.confined.modules), against=inline(task.confined.against))
-        inputs = (wanted._replace(kept=inline(wanted.kept)) if wanted.param else wanted for wanted in task.inputs)
-        return task._replace(inputs=tuple(inputs), confined=confined)
-
-    return [complete(task) for task in tasks]
 
 
 # -- `Bundler` decides which short attempts share a Dask task.

@@ -14,21 +14,26 @@ from typing import Any
 
 from ....core.base.errors import Refused
 from ....core.base.serial import dumps
+from ....core.base.wording import first_few
+from ....core.dag.cells import CELLS, has_regions
 from ....core.dag.changeset import Changeset
 from ....core.dag.code.packages import not_installed
 from ....core.dag.dag import Dag
 from ....core.machine.effects import Answer
 from ....core.runs.attempt import AttemptId
 from ....worker.dask import lab_worker
-from ....worker.dask.tasks import hear_answers, held_keys, unwritten, version_keys
+from ....worker.dask.tasks import hear_answers, held_keys, remove_fetched, unwritten, version_keys
 from ....worker.dask.unstarted import hold, take_back
 from ....worker.sandbox.confine import obstacle
 from ....worker.versions import OVER
 from ...thread import started
 from .connection import DaskConnection
+from .packages import FIX, distributions_of
 from .worker_table import WorkerTable
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether a drained worker has stopped
+MAX_NAMES = 5  #: of workers in one sentence
+CLOSE_TIMEOUT = 2.0  #: seconds that a silent worker may delay the closing of a lab
 _log = logging.getLogger(__name__)
 
 
@@ -76,6 +81,24 @@ class WorkerCommands:
         """The packages that no worker can import; None if no worker answers."""
         said = (await self._tell(partial(not_installed, packages))).values()
         return [name for name in packages if all(name in lacks for lacks in said)] if said else None
+
+    async def other_versions(self, modules: Sequence[str]) -> str:
+        """Name the workers that have other versions of some modules, with the fix; empty if there is none."""
+        needed = await asyncio.to_thread(distributions_of, modules)
+        workers = self._table.workers
+        answers = await asyncio.gather(*(self._connection.differences(address, needed) for address in workers))
+        alike: dict[str, list[str]] = {}
+        for worker, difference in zip(workers.values(), answers, strict=True):
+            if difference:
+                alike.setdefault(difference, []).append(worker.id)
+        if not alike:
+            return ""
+        groups = [f"worker {first_few(sorted(names), MAX_NAMES)} ({text})" for text, names in alike.items()]
+        return f"Other library versions may fail or score differently on {' and on '.join(groups)}; {FIX}."
+
+    async def remove_fetched(self) -> None:
+        """Have the workers remove their copies of the lab's blobs. Raises `OSError` if one does not answer."""
+        await self._connection.on_workers(partial(remove_fetched, self._topic), None, CLOSE_TIMEOUT)
 
     async def cannot_confine(self) -> str | None:
         """Why a worker cannot confine code; empty if all can, and None if no worker answers."""
@@ -137,6 +160,11 @@ class GraphVersions:
     def runs(self) -> set[str]:
         """The runs that have not ended."""
         return set(self._changes)
+
+    def is_of_file(self, run: str) -> bool:
+        """Whether a run is the one of a notebook or script that `improve` has made."""
+        graphs = (change for change in self._changes.get(run, {}).values() if isinstance(change, Dag))
+        return any(has_regions(dag.nodes.get(CELLS)) for dag in graphs)
 
     def add(self, run: str, version: int, change: Dag | Changeset) -> None:
         """Make a version available to workers."""

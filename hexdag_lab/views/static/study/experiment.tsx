@@ -41,6 +41,7 @@ export function Experiment({ entry, entries, details, head, tab, turn, select, c
       </div>
       <p class="dim">
         {entry.parent ? [`By ${entry.by}, built on `, link(entry.parent), ". "] : "As it was at the start. "}
+        {entry.workers && `${entry.state === "running" ? "Runs" : "Ran"} on ${entry.workers}. `}
         {entry.same_as && ["The same as ", link(entry.same_as), ", so it used no experiment. "]}
         {next.length > 0 && [
           "Led to ",

@@ -114,7 +114,7 @@ function metricColumn(name: string): Column<Entry> {
 
 function columnsOf(direction: "min" | "max", scoreHead: string, metrics: string[]): Column<Entry>[] {
   const column = (
-    field: Exclude<keyof Entry, "figures">,
+    field: Exclude<keyof Entry, "figures" | "workers">,
     head: string,
     cell: Column<Entry>["cell"],
   ): Column<Entry> => ({
@@ -127,9 +127,10 @@ function columnsOf(direction: "min" | "max", scoreHead: string, metrics: string[
   return [
     column("number", "Id", ({ id }) => <button type="button">{id}</button>),
     column("outcome", "Outcome", ({ outcome }) => <OutcomeMark of={outcome} />),
-    column("reason", "Idea", ({ error, reason, state, same_as: original }) => (
+    column("reason", "Idea", ({ error, reason, state, workers, same_as: original }) => (
       <span title={error || reason}>
         {original && <span class="dim">same as {original} · </span>}
+        {state === "running" && workers && <span class="dim">on {workers} · </span>}
         {state === "failed" && <span class="bad">{error} · </span>}
         {reason}
       </span>

@@ -139,6 +139,7 @@ function Row({ entry }: { entry: Entry }) {
       <td class="dim">{isHers ? "you" : entry.by}</td>
       <td>
         {isHers ? "Your code as it is" : entry.reason || "No reason given"}
+        {entry.state === "running" && entry.workers && <span class="dim"> · on {entry.workers}</span>}
         {entry.state === "failed" && <div class="dim">{entry.error}</div>}
       </td>
       <td class="score">

@@ -1,0 +1,59 @@
+"""Checks the workers of the owner's cluster before a study of a file uses them."""
+
+from __future__ import annotations
+
+import logging
+import time
+from math import ceil
+
+from ..core.base.errors import Refused
+from ..core.base.wording import first_few, size
+from ..core.runs.worker import Worker
+from ..core.votes.caveat import Caveat, caveats_of
+from ..core.votes.file_plan import FilePlan
+from ..lab import Lab
+from ..lab.lab import connection_of
+from ..runtime.pools import pool_text
+
+WORKER_TIMEOUT = 30.0  #: seconds to wait for a first worker, which may be starting
+POLL_INTERVAL = 0.25
+MAX_NAMES = 3
+STAY_HERE = "leave out --pool (pool=) to use this machine"
+
+_log = logging.getLogger("hexdag_lab")
+
+
+def check_cluster(lab: Lab, plan: FilePlan) -> tuple[Caveat, ...]:
+    """Return a caveat if workers have other libraries. Raises `Refused` if they cannot run the study."""
+    connection = connection_of(lab)
+    if connection.cluster is None:
+        return ()
+    address = pool_text(connection.cluster)
+    if not lab.workers():
+        _log.warning("waiting for a worker to join %s", address)
+        if isinstance(connection.cluster, str):  # a client's cluster may start its workers only when it has tasks
+            _wait_for_worker(lab, address)
+    _check_memory(lab.workers(), plan, address)
+    return caveats_of("note", [connection.other_versions(plan.packages)])
+
+
+def _wait_for_worker(lab: Lab, address: str) -> None:
+    give_up = time.monotonic() + WORKER_TIMEOUT
+    while not lab.workers():
+        if time.monotonic() >= give_up:
+            fix = f"start one with `hexdag-lab worker {address}`, or {STAY_HERE}"
+            raise Refused(f"the scheduler at {address} has no workers", rule="no-workers", fix=fix)
+        time.sleep(POLL_INTERVAL)
+
+
+def _check_memory(workers: list[Worker], plan: FilePlan, address: str) -> None:
+    """Dask would kill such a worker again and again, or pause it for good."""
+    small = [
+        f"{worker.id} has {size(worker.limit)}" for worker in workers if worker.limit and worker.limit < plan.memory
+    ]
+    if not small:
+        return
+    text = f"an experiment on this table needs about {size(plan.memory)} of memory"
+    command = f"hexdag-lab worker {address} --memory {ceil(2 * plan.memory / 1e9)}GB"
+    fix = f"replace it with `{command}`, or {STAY_HERE}"
+    raise Refused(f"{text}, and worker {first_few(small, MAX_NAMES)}", rule="worker-memory", fix=fix)
