@@ -21,16 +21,13 @@ _PROVIDERS_MODEL = re.compile(r"[\w-]+:\S+")
 _MODEL_AT_URL = re.compile(r"\w\S*")
 
 
-def add_options(improve: argparse.ArgumentParser) -> None:
+def add_options(group: argparse._ArgumentGroup) -> None:
     """Add `--with` and the options of its models."""
-    group = improve.add_argument_group("who experiments")
-    text = (
-        "tuner, features, claude[:MODEL], codex[:MODEL], openai:MODEL or a command, './agent.sh {prompt}'; repeatable"
-    )
+    text = "tuner, features, claude[:MODEL], codex[:MODEL], openai:MODEL or './agent.sh {prompt}'; repeatable"
     group.add_argument("--with", dest="named", action="append", default=[], metavar="AGENT", help=text)
-    text = "a model that reviews the proposal beside statistician, auditor and engineer; repeatable; none: without them"
+    text = "adds a reviewer; none: without the built-in three"
     group.add_argument("--reviewer", action="append", default=[], metavar="MODEL", help=text)
-    group.add_argument("--url", help="the address of an OpenAI-compatible server that has the models")
+    group.add_argument("--url", help="an OpenAI-compatible server that has the models")
     group.add_argument("--key", metavar="VARIABLE", help="the environment variable with the key for --url")
     group.add_argument("--cost", type=float, metavar="AMOUNT", help="the cost limit of each model, and of claude")
 

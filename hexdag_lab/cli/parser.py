@@ -21,7 +21,7 @@ from ..runtime.journal import store_schema
 from .output import screen as screen
 from .overview import DESCRIPTION, USAGE, overview
 
-STORE = f"the lab's store; default: the environment variable HEXDAG_STORE, else {DEFAULT_STORE}"
+STORE = f"default: $HEXDAG_STORE, else {DEFAULT_STORE}"
 POOL: dict[str, Any] = {"default": "dask", "help": '"dask" (own workers), "inline" or a scheduler address'}
 #: what the positional arguments mean that several commands have
 WORDS = {
@@ -57,6 +57,11 @@ class CommandParser(argparse.ArgumentParser):
         options, unknown = super().parse_known_args(own, namespace)
         options.script_args = words[len(own) + 1 :]
         return options, unknown
+
+    def format_help(self) -> str:
+        """List the command's own groups before the general options."""
+        self._action_groups.sort(key=lambda group: group is self._optionals)
+        return super().format_help()
 
 
 class MainParser(argparse.ArgumentParser):

@@ -29,6 +29,14 @@ def test_a_command_has_its_own_help(shell):
     assert shell("gc", "--help").startswith("usage: hexdag-lab gc [-h]")
 
 
+def test_the_help_of_improve_starts_with_the_file_and_fits_two_screens(shell):
+    shell.environment["COLUMNS"] = "80"
+    lines = shell("improve", "--help").splitlines()
+    assert [line.split()[0] for line in lines if line.startswith("  ")][:3] == ["FILE|RUN", "--check", "--yes"]
+    assert len(lines) < 2 * 25
+    assert max(map(len, lines)) <= 80
+
+
 def test_an_unknown_command_does_not_list_all_others(shell):
     text = shell("imporve", code=2)
     assert "invalid choice: 'imporve'; `hexdag-lab --help --all` lists the commands" in text

@@ -21,22 +21,24 @@ from ..named_agents import add_options, named_agents
 from ..parser import Commands, improving_lab, must_exist, node_parameter, pair, screen, watched
 from ..study_limits import limits_of
 
-POOL = 'where experiments run if no process leads the lab: "dask" (own workers), "inline" or a scheduler address'
+POOL = '"dask", "inline" or a scheduler, if no process leads'
+USAGE = "%(prog)s (FILE | RUN OBJECTIVE) [OPTIONS] [-- SCRIPT'S ARGS]"
 SANDBOX_FLAGS = ("read", "env", "network", "gpu", "memory", "shared_memory")
 
 
 def add(commands: Commands) -> None:
     """Add them to the parser."""
     improve = commands.add("improve", _improve, "let agents improve the score of a notebook, a script or a run")
-    improve.add_argument("run", metavar="FILE|RUN", help="a .ipynb or .py file; or the id of a run, with an objective")
+    improve.usage = USAGE
     improve.set_defaults(usage_error=improve.error, script_args=())
-    _add_file_options(improve)
-    _add_terms(improve)
-    add_options(improve)
-    text = "hand the study to a leader in the background, and print how to watch and stop it"
-    improve.add_argument("--detach", action="store_true", help=text)
-    text = "storage that all workers share, as a path or a URL; default: they fetch the data through Dask"
-    improve.add_argument("--blobs", metavar="URL", help=text)
+    # Each text fits one line of 80 columns, so that the help fits two screens.
+    study = improve.add_argument_group("the study")
+    _add_file_options(study)
+    add_options(study)
+    _add_terms(study)
+    _add_sandbox_options(improve.add_argument_group("what experiments may access"))
+    improve.add_argument("--detach", action="store_true", help="work in the background, by default for 8 hours")
+    improve.add_argument("--blobs", metavar="URL", help="storage that workers share; default: send through Dask")
     ledger = commands.add("experiments", _experiments, "list the experiments of a study, or show one of them", "run")
     ledger.add_argument("experiment", nargs="?", help='show its diff, error and output: an id such as e3, or "best"')
     ledger.add_argument("--follow", action="store_true", help="show each experiment as it ends, until the study ends")
@@ -78,50 +80,45 @@ def _add_interventions(commands: Commands) -> tuple[argparse.ArgumentParser, ...
     return stop, discard, extend
 
 
-def _add_file_options(improve: argparse.ArgumentParser) -> None:
-    of_file = improve.add_argument_group("for a notebook or a script", "A script's own arguments follow --.")
-    of_file.add_argument("--score", metavar="CELL[:METRIC]", help="the score to improve; default: the last one")
-    text = "the cells that may change, or a script's lines; default: from the model's creation to the score"
-    of_file.add_argument("--cells", metavar="A-B", help=text)
-    text = "a column that experiments may use although it tells the label; repeatable"
-    of_file.add_argument("--allow-column", action="append", default=[], metavar="NAME", help=text)
-    of_file.add_argument("--folds", type=int, metavar="N", help="for an experiment; default: 4, or 1 for a slow model")
-    of_file.add_argument("--yes", action="store_true", help="start without asking; this never approves a change")
-    of_file.add_argument("--check", action="store_true", help="only print the plan")
-    text = "run the file in its project, with all that it writes and deletes; default: in a private copy"
-    of_file.add_argument("--in-place", action="store_true", help=text)
-    text = "end the file's unfinished study, and measure its change on the current data and code"
-    of_file.add_argument("--again", action="store_true", help=text)
+def _add_file_options(group: argparse._ArgumentGroup) -> None:
+    add = group.add_argument
+    add("run", metavar="FILE|RUN", help="a .ipynb or .py file, or the id of a run")
+    add("--check", action="store_true", help="only run the file and print the plan")
+    add("--yes", action="store_true", help="start without asking; this never approves a change")
+    add("--score", metavar="CELL:METRIC", help="cell, metric or both; default: of the model you use")
+    add("--cells", metavar="A-B", help="cells or lines to change; default: table to score")
+    text = "the files that may change; for a run, the nodes"
+    add("--may-change", action="extend", type=_names, metavar="NAME,…", help=text)
+    text = "use it although it tells the label; repeatable"
+    add("--allow-column", action="append", default=[], metavar="NAME", help=text)
+    add("--folds", type=int, metavar="N", help="for an experiment; default: 4, or 1 for a slow model")
+    add("--in-place", action="store_true", help="no private copy: the file's writes and deletes count")
+    add("--again", action="store_true", help="end its study, and measure the change on today's data")
 
 
-def _add_terms(improve: argparse.ArgumentParser) -> None:
-    names: dict[str, Any] = {"action": "extend", "type": _names, "metavar": "NAME,…"}
-    improve.add_argument("objective", nargs="?", help="for a run: the node that returns the score, or NODE.KEY")
-    improve.add_argument("--may-change", **names, help="the files that experiments may change; for a run, the nodes")
-    improve.add_argument("--best", choices=["min", "max"], help="which is better; default: from the node or its name")
-    improve.add_argument("--holdout", metavar="NODE[.KEY]", help="a node like the objective, on other data")
-    text = "who may experiment besides you; default: agents with an experiment function, and invited assistants"
-    improve.add_argument("--agents", **names, help=text)
-    improve.add_argument("--goal", default="", metavar="TEXT", help="what the agents should know and try")
-    text = f"the maximum number of experiments; default: {DEFAULT_EXPERIMENTS}, or no limit with --seconds"
-    improve.add_argument("--experiments", type=int, metavar="N", help=text)
-    text = "how long it stays open; default: 8 hours, or 3 minutes if you wait for built-in agents without a limit"
-    improve.add_argument("--seconds", type=float, help=text)
-    text = "the time limit for one experiment; default: %(default)s"
-    improve.add_argument("--timeout", type=float, default=600, metavar="SECONDS", help=text)
-    text = "the fresh fits of each side for the verdict, if the code is random; default: %(default)s"
-    improve.add_argument("--repeats", type=int, default=5, metavar="N", help=text)
-    sandbox = improve.add_argument_group("what the code may access")
-    sandbox.add_argument("--read", action="append", default=[], metavar="PATH", help="a file or folder; repeatable")
-    sandbox.add_argument("--env", **names, default=[], help="environment variables")
-    sandbox.add_argument("--network", action="store_true", help="the network, and the servers on this machine")
-    sandbox.add_argument("--gpu", action="store_true", help="the machine's GPUs")
-    sandbox.add_argument(
-        "--memory", metavar="SIZE", help="for one experiment, such as 4GB; default: half of the machine's memory"
-    )
-    text = "the machine's shared memory, where the kernel cannot give the code a private one"
-    sandbox.add_argument("--shared-memory", action="store_true", help=text)
-    sandbox.add_argument("--no-sandbox", action="store_true", help="everything: it runs with your permissions")
+def _add_terms(group: argparse._ArgumentGroup) -> None:
+    add = group.add_argument
+    add("--agents", action="extend", type=_names, metavar="NAME,…", help='members who may experiment; "" for only you')
+    add("--goal", default="", metavar="TEXT", help="what the agents should know and try")
+    add("--seconds", type=float, help="default: 3 minutes; with other agents or limits, 8 h")
+    add("--experiments", type=int, metavar="N", help=f"default: {DEFAULT_EXPERIMENTS}, or no limit with --seconds")
+    add("--timeout", type=float, default=600, metavar="SECONDS", help="for one experiment; default: %(default)s")
+    text = "fits of random code for the verdict; default: %(default)s"
+    add("--repeats", type=int, default=5, metavar="N", help=text)
+    add("objective", nargs="?", metavar="OBJECTIVE", help="for a run: the node with the score, or NODE.KEY")
+    add("--holdout", metavar="NODE[.KEY]", help="for a run: a node like the objective, on other data")
+    add("--best", choices=["min", "max"], help="for a run: which is better; default: from the node")
+
+
+def _add_sandbox_options(group: argparse._ArgumentGroup) -> None:
+    add = group.add_argument
+    add("--read", action="append", default=[], metavar="PATH", help="a file or folder; repeatable")
+    add("--env", action="extend", type=_names, default=[], metavar="NAME,…", help="environment variables")
+    add("--network", action="store_true", help="the network, and the servers on this machine")
+    add("--gpu", action="store_true", help="the machine's GPUs")
+    add("--memory", metavar="SIZE", help="for each, such as 4GB; default: half of the machine's")
+    add("--shared-memory", action="store_true", help="the machine's, if they cannot have a private one")
+    add("--no-sandbox", action="store_true", help="everything: they run with your permissions")
 
 
 def _names(text: str) -> list[str]:
