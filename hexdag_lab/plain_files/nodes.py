@@ -30,7 +30,7 @@ from .replaying.experiment import Result, silence
 from .replaying.inputs import LabelsInput
 from .replaying.leak_checks import USES_LABELS, agree, source_leak
 from .replaying.replay import prepare_process
-from .replaying.whole_run import broken_cells
+from .replaying.whole_run import run_cells
 from .running import Names, evaluate, execute
 from .scorers import LibraryScorer
 from .source import CellStatement, PlainFile, cell_statements, remember_lines
@@ -209,7 +209,8 @@ def _fit(program: CellProgram, texts: Mapping[int, str], inputs: list[CellInput]
         with silence() if index or given.later else nullcontext():
             predictions.append(_predictions(program, texts, names, given.labels))
             loaded.update(watcher().data_sets, (Path(path).name for path in files.read))
-            broken += broken_cells(program.file, list(given.later), names, given.names.left_out)
+            failures = run_cells(program.file, list(given.later), names, given.names.left_out)
+            broken += [failure.describe(program.file) for failure in failures]
     return {"predictions": predictions, "loaded": sorted(loaded), "broken": broken}
 
 

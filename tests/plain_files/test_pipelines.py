@@ -283,3 +283,11 @@ def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
     table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]
     [caveat] = prepare(write_script(tmp_path, READ + XY + SPLIT + MODEL, table), folds=1).plan.caveats
     assert (caveat.kind, "The same patient is on both sides" in caveat.text) == ("doubt", True)
+
+
+def test_what_fails_only_in_the_sandbox_is_not_blamed_on_the_change(lab, tmp_path):
+    later = "import sqlite3\nprint(sqlite3.connect('visits.db').execute('select count(*) from visits').fetchone())\n"
+    study = open_study(lab, write_script(tmp_path, f"{READ}{XY}{SPLIT}{MODEL}\n# %%\n{later}"))
+    evidence = str(approve(study, *WITH_C))
+    assert "Not checked: line 17 cannot run in the sandbox (OperationalError)" in evidence
+    assert "With this change" not in evidence

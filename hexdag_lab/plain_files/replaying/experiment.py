@@ -22,7 +22,7 @@ from .fit_probe import FitProbe
 from .inputs import FitsInput, ProgramInput
 from .leak_checks import agree
 from .probes import ColumnProbe, Inspection
-from .program import VERSION, DealtFit, Start
+from .program import VERSION, DealtFit, EditedProgram, Start
 from .replay import Predicted, ProgramReplay, prepare_process
 from .scheduling import check_code, latest_start
 from .whole_run import WholeRun
@@ -112,16 +112,29 @@ class FileExperiment:
         with silence():
             # Her own cross-validation shows no predictions of the holdout.
             predicted = self._predict(start, fit) if fit.deal.her_fold is not None else None
-            run = WholeRun(self._program, self._code, start, fit, self._root, self._seed)
-            run.run()
+            run = self._run_all(self._code, start, rows)
             predicted = predicted or run.predicted
-            private_files().add({twin: data for path, data in rows.files.items() for twin in (path, self._root + path)})
-            broken = [*run.broken, *run.run_later_cells()]
+            if not all(failure.is_of_sandbox for failure in run.failures):
+                with suppress(Exception):  # her code does not run twice in one folder
+                    run.excuse(self._run_all(self._program.edit({}, {}), start, rows))
         if predicted is None or run.dealt_at is None:
             blocker = "When the changed file runs as it is, its split gives other rows or labels. Leave both alone."
             return {"predictions": [], "blocker": blocker}
         loaded = sorted(self._loaded | run.loaded)
-        return {"predictions": [predicted.predictions], "loaded": loaded, "broken": broken, "blocker": run.blocker}
+        return {
+            "predictions": [predicted.predictions],
+            "loaded": loaded,
+            "broken": run.remarks(),
+            "blocker": run.blocker(),
+        }
+
+    def _run_all(self, code: EditedProgram, start: Start, rows: FitsInput) -> WholeRun:
+        run = WholeRun(self._program, code, start, rows.fits[0], self._root, self._seed)
+        run.run()
+        private_files().add({twin: data for path, data in rows.files.items() for twin in (path, self._root + path)})
+        run.run_later_cells()
+        run.release()
+        return run
 
     def inspect(self, rows: FitsInput, text: str) -> Any:
         """Run a cell where the model's code begins, on the first fold, and return the value of its last line."""
