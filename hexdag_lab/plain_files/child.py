@@ -20,6 +20,7 @@ from typing import IO, Any, NamedTuple
 
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe
+from ..core.base.speedups import in_bulk
 from ..runtime.temporary_folders import CELLS_PREFIX, owned, remove_abandoned_cells, remove_folder
 from ..worker.sandbox.confine import command
 
@@ -141,7 +142,7 @@ def main() -> None:
     try:
         enter, scratch = pickle.load(requests)
         surroundings = enter(scratch)
-        work, arguments = pickle.load(requests)  # only now, because NumPy starts threads at its import
+        work, arguments = in_bulk(pickle.load)(requests)  # only now, because NumPy starts threads at its import
         threading.Thread(target=_end_with_parent, args=(requests,), daemon=True).start()
         work(send, surroundings, *arguments)
     except (Refused, FailedCell) as refused:

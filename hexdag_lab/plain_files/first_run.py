@@ -19,10 +19,10 @@ from ..core.votes.caveat import caveats_of
 from ..worker.files.stamps import Disk, status
 from ..worker.files.watch import stamps_of
 from ..worker.sandbox.confine import obstacle
-from .child import CellProcess, CellProgress, cell_process
+from .child import CellProcess, CellProgress, Sender, cell_process
 from .isolation import isolate, seen_from
 from .prepared_file import PreparedFile
-from .private_copy import enter_private_copy, project_folders
+from .private_copy import PrivateCopy, enter_private_copy, project_folders
 from .request import FileRequest
 
 if TYPE_CHECKING:
@@ -49,12 +49,11 @@ def run_file(
     """Run a file in a private copy of its project, and plan its study. Raises `Refused` if it does not fit.
 
     `sandbox` is that of the later runs. `report` gets the progress, in place of a bar."""
-    from .planning.planner import run_first  # pandas takes a while to load
-    from .preparing.preparation import prepare
-
     folders = () if in_place else project_folders(Path(request.path), Path(request.directory), request.file.text())
     began = time.time_ns()
-    with cell_process(partial(enter_private_copy, folders, request.directory), run_first, request) as process:
+    with cell_process(partial(enter_private_copy, folders, request.directory), _run_first, request) as process:
+        from .preparing.preparation import prepare  # pandas loads here while the file runs
+
         draft: PlanDraft = _receive(process, f"Running {request.file.name}", report)
         has_stopped_write = draft.copy.has_stopped(process.output())
     notes = caveats_of("note", _access_notes(sandbox, has_stopped_write=has_stopped_write))
@@ -65,6 +64,12 @@ def run_file(
         process = stack.enter_context(cell_process(enter, prepare, draft._replace(plan=plan, program=program)))
         del draft  # that process has her table now
         return PlannedFile(_receive(process, "Checking for leaks", report), process, stack.pop_all())
+
+
+def _run_first(send: Sender, copy: PrivateCopy, request: FileRequest) -> None:
+    from .planning.planner import run_first
+
+    run_first(send, copy, request)
 
 
 def prepare_folds(planned: PlannedFile, *, report: Reporter | None = None) -> PreparedFile:

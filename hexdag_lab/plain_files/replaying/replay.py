@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...core.base.errors import SchemaError
+from ...core.base.speedups import in_bulk
 from ...core.dag.cells import is_notebook, place
 from ...core.dag.code.own_code import is_library_file
 from ..generators import pin_generators, restore_some_generators, watch_seeding
@@ -48,6 +49,7 @@ class Predicted(NamedTuple):
     own_value: float | None
 
 
+@in_bulk
 def prepare_process(packages: Iterable[str], directory: str = "") -> str:
     """Make this process ready for her code. Return the folder below which it has the twin of her `directory`."""
     watcher()

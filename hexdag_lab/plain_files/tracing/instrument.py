@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import copy
 import re
+from functools import lru_cache
 from typing import Any, TypeVar
 
 from ...core.dag.code.slicing import bound_by, changed_by
@@ -14,6 +15,7 @@ from ..units import is_half
 from . import hooks
 
 MAX_CALL_LENGTH = 90
+MAX_CACHED_STATEMENTS = 2_000
 Tree = TypeVar("Tree", bound=ast.AST)
 
 _COMPILING_DECORATOR = re.compile(r"\b(n?jit|(gu)?vectorize|jitclass|cfunc|script|compile|tf\.function)\b")
@@ -21,6 +23,7 @@ _PLAIN_BUILTINS = {"abs", "float", "int", "isinstance", "len", "max", "min", "pr
 _ORDERINGS = {ast.Lt: "lt", ast.LtE: "le", ast.Gt: "gt", ast.GtE: "ge"}
 
 
+@lru_cache(MAX_CACHED_STATEMENTS)  # each fold runs the same ones
 def instrument_statement(statement: CellStatement, *, traces_assignments: bool = False) -> CellStatement:
     """Return a statement that calls the hooks."""
     node = instrument(copy.deepcopy(statement.node), statement.filename, traces_assignments=traces_assignments)

@@ -65,6 +65,8 @@ class OwnModuleFinder:
         self._given = modules
         self._home = home
         self._traces_assignments = traces_assignments
+        if not modules:
+            return
         packages = set(map(package_of, modules))
         for name in [name for name in sys.modules if package_of(name) in packages]:
             del sys.modules[name]

@@ -15,6 +15,7 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
+from ...core.base.speedups import in_bulk
 from ...core.dag.code.own_code import FILE_NODES, is_library_file
 from ...worker.process.import_hooks import on_import
 from ..labels import Array, RowNumbers, as_array, length, take
@@ -143,6 +144,7 @@ class CallWatcher:
 
 
 @cache
+@in_bulk
 def watcher() -> CallWatcher:
     """Watch this process from now on. Call it before the cells import anything."""
     import sklearn.metrics

@@ -44,7 +44,7 @@ from .denials import LoggedRequest, Restrictions, requests_in, written
 from .displays import checked_output, checked_preview
 from .exchange import Exchanged, LiveOutput, exchange
 from .job import SMALL, Job, SharedInput, sealed_input, shared
-from .libraries import well_known
+from .libraries import text_in, well_known
 from .limits import default_memory
 from .outage import is_disk_full, is_outage, wait_out
 from .reply import ChildReply, failure_without_reply, reply_of, with_disk_hint
@@ -170,7 +170,7 @@ class _ConfinedAttempt:
 
     def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
         # A server may end just when it is asked, and a module that it imports may crash it.
-        imports = (self._confined.preload, well_known(str(self._task.params.get(SOURCE, ""))))
+        imports = (self._confined.preload, well_known(text_in(self._task.params)))
         for preload, more in (imports, imports, ((), ())):
             server = warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
             show = LiveOutput(self._task, self._say).write

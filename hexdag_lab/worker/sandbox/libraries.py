@@ -16,7 +16,7 @@ import socket
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import wraps
 from hashlib import sha256
@@ -36,6 +36,12 @@ _WELL_KNOWN = r"numpy|pandas|scipy|sklearn|statsmodels|matplotlib|seaborn|xgboos
 _IMPORT = re.compile(rf"^[ \t]*(?:from|import)[ \t]+((?:{_WELL_KNOWN})(?:\.[a-z][a-z_]{{0,30}})?)\b", re.MULTILINE)
 _NOT_LIBRARY = ("test", "tests", "testing", "conftest", "setup", "distutils", "experimental", "f2py")
 MOST_IMPORTS = 20
+
+
+def text_in(params: Mapping[str, Any]) -> str:
+    """Return the texts among a node's parameters, such as its source or the cells of a notebook."""
+    values = (text_in(value) if isinstance(value, Mapping) else value for value in params.values())
+    return "\n".join(value for value in values if isinstance(value, str))
 
 
 def well_known(source: str) -> tuple[str, ...]:
@@ -60,6 +66,9 @@ def warm_up(preload: Iterable[str]) -> None:
             import_module("torch._dynamo")  # otherwise each attempt would import it for its first optimizer
     with suppress(Exception):
         sys.modules["joblib"].cpu_count(only_physical_cores=True)  # it runs a program, and remembers the answer
+    with suppress(Exception):
+        # At its first call, scikit-learn looks through all installed packages for plugins.
+        sys.modules["sklearn.metrics"].mean_absolute_error([0.0], [0.0])
 
 
 def reseed() -> None:
