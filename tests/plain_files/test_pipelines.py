@@ -189,6 +189,21 @@ def test_her_own_leak_is_named_and_the_study_starts_at_the_split(tmp_path, text,
     assert (plan.table, inputs["leaks"].own_leak) == ("", str(leak))
 
 
+def test_a_leak_below_the_split_is_named_too_and_its_fix_works(tmp_path):
+    def script(rows):
+        encoding = f"means = {rows}.groupby('patient').cost.mean()\n"
+        encoding += "train['a'] = test['a'] = patient.map(means).fillna(0)\n"
+        split = "patient = df.patient\ntrain, test = train_test_split(df, random_state=0)\n"
+        return write_script(tmp_path, READ + split + encoding + SIDES + MODEL)
+
+    [doubt] = prepare(script("df"), folds=1).plan.doubts
+    assert ": line 12 (" in doubt
+    assert doubt.endswith("Let that step use only the labels of the training rows.")
+    with pytest.raises(hx.Refused, match=r"line 12 \(.* uses the test labels.*only the labels of the training rows"):
+        prepare(script("test"), folds=1)
+    assert prepare(script("train"), folds=1).plan.doubts == ()
+
+
 def test_her_leak_leaves_the_verdict_unchecked_until_she_moves_it_below_the_split(lab, tmp_path):
     study = open_study(lab, write_script(tmp_path, READ + ENCODING + XY + SPLIT + MODEL))
     assert "line 10" in "".join(study.warnings)
@@ -286,7 +301,7 @@ def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
 
 
 def test_what_fails_only_in_the_sandbox_is_not_blamed_on_the_change(lab, tmp_path):
-    later = "import sqlite3\nprint(sqlite3.connect('visits.db').execute('select count(*) from visits').fetchone())\n"
+    later = f"import sqlite3\nsqlite3.connect('{tmp_path}/visits.db').execute('select count(*) from visits')\n"
     study = open_study(lab, write_script(tmp_path, f"{READ}{XY}{SPLIT}{MODEL}\n# %%\n{later}"))
     evidence = str(approve(study, *WITH_C))
     assert "Not checked: line 17 cannot run in the sandbox (OperationalError)" in evidence

@@ -18,6 +18,7 @@ from ..replaying.probes import ColumnProbe
 from ..replaying.replay import Predicted
 from ..splitters.time_order import InTime
 from ..tables import as_frame, hash_values
+from ..tracing.following import OwnerCall
 from ..tracing.hooks import CallSite, RawSite
 from ..tracing.trace import RunMoment
 from .baseline import Baseline, BaselineRun
@@ -26,6 +27,18 @@ from .openings import LabelOpening
 MAX_VISITS = 3  #: of a statement in a loop
 MAX_COLUMNS = 300
 _FIX = "move that step below the split, and let it use only the training rows"
+FIX_BELOW_SPLIT = "let that step use only the labels of the training rows"
+
+
+class LeakingStep(NamedTuple):
+    """The first assignment whose result depends on the scored labels."""
+
+    site: CallSite
+    is_below_split: bool
+
+    def describe(self, first: FirstRun) -> str:
+        """Say where it is, and what it does."""
+        return f"{first.place_of(self.site)} (`{masked_code(self.site.text)}`) uses the test labels"
 
 
 class LabelDependence(NamedTuple):
@@ -81,17 +94,16 @@ def resampling_leak(first: FirstRun, moment: RunMoment) -> Caveat:
     return Caveat("leak", text, _FIX)
 
 
-def name_leak(baseline: Baseline, dependence: LabelDependence) -> Caveat:
+def name_leak(baseline: Baseline, dependence: LabelDependence, step: LeakingStep | None) -> Caveat:
     """Return the caveat for code that needs the scored labels, with a rough idea of the score without them."""
     first = baseline.first
-    site = _first_difference(baseline, dependence)
-    if site is None:
+    if step is None:
         text = f"The score is too good: a feature that reaches {first.place_of(first.splitter.moment.site)} "
         text += "is the label in another form"
         fix = "drop it from the features, or move the step that makes it below the split"
     else:
-        text = f"The score is too good: {first.place_of(site)} (`{masked_code(site.text)}`) uses the test labels"
-        fix = _FIX
+        text = f"The score is too good: {step.describe(first)}"
+        fix = FIX_BELOW_SPLIT if step.is_below_split else _FIX
     with suppress(Exception):  # her metric
         value = first.scorers[0].load()(dependence.truth, dependence.hidden.predictions)
         text += f". With the labels hidden, it is roughly {rounded_as_printed(value)}"
@@ -99,26 +111,35 @@ def name_leak(baseline: Baseline, dependence: LabelDependence) -> Caveat:
 
 
 class _AssignmentTrace(BaselineRun):
-    """Notes what each assignment above the split has left in its variables."""
+    """Notes what each assignment before the model's fit has left in its variables."""
 
     traces_assignments = True
 
     def trace(self) -> dict[tuple[RawSite, int], list[Any]]:
         self._visits = Counter[RawSite]()
         self._values: dict[tuple[RawSite, int], list[Any]] = {}
+        self.below_split: set[RawSite] = set()
         self.run()
         return self._values
 
+    def fit_model(self, call: OwnerCall) -> Any:
+        return super().fit_model(call) if self.dealt_at is None else self.end()
+
     def on_assignment(self, site: RawSite, names: tuple[str, ...], frame: FrameType) -> None:
+        rows = self.fit.deal.rows
         if self.dealt_at is not None:
-            self.end()
+            # A later period shows labels of the training rows, so each table of its rows would differ.
+            if self._first.splitter.arrangement.is_ordered or self.predicted is not None:
+                self.end()
+            self.below_split.add(site)
+            rows = len(self.fit.deal.scored)
         self._visits[site] += 1
         if self._visits[site] <= MAX_VISITS:
             variables = {**frame.f_globals, **frame.f_locals}
             columns = self._values[site, self._visits[site]] = []
             for name in names:
                 with suppress(Exception):  # her objects
-                    columns += _columns_of(variables.get(name), self.fit.deal.rows)
+                    columns += _columns_of(variables.get(name), rows)
 
 
 def _columns_of(value: Any, rows: int) -> list[tuple[Array, bool]]:
@@ -140,17 +161,19 @@ def _columns_of(value: Any, rows: int) -> list[tuple[Array, bool]]:
     return [(hash_values(column), length(value) >= rows) for column in rounded]
 
 
-def _first_difference(baseline: Baseline, dependence: LabelDependence) -> CallSite | None:
+def find_leaking_step(baseline: Baseline, dependence: LabelDependence) -> LeakingStep | None:
+    """Compare a run on the true labels with one on hidden ones; None if they agree until the model is fitted."""
     opening = dependence.opening
     holdout = baseline.splitter.holdout
     start = opening.start._replace(rows=opening.layout.rows)
     fits = (baseline.fit(holdout, donors, opening) for donors in (baseline.true_donors, dependence.donors))
-    true, hidden = (_AssignmentTrace(baseline, start, fit).trace() for fit in fits)
+    runs = [_AssignmentTrace(baseline, start, fit) for fit in fits]
+    true, hidden = (run.trace() for run in runs)
     later_rows = len(holdout.scored) if baseline.splitter.arrangement.is_ordered else 0
     for key, columns in true.items():
         pairs = zip(columns, hidden.get(key, ()), strict=False)
         if any(_differs(ours, theirs, is_long, later_rows) for (ours, is_long), (theirs, _) in pairs):
-            return CallSite(*key[0])
+            return LeakingStep(CallSite(*key[0]), key[0] in runs[0].below_split)
     return None
 
 

@@ -18,7 +18,7 @@ from ..tracing.trace import SeenResult
 from .baseline import Baseline, BaselineRun, Variables
 from .hiding import LabelLayout
 from .openings import LabelOpening, Openings
-from .own_leaks import LabelDependence, is_only_lags, name_leak, resampling_leak
+from .own_leaks import FIX_BELOW_SPLIT, LabelDependence, find_leaking_step, is_only_lags, name_leak, resampling_leak
 
 
 class SurveyResult(NamedTuple):
@@ -164,7 +164,7 @@ class Survey:
         if not names:
             return None
         text = f"Changed code can read the true test labels in {listed(sorted(names))}, so the verdict is unchecked"
-        return Caveat("leak", text, "below the split, use only its results, and take the rest in a cell above")
+        return Caveat("leak", text, "below the split, use only its results, and take the rest from the table above it")
 
     def _is_kept(self, name: str) -> bool:
         """Whether a variable outlives the split, which `train, test = train_test_split(train)` prevents."""
@@ -175,7 +175,10 @@ class Survey:
         if self._first.resampling is not None:
             caveats.insert(0, resampling_leak(self._first, self._first.resampling))
         elif self._dependence is not None:
-            caveats.insert(0, name_leak(self._baseline, self._dependence))
+            step = find_leaking_step(self._baseline, self._dependence)
+            if step is not None and step.is_below_split:
+                caveats.clear()  # that step is why the true labels are exposed
+            caveats.insert(0, name_leak(self._baseline, self._dependence, step))
         elif self._has_lags:
             caveats.append(Caveat("note", "the lags need earlier labels, so only the code below them may change"))
         elif opening.table is None and self._first.request.cells is None:
@@ -203,6 +206,10 @@ class Survey:
         if self._dependence is None:
             text = f"the forecasts of {file.name} use earlier test labels below the split, as lags or to fit again"
             return Refused(text, rule="baseline", fix="make the lags in the whole table, above the split")
+        step = find_leaking_step(self._baseline, self._dependence)
+        if step is not None and step.is_below_split:
+            text = f"in {file.name}, {step.describe(first)}, so its score is not that of unseen rows"
+            return Refused(text, rule="baseline", fix=FIX_BELOW_SPLIT)
         text = f"{where} predicts otherwise when the test labels are shuffled, so its score is not that of unseen rows"
         fix = (
             "do not use the test labels to fit, stop early or choose a model, as with eval_set=[(X_test, y_test)]. "

@@ -94,7 +94,7 @@ def run_cells(
     file: PlainFile, later: list[CellStatement], names: Names, left_out: dict[str, str]
 ) -> Iterator[SideFailure]:
     """Run some statements, and yield the first failure of each cell."""
-    broken = set()
+    broken: set[int] = set()
     leniency = Leniency()
     for statement in later:
         if statement.cell in broken or (error := attempt(statement, names)) is None:
