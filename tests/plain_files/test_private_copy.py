@@ -92,6 +92,18 @@ df = pd.read_sql("select * from t", sqlite3.connect("old.db"))
     assert plan.copy == "files" or not lacking
 
 
+@pytest.mark.slow
+def test_a_file_may_move_and_remove_folders(tmp_path):
+    for name in ("inbox", "cache"):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "note").write_text("hers")
+    tidying = "shutil.move('inbox', 'archive')\nopen('archive/note').read()\nshutil.rmtree('cache')\n"
+    path = script(tmp_path, f"{tidying}{LOAD}{SPLIT}os.mkdir('out')\n{MODEL}{SCORE}")
+    before = contents(tmp_path)
+    assert prepare_folds(first_run(path)).plan.table
+    assert contents(tmp_path) == before
+
+
 def test_a_write_outside_the_copy_needs_in_place(tmp_path):
     path = script(tmp_path / "project", f"{LOAD}df.to_csv({str(tmp_path / 'out.csv')!r})\n{SPLIT}{MODEL}{SCORE}")
     with pytest.raises(hx.Refused, match=r"line 7 of train.py fails in the private copy.*--in-place"):

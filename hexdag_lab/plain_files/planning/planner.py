@@ -43,6 +43,7 @@ from .unfit import check_stacking
 
 MIN_TRAIN_ROWS, MIN_TEST_ROWS = 8, 2
 FEW_TEST_ROWS = 20
+_FOLDER_CALLS = ("copytree", "makedirs", "mkdir", "move", "rename", "replace", "rmdir", "rmtree")
 MIN_DUPLICATE_SHARE = 0.005  #: of the test rows; honest tables have a few equal rows
 
 
@@ -230,13 +231,23 @@ class Planner:
             generators=self._split.generators,
             cuts={division.rows: division.pairs[0] for division in earlier_splits if division.pairs},
             side_statements=dict(self._side_statements()),
-            excused=frozenset(ast.dump(run.statements[index].node) for index in run.failures(excused=True)),
+            excused=frozenset(ast.dump(run.statements[index].node) for index in self._may_fail()),
             omitted=frozenset({ast.dump(statement.node) for statement in never_run} - needed),
             packages=(*installed_modules(self._import_names()), f"{FILE_NODES}graph"),
             folders=tuple(
                 sorted({path for facts in run.facts[: self._split.statement] for path in facts.files.folders})
             ),
         )
+
+    def _may_fail(self) -> Iterator[int]:
+        """The fits of a process share their folders, so a statement that moves one works only for the first."""
+        run = self._run
+        yield from run.failures(excused=True)
+        for index, statement in enumerate(run.statements[: self._model.stop]):
+            match statement.node:
+                case ast.Expr(ast.Call(ast.Attribute(attr=name) | ast.Name(name))) if name in _FOLDER_CALLS:
+                    if run.facts[index].files.written:
+                        yield index
 
     def _without_secrets(self) -> PlainFile:
         """The code from the split to the score has to run as it is."""
