@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Iterable, Mapping
+from bisect import bisect_right
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
@@ -41,6 +42,7 @@ REASON, VALUE = 120, 40  #: characters of each in a list of experiments
 LATEST = 3  #: experiments whose short answers `study` repeats
 MAX_LISTED = 8  #: experiments in the `study` of a file
 MAX_NOTES = 10  #: in `study`
+MAX_NOTES_LENGTH = 1200  #: characters of them together
 INPUT = 600  #: tokens of the description of one input
 METRICS = 6  #: other numbers in the short answer about an experiment
 _ADVICE = {
@@ -94,14 +96,24 @@ def requests(study: StudyState) -> dict[str, Any]:
     return {"requests": lines, "task": task}
 
 
-def notes(study: Study, count: int) -> dict[str, str]:
-    """Return the latest notes as part of an answer; nothing if there are none."""
-    shown = latest_notes(study.notes, count)
+def notes(study: Study, *, in_full: bool = False) -> dict[str, str]:
+    """Return the notes as part of an answer; nothing if there are none. By default, only the start of the latest."""
+    shown = study.notes if in_full else latest_notes(study.notes, MAX_NOTES)
     if not shown:
         return {}
     # One line each, so that no note can pose as somebody else's.
     lines = [f"{note.byline(study.id)}: {' '.join(note.text.split())}" for note in shown]
-    return {"notes": framed_lines("\n".join(lines), "notes", WHOLE) + _more_hint(len(study.notes) - len(shown))}
+    hint = _more_hint(len(study.notes) - len(shown))
+    if not in_full and sum(map(len, lines)) > MAX_NOTES_LENGTH:
+        length = _fair_share([*map(len, lines)], MAX_NOTES_LENGTH)
+        lines = [_cut(line, length) for line in lines]
+        hint = "\n`experiments` has all notes in full"
+    return {"notes": framed_lines("\n".join(lines), "notes", WHOLE) + hint}
+
+
+def _fair_share(lengths: Sequence[int], total: int) -> int:
+    """Return the length to which the longest texts must be cut, so that all fit into `total`."""
+    return bisect_right(range(1, total + 1), total, key=lambda share: sum(min(share, length) for length in lengths))
 
 
 def history(study: Study) -> dict[str, Any]:

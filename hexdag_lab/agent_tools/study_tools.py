@@ -61,7 +61,7 @@ def study(toolbox: Toolbox, run: str = "", study: str = "", tokens: int = STUDY_
     answer = study_text.overview(found)
     answer["code"] = experiment_text(found, best, "", connection_of(toolbox.lab).shipping)
     answer["inputs"] = study_text.inputs_text(found, best)
-    answer |= study_text.history(found) | study_text.notes(found, study_text.MAX_NOTES)
+    answer |= study_text.history(found) | study_text.notes(found)
     toolbox.notes_read[found.id] = len(found.notes)
     return answer | {"next": "try new ideas with `experiment`, then call `leave_study`" if found.open else _ENDED}
 
@@ -196,7 +196,7 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
     found = toolbox.study_of(run, study)
     if not experiment:
         tried = study_text.tried_text(found.experiments)
-        return {"study": found.id, "best": found.best.id, "tried": tried} | study_text.notes(found, len(found.notes))
+        return {"study": found.id, "best": found.best.id, "tried": tried} | study_text.notes(found, in_full=True)
     answer = study_text.details(found, found.experiment(experiment), connection_of(toolbox.lab).shipping)
     return answer | {"images": answer["images"][:MOST_FIGURES]}
 

@@ -10,14 +10,21 @@ from typing import Any, NamedTuple
 
 from ..core.base.errors import Refused
 
-#: in the order in which `claude --print` prefers them to a login
+#: in the order in which `claude --print` prefers them to a login: code.claude.com/docs/en/authentication
 _CLAUDE_PAYERS = {
     "CLAUDE_CODE_USE_BEDROCK": "Your account at Amazon Bedrock",
     "CLAUDE_CODE_USE_VERTEX": "Your account at Google Vertex",
     "CLAUDE_CODE_USE_FOUNDRY": "Your account at Microsoft Foundry",
+    "CLAUDE_CODE_USE_MANTLE": "Your account at Amazon Bedrock",
+    "CLAUDE_CODE_USE_ANTHROPIC_AWS": "Your account at AWS",
     "ANTHROPIC_AUTH_TOKEN": "The token in ANTHROPIC_AUTH_TOKEN, not a subscription,",
     "ANTHROPIC_API_KEY": "The API key in ANTHROPIC_API_KEY, not a subscription,",
+    "CLAUDE_CODE_OAUTH_TOKEN": "The subscription in CLAUDE_CODE_OAUTH_TOKEN, or a key in its settings,",
+    "ANTHROPIC_PROFILE": "The profile in ANTHROPIC_PROFILE, or a key in its settings,",
 }
+#: likewise for `codex exec`: `load_auth` in codex-rs/login
+_CODEX_PAYERS = {"CODEX_API_KEY": "the key in CODEX_API_KEY", "CODEX_ACCESS_TOKEN": "the token in CODEX_ACCESS_TOKEN"}
+_OFF = ("", "0", "false", "no", "off")
 #: of Codex's settings; the others could give it tools
 _KEPT = (
     "model",
@@ -41,8 +48,12 @@ class Provider(NamedTuple):
 
 def claude_provider() -> Provider:
     """Say who pays for Claude Code in this environment."""
-    payers = (payer for name, payer in _CLAUDE_PAYERS.items() if os.environ.get(name, "") not in ("", "0"))
-    return Provider(f"{next(payers, 'Your Claude login, or a key in its settings,')} pays")
+    payer = _find_payer(_CLAUDE_PAYERS) or "Your Claude login, or a key in its settings,"
+    return Provider(f"{payer} pays")
+
+
+def _find_payer(payers: dict[str, str]) -> str:
+    return next((payer for name, payer in payers.items() if os.environ.get(name, "").strip().lower() not in _OFF), "")
 
 
 def codex_provider() -> Provider:
@@ -63,12 +74,9 @@ def _provider_in(config: dict[str, Any]) -> Provider:
     secrets = _move_secrets(table)
     if table:
         settings["model_providers"] = {name: table}
-    if name != "openai":
-        payer = "your account there"
-    elif os.environ.get("CODEX_API_KEY"):
-        payer = "the key in CODEX_API_KEY"
-    else:
-        payer = "your Codex login"
+    payer = "your account there"
+    if name == "openai":
+        payer = _find_payer(_CODEX_PAYERS) or "your Codex login"
     arguments = tuple(word for key, value in settings.items() for word in ("--config", f"{key}={_toml(value)}"))
     return Provider(f"Its provider is {name}, and {payer} pays", arguments, tuple(secrets.items()))
 

@@ -6,6 +6,7 @@ import sys
 import tomllib
 from contextlib import redirect_stdout
 from pathlib import Path
+from unittest import mock
 
 import psutil
 import pytest
@@ -13,6 +14,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.tools import STUDY_TOOLS
 from hexdag_lab.command_agents.programs import PROGRAMS, filled_in
+from hexdag_lab.command_agents.providers import claude_provider, codex_provider
 from tests.lab.conftest import until
 from tests.lab.study.conftest import DAG, improved
 
@@ -196,3 +198,19 @@ def test_codex_keeps_her_provider_but_gets_no_connectors_and_no_secret_in_its_ar
 def test_a_cost_or_a_model_that_an_assistant_cannot_take_is_refused(name, cost, error):
     with pytest.raises(ValueError, match=error):
         hx.CommandAgent(name, cost=cost)
+
+
+@pytest.mark.parametrize(
+    ("find_provider", "variables", "payer"),
+    [
+        (claude_provider, {}, "Claude login"),
+        (claude_provider, {"CLAUDE_CODE_USE_MANTLE": "1", "ANTHROPIC_API_KEY": "x"}, "Bedrock"),
+        (claude_provider, {"CLAUDE_CODE_USE_BEDROCK": "false", "ANTHROPIC_API_KEY": "x"}, "ANTHROPIC_API_KEY"),
+        (claude_provider, {"CLAUDE_CODE_OAUTH_TOKEN": "x"}, "CLAUDE_CODE_OAUTH_TOKEN"),
+        (codex_provider, {"CODEX_ACCESS_TOKEN": "x", "CODEX_API_KEY": "x"}, "CODEX_API_KEY"),
+        (codex_provider, {"CODEX_ACCESS_TOKEN": "x"}, "CODEX_ACCESS_TOKEN"),
+    ],
+)
+def test_the_payer_is_the_one_that_the_assistant_prefers(find_provider, variables, payer, tmp_path):
+    with mock.patch.dict(os.environ, {"CODEX_HOME": str(tmp_path), **variables}, clear=True):
+        assert payer in find_provider().description

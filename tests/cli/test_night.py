@@ -137,3 +137,26 @@ def test_a_cost_limit_without_a_price_is_pointed_out_at_once(shell, model, is_un
     with ScriptedEndpoint(lambda prompt: "") as endpoint:
         said = shell("improve", "absent.py", "--with", model, "--url", endpoint.url, "--cost", "5", code=2)
     assert ("--cost may not limit it" in said) == is_unknown
+
+
+@NEEDS_MODELS
+def test_a_cost_limit_is_refused_for_a_command_unless_it_is_a_models_as_in_release_0_3(shell):
+    improve = ("improve", "absent.py", "--with", "true", "--cost", "5")
+    assert "cannot limit true; use --seconds" in shell(*improve, code=2)
+    with ScriptedEndpoint(lambda prompt: "") as endpoint:
+        improve = ("improve", "absent.py", "--with", "true {prompt}", "--cost", "5", "--url", endpoint.url)
+        assert "limits the models, but cannot limit true" in shell(*improve, "--with", "gpt-4o", code=2)
+
+
+def test_a_team_is_steered_from_the_terminal(ready):
+    inline = ("--pool", "inline")
+    with hx.Lab(pool="inline") as lab:
+        lab.invite("cy", None)
+        improved(lab.attach("fit"), agents=[]).submit(**slope(3.0)).wait(30)
+    assert "cy has joined" in ready("invite", "fit", "cy", *inline)
+    ready("note", "fit", "three fits", "--by", "cy", *inline)
+    assert "e1 is set aside" in ready("flag", "fit", "e1", "--reason", "a leak", *inline)
+    assert "the best is e1" in ready("unflag", "fit", "e1", *inline)
+    ready("leave-study", "fit", "--by", "cy", *inline)
+    with hx.Lab(pool="inline") as lab:
+        assert "- cy: three fits" in lab.attach("fit").studies[-1].proposal.to_markdown()

@@ -3,8 +3,10 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.agent_tools.pages import size_of
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from tests.agent_tools.test_tools import caller
+from tests.benchmarks.team import study_answer, worked_study
 from tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
@@ -45,3 +47,14 @@ def test_a_note_is_used_a_cheat_is_set_aside_and_the_proposal_tells_it_all(tmp_p
         following = hx.improve(path, lab=lab, agents=[], folds=1)
         assert following != study
         assert following.notes == study.notes
+
+
+def test_thirty_experiments_and_ten_notes_fit_into_a_short_answer(tmp_path):
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        study = worked_study(lab, tmp_path, experiments=30, distinct=1)
+        assert len(study.experiments) == 30
+        answer = study_answer(lab)
+        assert size_of(answer) < 2500
+        assert all(note.text[:100] in answer["notes"] for note in study.notes)
+        in_full = caller(Toolbox(lab, "claude"))("experiments", tokens=10_000)["notes"]
+        assert study.notes[-1].text.strip() in in_full

@@ -73,3 +73,23 @@ def test_another_process_submits_and_a_killed_leader_loses_nothing(tmp_path):
         p = study.wait(60)
         assert [e.score for e in study.experiments] == [*scores, 0]
         assert (p.evidence.experiment, p.evidence.verdict) == ("e3", "better")
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_leader_that_is_killed_between_a_flag_and_the_end_does_not_propose_the_flagged_best(tmp_path):
+    store = f"sqlite:///{tmp_path}/lab.db"
+    flags_and_dies = """
+import os
+study.note("three is too good", by="claude")
+study.submit(**slope(3.0), by="claude").wait(60).flag("a leak")
+os.kill(os.getpid(), 9)
+"""
+    leader = subprocess.run([sys.executable, "-c", LEADER + flags_and_dies, store, tmp_path], input=b"", timeout=120)
+    assert leader.returncode == -signal.SIGKILL
+    with hx.Lab(pool="inline", store=store, owner="dana") as lab:
+        (study,) = lab.attach("fit").studies
+        study.leave(by="claude")
+        evidence = study.wait(60).evidence
+    assert evidence.experiment == "e1"
+    assert [note.text for note in evidence.notes] == ["three is too good", "flagged e2, which scored better: a leak"]

@@ -71,7 +71,8 @@ def _unproposable(state: RunState, id_: str, m: ms.EndStudy) -> Refused | None:
         fix = f"name another one, or have {state.owner} unflag it"
         return Refused(f"{id_} is set aside by its flags", rule="discarded", fix=fix)
     if id_ in study.excluded:
-        return Refused(f"{id_} was discarded, or is built on one that was", rule="discarded", fix="name another one")
+        text = f"{id_} was discarded, or builds on one that no longer counts"
+        return Refused(text, rule="discarded", fix="name another one")
     if study.proposing not in ("", id_):
         return Refused(f"{study.proposing} is being proposed", rule="proposed", fix="wait for that proposal")
     # An agent gets one correction. With more, it could climb the holdout.

@@ -52,7 +52,7 @@ def why_excluded(study: StudyState, record: ExperimentRecord) -> str:
         return record.discarded
     if record.is_set_aside:
         return describe_flags(record)
-    return "it builds on a discarded experiment, or is the same as one"
+    return "it builds on an experiment that was discarded or set aside, or is the same as one"
 
 
 def describe_flags(record: ExperimentRecord) -> str:
