@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from ..agents.prompt_context import framed_lines
 from ..core.base.wording import shortened
 from ..core.dag.cells import cells_text
+from ..core.dag.code.packages import not_installed
 from ..core.dag.code.secrets import masked_code
 from ..core.votes.file_plan import FilePlan, TableColumn
 from .pages import WHOLE
@@ -14,8 +15,9 @@ from .pages import WHOLE
 MAX_COLUMNS = 100  #: of one role that are named
 MAX_TYPES = 12  #: among these
 MAX_NAME_LENGTH = 60
-MAX_VARIABLE_LENGTH = 80
+MAX_VARIABLE_LENGTH = 32
 MAX_INPUT_TOKENS = 600
+_LIBRARIES = ("lightgbm", "xgboost", "catboost", "torch")  #: that a model would otherwise probe for
 _ROLES = {"label": "label", "used": "used", "unused": "unused so far", "hidden": "hidden, as they tell the label"}
 
 
@@ -23,22 +25,26 @@ def file_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
     """Return what an agent may change, and how."""
     whole = []
     for argument, keys in (("cells", cells), ("files", plan.files)):
-        if example := ", ".join(f'"{key}": "…"' for key in keys):
-            whole.append(f"{argument}={{{example}}}")
+        if keys:
+            whole.append(f'{argument}={{"{next(iter(keys))}": "…"}}')
     rules = [
         f'Change only {plan.changeable_code}: call `experiment` with edits=[{{"old": "…", "new": "…"}}], '
-        f"or with some of {' and '.join(whole)}, each a whole text.",
-        "Write them as their owner would, and keep the names that later cells may use.",
-        "They get the imports and the `inputs`, in which a fold of the training rows stands in for the test rows.",
+        f"or with {' and '.join(whole)}, each a whole text.",
+        "Write as their owner would, and keep the names that later cells use.",
+        f"They get the imports and `inputs`. A fold of the training rows ({plan.folds} in all) acts as the test rows.",
         "Its labels are shuffled, so a printed score means nothing: pass them only to the metric, as now.",
-        "Keep every row. `inspect` runs a cell on the same inputs.",
+        "Keep every row. `inspect` runs a cell on those inputs.",
     ]
     if plan.table:
-        rules.append("There, the variable `table` has the training rows of the table.")
+        rules.append("There, `table` has all training rows, so what you fit on it inflates the score.")
     if plan.kept_calls:
         rules.append("Keep the order of the rows, and the calls that `code` lists first.")
     if plan.fixed:
         rules.append("Keep the code down to the split as it is.")
+    if any(caveat.topic == "duplicates" for caveat in plan.caveats):  # other warnings may tell where the labels are
+        rules.append("Some rows repeat: memorising them is no gain.")
+    if missing := not_installed(_LIBRARIES):
+        rules.append(f"Not installed: {', '.join(missing)}.")
     return rules
 
 
@@ -65,7 +71,7 @@ def file_inputs(plan: FilePlan) -> str:
 
 
 def _table_lines(plan: FilePlan) -> Iterator[str]:
-    yield f"table: {masked_code(plan.table)}, {len(plan.columns):,} columns"
+    yield f"table: {len(plan.columns):,} columns"
     for role, heading in _ROLES.items():
         if columns := [column for column in plan.columns if column.role == role]:
             yield f"{heading}: {_by_type(columns)}"

@@ -40,7 +40,7 @@ from .pages import WHOLE
 ERROR, LINE, PRINTS = 200, 100, 120  #: characters of each in the short answer about an experiment
 REASON, VALUE = 120, 40  #: characters of each in a list of experiments
 LATEST = 3  #: experiments whose short answers `study` repeats
-MAX_LISTED = 8  #: experiments in the `study` of a file
+MAX_LISTED = 6  #: experiments in the `study` of a file
 MAX_NOTES = 10  #: in `study`
 MAX_NOTES_LENGTH = 1200  #: characters of them together
 INPUT = 600  #: tokens of the description of one input
@@ -213,7 +213,10 @@ def summary(study: Study, experiment: Experiment) -> dict[str, Any]:
     """Return what has come of an experiment, in about 300 characters at most."""
     answer: dict[str, Any] = {"id": experiment.id}
     if experiment.state is NodeState.RUNNING:
-        return answer | {"state": "RUNNING"} | _last_prints(experiment, PRINTS)
+        answer |= {"state": "RUNNING"} | _last_prints(experiment, PRINTS)
+        if "output" in answer and study.terms.subject.holdout.is_managed:
+            answer["note"] = "a printed score is on shuffled labels, and means nothing"
+        return answer
     if experiment.error is None:
         answer |= {"score": _rounded(experiment.score), "gain": _rounded(experiment.gain, 4)}
         answer |= _beside_the_score(experiment)

@@ -138,6 +138,7 @@ def _submitted(toolbox: Toolbox, study: Study, arguments: dict[str, Any], best: 
     try:
         idea = Idea.model_validate(arguments)
         base = best if idea.base == "best" else study.experiment(idea.base)
+        _check_not_flagged(study, base)
         idea = _with_whole_texts(idea, base)
         return _running(toolbox, study, idea, base) or study.submit(
             code=idea.code,
@@ -154,6 +155,15 @@ def _submitted(toolbox: Toolbox, study: Study, arguments: dict[str, Any], best: 
         return f"{text}; an experiment takes {', '.join(Idea.model_fields)}"
     except HexdagError as error:
         return problem_of(error)
+
+
+def _check_not_flagged(study: Study, base: Experiment) -> None:
+    """Even a repair would be set aside with its base, after it has used up an experiment."""
+    state = study_of(study.feed.state)
+    for record in state.lineage(base.id):
+        if state.experiments[record.same_as or record.id].is_set_aside:
+            text = f"{record.id} is set aside by its flags, and so is all that builds on it"
+            raise Refused(text, rule="flagged-base", fix=f'send the parts that you keep with base="{record.parent}"')
 
 
 def _with_whole_texts(idea: Idea, base: Experiment) -> Idea:
@@ -201,16 +211,16 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
     return answer | {"images": answer["images"][:MOST_FIGURES]}
 
 
-def inspect(toolbox: Toolbox, code: str, base: str = "best", run: str = "", study: str = "") -> Wait:
+def inspect(toolbox: Toolbox, code: str = "", base: str = "best", run: str = "", study: str = "") -> Wait:
     """Look at data without using an experiment. `code` defines look(…), whose parameters name nodes; or is a cell.
 
     Shows what it prints, plots and returns."""
     found = toolbox.study_of(run, study)
-    look = found.look(code, base=base, by=toolbox.agent)
+    look = found.look(code, base=base, by=toolbox.agent) if code else _last_look(toolbox, found)
 
     def answer() -> dict[str, Any]:
         if look.state is NodeState.RUNNING:
-            return {"state": "RUNNING", "next": "call `inspect` again with the same code; it does not start again"}
+            return {"state": "RUNNING", "next": 'call `inspect` with code="" to wait for it'}
         value = study_text.value_text(look.preview(look.record.look), rows=True)
         texts = {"output": look.output, "result": "" if value == "None" and look.output else value}
         said = {key: framed_lines(text, "inspect", WHOLE) for key, text in texts.items() if text.strip()}
@@ -219,6 +229,13 @@ def inspect(toolbox: Toolbox, code: str, base: str = "best", run: str = "", stud
         return {**said, "images": study_text.figures_of(look)[:MOST_FIGURES]}
 
     return Wait(_ended(found, [look]), answer)
+
+
+def _last_look(toolbox: Toolbox, study: Study) -> Experiment:
+    looks = Study(connection_of(toolbox.lab), study.id, by=toolbox.agent).own_looks()
+    if not looks:
+        raise Refused("you have inspected nothing yet", rule="arguments", fix="give code=")
+    return looks[-1]
 
 
 def finish_study(toolbox: Toolbox, experiment: str = "", run: str = "", study: str = "") -> Wait:

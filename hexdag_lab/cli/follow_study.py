@@ -52,6 +52,7 @@ def say_detached(study: Study, morning: str) -> None:
     print(f"  to watch:   hexdag-lab experiments {run} --follow")
     print(f"  to stop:    hexdag-lab finish-study {run}, or stop-study without a proposal")
     print(f"  to decide:  {morning}")
+    print("  afterwards: hexdag-lab down ends the background service")
 
 
 def follow_with_studies(lab: Lab, run: Run, console: Console, person: str | None) -> bool:

@@ -6,6 +6,7 @@ import argparse
 import shlex
 import sys
 import termios
+import warnings
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, redirect_stdout, suppress
 from pathlib import Path
@@ -15,7 +16,7 @@ from rich.console import Console
 
 from ..agents import Agent, name_of
 from ..command_agents.agent import CommandExperiments
-from ..core.base.errors import Refused
+from ..core.base.errors import LabInUse, Refused
 from ..core.base.safe_text import safe, safe_line
 from ..core.base.wording import listed, span
 from ..core.dag.cells import CELLS
@@ -36,6 +37,7 @@ from ..plain_files.improve import (
     default_agents,
     file_request,
     open_file_study,
+    outdated_by,
     study_limits,
     take_over_from_last,
     unfinished_study,
@@ -78,7 +80,7 @@ def improve_file(
         # A wrong address is reported before the file runs.
         opens_first = _has_lab(options.store) or options.pool not in ("dask", "inline")
         lab = open_lab() if opens_first and not options.check else None
-        study = None if lab is None or options.again else unfinished_study(lab, request, options.agents)
+        study = None if lab is None or options.again else _study_to_continue(lab, request, options)
         if lab is not None and study is not None:
             _say_it_continues(study, request, options)
         else:
@@ -110,6 +112,14 @@ def improve_file(
 def _command(options: argparse.Namespace) -> str:
     pool = ["--pool", options.pool] if "://" in options.pool else []
     return shlex.join(["hexdag-lab", "improve", options.run, *pool])
+
+
+def _study_to_continue(lab: Lab, request: FileRequest, options: argparse.Namespace) -> Study | None:
+    try:
+        return unfinished_study(lab, request, options.agents)
+    except LabInUse:
+        text = f"another command or notebook is using this lab, which has an unfinished study of {options.run}"
+        raise LabInUse(f"{text}; continue there, or end that one and try again") from None
 
 
 def _say_it_continues(study: Study, request: FileRequest, options: argparse.Namespace) -> None:
@@ -219,6 +229,7 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
             )
         return 1 if study.state is None else 0
     person = options.by or lab.owner.id
+    outdated = outdated_by(study, request)
     seen = print_evidence(study, proposal, console, person)
     written = listed(_changed_files(study, proposal, Path(options.run).name))
     choice, wish = _asked_about(proposal, written, cannot_read(study.run.state, study.terms))
@@ -228,6 +239,11 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
         else:
             study.extend(experiments=MORE_EXPERIMENTS, seconds=SHORT_SEARCH, by=person)
         return _follow(lab, study, request, options)
+    # The question may have waited for hours, and after the pull her old code cannot be measured again.
+    if choice is Choice.APPROVE and (why := outdated_by(study, request)) not in ("", outdated):
+        print(format_rows(("Outdated", safe_line(why))))
+        if typed_answer("Write it anyway? [y/N] ").lower() not in ("y", "yes"):
+            choice = None
     return _finish(lab, study, proposal, seen, options, approves=choice is Choice.APPROVE)
 
 
@@ -246,7 +262,7 @@ def _is_unbeaten(study: Study) -> bool:
 
 def say_nothing_is_proposed(study: Study, file: str, console: Console) -> None:
     """Print how a study without a proposal has ended."""
-    console.print(terminal_study.summary(study, study.status), soft_wrap=True)
+    console.print(terminal_study.summary(study, study.status), soft_wrap=not console.is_terminal)
     console.print(f"nothing is proposed, and {file} stays as it is")
 
 
@@ -286,7 +302,10 @@ def _finish(
         if proposal.state is ProposalState.APPROVED:
             proposal.wait()
         if proposal.state is ProposalState.APPLIED:
-            study.run.pull(options.run)
+            with warnings.catch_warnings(record=True, action="always", category=UserWarning) as remarks:
+                study.run.pull(options.run)
+            for remark in remarks:
+                print(format_rows(("Warning", str(remark.message))))
             for file in _changed_files(study, proposal, options.run):
                 print(safe(f"{file} has the change. If it is open in an editor, reload it there."))
             return 0

@@ -125,6 +125,7 @@ def checks(cells: Result, test_predictions: Any, reshuffled: Any, whole_file: An
         "unclear": leaks.too_short,
         "remarks": [str(text)[:200] for text in whole_file.get("broken", ())[:MAX_REMARKS]],
         "new_columns": [str(name)[:60] for name in reshuffled.get("new", ())[:MAX_NEW_COLUMNS]],
+        "holds_without_duplicates": _holds_without_duplicates(leaks, test_predictions[0]),
     }
 
 
@@ -147,6 +148,19 @@ def _leak(cells: Result, predicted: Any, again: Result, whole: Result, leaks: Le
         if gain > 0 and _gain(leaks, *again["reordered"]) < gain / 2:
             return USES_ORDER
     return str(whole.get("blocker", ""))
+
+
+def _holds_without_duplicates(leaks: LeaksInput, predicted: Array) -> bool:
+    """A model that only memorises gains nothing on the test rows that it has never seen."""
+    if not leaks.duplicates:
+        return False
+    with suppress(Exception):  # her metric may fail on the rest, such as one class or no row
+        labels, before, after = (
+            np.delete(rows, leaks.duplicates, axis=0) for rows in (leaks.labels, leaks.predictions, predicted)
+        )
+        gain_on_unseen = _gain(leaks._replace(labels=labels), before, after)
+        return bool(gain_on_unseen >= _gain(leaks, leaks.predictions, predicted) / 2 > 0)
+    return False
 
 
 def _gain(leaks: LeaksInput, before: Array, after: Array) -> float:

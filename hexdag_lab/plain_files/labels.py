@@ -236,8 +236,8 @@ def _tables_in(value: Any, depth: int, seen: set[int]) -> Iterator[Any]:
         yield from _tables_in(member, depth - 1, seen)
 
 
-def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> int:
-    """Return how many test rows are equal to a training row in all parts; 0 if that cannot be told."""
+def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> list[int]:
+    """Return the positions of the test rows that equal a training row in all parts; none if that cannot be told."""
     from ..worker.scores.row_hashes import mixed, row_hashes
 
     def hash_rows(rows: RowNumbers) -> Array:
@@ -250,5 +250,5 @@ def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> 
         count = length(parts[0])
         batches = np.array_split(np.arange(count), 1 + count // MAX_HASHED_ROWS)
         hashes = np.concatenate(list(map(hash_rows, batches)))
-        return int(np.isin(hashes[test], hashes[train]).sum())
-    return 0
+        return [int(row) for row in np.flatnonzero(np.isin(hashes[test], hashes[train]))]
+    return []

@@ -81,14 +81,14 @@ def write_hotel(folder: Path) -> Path:
     return path
 
 
-def worked_study(lab: hx.Lab, folder: Path, experiments: int, *, distinct: int) -> hx.Study:
+def worked_study(lab: hx.Lab, folder: Path, experiments: int, *, streak: int = 1) -> hx.Study:
     """Return an open study with ten notes, from one sentence to nearly the longest that is allowed.
 
-    After the `distinct` experiments come repeats, which do not run."""
+    `streak` experiments in a row have the same code, so that only the first one runs."""
     study = hx.improve(write_hotel(folder), lab=lab, agents=[hx.Agent("claude", "executor")], folds=1)
     model = study.cells[MODEL_CELL]
     for trees in range(2, experiments + 2):
-        text = model.replace("n_estimators=1", f"n_estimators={min(trees, distinct + 1)}") + f"  # {trees}"
+        text = model.replace("n_estimators=1", f"n_estimators={trees - (trees - 2) % streak}") + f"  # {trees}"
         reason = f"Average {trees} trees, because a single one follows the noise"
         study.submit(cells={MODEL_CELL: text}, reason=reason, by="claude").wait(60)
     for number in range(10):
@@ -113,7 +113,7 @@ def review_seconds(study: hx.Study) -> float:
 
 def table(experiments: int) -> str:
     with TemporaryDirectory() as folder, hx.Lab(pool="inline", store="memory://") as lab:
-        study = worked_study(lab, Path(folder), experiments, distinct=experiments)
+        study = worked_study(lab, Path(folder), experiments)
         tokens = size_of(study_answer(lab))
         seconds = review_seconds(study)
     return (

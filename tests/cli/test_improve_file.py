@@ -8,8 +8,9 @@ import signal
 import psutil
 import pytest
 
+import hexdag_lab as hx
 from tests.cli.conftest import until
-from tests.plain_files.samples import NEIGHBOURS, write_notebook
+from tests.plain_files.samples import NEIGHBOURS, write_notebook, write_rows
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, *MARKS]
@@ -53,9 +54,22 @@ def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):
 
     terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline")
     terminal.wait_for("Approve and write it into circle.ipynb? [y/N]")
+    write_rows(shell.home, seed=1)
+    terminal.type("y\n")
+    terminal.wait_for("Write it anyway? [y/N]")
     terminal.type("y\n")
     assert terminal.end() == 0
+    assert ("rows.csv changed" in terminal.shown, "UserWarning" in terminal.shown) == (True, False)
     assert "".join(json.loads(path.read_text())["cells"][5]["source"]) == NEIGHBOURS
+
+
+def test_a_second_command_is_told_that_the_study_is_open_elsewhere(shell, monkeypatch):
+    monkeypatch.chdir(shell.home)
+    with hx.Lab(pool="inline") as lab:
+        hx.improve(write_notebook(shell.home), lab=lab, agents=["tuner"], folds=1)
+        terminal = shell.on_terminal("improve", "circle.ipynb", "--pool", "inline")
+        terminal.wait_for("another command or notebook is using this lab")
+        assert terminal.end() == 2
 
 
 def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_was_saved(shell):

@@ -153,6 +153,8 @@ def test_a_team_is_steered_from_the_terminal(ready):
     with hx.Lab(pool="inline") as lab:
         lab.invite("cy", None)
         improved(lab.attach("fit"), agents=[]).submit(**slope(3.0)).wait(30)
+    assert 'lab.invite("zed", None)' in ready("invite", "fit", "zed", *inline, code=2)
+    assert "name one of fit" in ready("note", "fit.ipynb", "hello", *inline, code=2)
     assert "cy has joined" in ready("invite", "fit", "cy", *inline)
     ready("note", "fit", "three fits", "--by", "cy", *inline)
     assert "e1 is set aside" in ready("flag", "fit", "e1", "--reason", "a leak", *inline)

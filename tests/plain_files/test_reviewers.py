@@ -12,6 +12,7 @@ from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.render.terminal_verdict import QUESTION_ROWS, print_verdict
 from tests.agents.conftest import NEEDS_MODELS
 from tests.plain_files.samples import NEIGHBOURS, write_notebook
+from tests.plain_files.visits import MODEL, READ, SPLIT, XY, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = MARKS
@@ -58,3 +59,20 @@ def test_rules_a_model_and_another_agent_advise_on_every_screen_and_the_owner_de
         proposal.vote("dana", "approve")
         assert proposal.wait(30) == "APPLIED"
     assert audit(store, study.run.id).findings == ()
+
+
+@pytest.mark.slow
+def test_the_auditor_tells_a_true_gain_from_memorised_duplicates(tmp_path):
+    table = visits().iloc[[*range(300), *range(300)]]
+    path = write_script(tmp_path, READ + XY.replace("FEATURES", "['b']") + SPLIT + MODEL, table)
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        study = hx.improve(path, lab=lab, agents=[], folds=1, reviewers=["auditor"])
+        for old, new in (("Ridge()", "Tree(random_state=0)"), ("['b']", "['b', 'c']")):
+            cells = {number: text.replace(old, new) for number, text in study.baseline.cells.items()}
+            study.submit(cells=cells, base="baseline").wait()
+        for experiment, choice in (("e1", "reject"), ("e2", "approve")):
+            proposal = study.propose(experiment)
+            (advice,) = proposal.advice
+            assert (proposal.evidence.verdict, advice.choice) == ("better", choice)
+            assert "duplicate" in advice.reason
+            proposal.vote("dana", "reject")

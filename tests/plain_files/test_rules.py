@@ -242,4 +242,4 @@ def test_the_score_and_the_cells_can_be_spelled_in_several_ways(tmp_path):
 
 def test_rows_with_a_missing_value_are_duplicates_only_if_the_rest_is_equal():
     train, test = np.array([[1, np.nan], [2, 5]]), np.array([[1, np.nan], [3, np.nan], [np.nan, 1], [2, 5]])
-    assert repeated_rows([np.concatenate([train, test])], np.arange(2), np.arange(2, 6)) == 2
+    assert len(repeated_rows([np.concatenate([train, test])], np.arange(2), np.arange(2, 6))) == 2

@@ -23,6 +23,8 @@ def test_a_note_is_used_a_cheat_is_set_aside_and_the_proposal_tells_it_all(tmp_p
         ann, bob, cy = (caller(Toolbox(lab, name)) for name in ("ann", "bob", "cy"))
         study = hx.improve(path, lab=lab, agents=["ann", "bob"], experiments=3, folds=1)
         assert "'a', 'b'" in ann("inspect", code="def look(X_train):\n    return list(X_train)")["result"]
+        assert "'a', 'b'" in ann("inspect")["result"]
+        assert "give code=" in bob("inspect")["problems"][0]
         ann("note", text="c is unused")
         assert "ann: c is unused" in bob("study")["notes"]
         bob("experiment", edits=[{"old": "[FEATURES]", "new": "[['a', 'b', 'c']]"}], reason="Use c")
@@ -34,6 +36,8 @@ def test_a_note_is_used_a_cheat_is_set_aside_and_the_proposal_tells_it_all(tmp_p
         assert bob("flag", experiment="e2", reason="a new visit has no row number")["best"] == "e2"
         study.invite("cy")
         assert cy("flag", experiment="e2", reason="bob is right")["best"] == "e1"
+        repair = cy("experiment", base="e2", edits=[{"old": ".assign(row=df.index)", "new": " * 2"}])
+        assert 'base="e1"' in repair["problems"][0]
         assert ann("leave_study", note="costs rise over time")["status"] == "open"
         study.invite(hx.Tuner())
 
@@ -51,7 +55,7 @@ def test_a_note_is_used_a_cheat_is_set_aside_and_the_proposal_tells_it_all(tmp_p
 
 def test_thirty_experiments_and_ten_notes_fit_into_a_short_answer(tmp_path):
     with hx.Lab(pool="inline", store="memory://") as lab:
-        study = worked_study(lab, tmp_path, experiments=30, distinct=1)
+        study = worked_study(lab, tmp_path, experiments=30, streak=10)
         assert len(study.experiments) == 30
         answer = study_answer(lab)
         assert size_of(answer) < 2500

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import argparse
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...agents import Agent, hosts, name_of
+from ...command_agents.programs import PROGRAMS
+from ...core.base.errors import Refused
+from ...core.base.wording import listed
 from ...core.machine.studies.team import check_invitation
 from ...core.votes.proposal import ProposalState
 from ...core.votes.study import is_study, parent_of
 from ...lab import Experiment, Study
 from ...lab.agents.invitation import invited
 from ...lab.lab import connection_of
-from ..named_agents import named_agents
+from ..named_agents import BUILT_IN, named_agents
 from ..parser import Commands, screen
 from .studies import POOL, chosen_study, leading_lab
 
@@ -44,6 +48,10 @@ def add(commands: Commands) -> None:
 def _open_study(options: argparse.Namespace) -> Iterator[Study]:
     options.run = parent_of(options.study)
     with leading_lab(options) as lab:
+        runs = [row.id for row in lab.runs()]
+        if options.run not in runs:
+            fix = f"name one of {listed(runs, most=8)}" if runs else "start one with hexdag-lab improve FILE"
+            raise Refused(f"there is no run {options.run!r}", rule="unknown-run", fix=fix)
         yield chosen_study(lab.attach(options.run), options.study if is_study(options.study) else None)
 
 
@@ -72,6 +80,10 @@ def _newcomer(study: Study, options: argparse.Namespace) -> Agent | str:
     if name in hosts.HOSTS:
         study.lab.invite(name, name)
         return name
+    if name.isidentifier() and not (name in (*BUILT_IN, *PROGRAMS) or options.url or shutil.which(name)):
+        others = ", ".join(dict.fromkeys([*BUILT_IN, *PROGRAMS, *hosts.HOSTS]))
+        fix = f'add it in Python with lab.invite("{name}", None), or name one of {others} or a model'
+        raise Refused(f"{name!r} is no member of this lab", rule="stranger", fix=fix)
     try:
         team = named_agents(argparse.Namespace(**vars(options), named=[name], agents=study.run.agents, reviewer=[]))
     except ValueError as error:
@@ -86,7 +98,7 @@ def _leave(options: argparse.Namespace) -> None:
     with _open_study(options) as study:
         study.leave(by=options.by)
         conclude(study.lab, study)
-        print(f"study {study.id}: {study.status}")
+        print(f"{options.by or study.agent} has left; study {study.id}: {study.status}")
 
 
 def _note(options: argparse.Namespace) -> None:
@@ -100,6 +112,8 @@ def _flag(options: argparse.Namespace) -> None:
         experiment = study.experiment(options.experiment)
         experiment.flag(options.reason, by=options.by)
         _print_standing(study, experiment)
+        if not experiment.set_aside:
+            print("It is set aside by the owner's flag, or by flaggers with more trust than its author.")
 
 
 def _unflag(options: argparse.Namespace) -> None:

@@ -118,7 +118,7 @@ def _arguments(options: argparse.Namespace) -> dict[str, Any]:
     for key, schema in options.tool.schema["properties"].items():
         words = getattr(options, f"tool_{key}")
         if key in _CODE and schema.get("type") == "string":
-            found[key] = _text(words or "-")
+            found[key] = _text("-") if words is None else words and _text(words)
         elif isinstance(words, str):
             found[key] = given(f"{key}={words}", key)[1] if key == "value" else words
         elif words and schema["type"] == "array":

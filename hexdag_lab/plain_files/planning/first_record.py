@@ -23,6 +23,7 @@ class FirstRun(NamedTuple):
         model: The statement at which the model's code begins.
         end: The one after the score's cell.
         arguments: The tables that her split gets.
+        duplicates: The positions of the test rows that repeat a training row, if the plan warns of them.
         snapshot: Her variables at the split; None if they were not frozen.
         results: What readers and her functions have returned down to the score.
         functions: The clocks at which each of her functions has started.
@@ -47,6 +48,7 @@ class FirstRun(NamedTuple):
     end: int
     splitter: Splitter
     arguments: list[Any]
+    duplicates: list[int]
     snapshot: SplitSnapshot | None
     results: list[SeenResult]
     functions: dict[FunctionName, set[int]]

@@ -92,7 +92,8 @@ class Planner:
         self._snapshot = run.snapshots.get(self._split.statement)
         self._directory = self._snapshot.directory if self._snapshot else request.directory
         self._check()
-        self._duplicates = self._count_duplicates()
+        self._duplicates = self._find_duplicates()
+        self._has_many_duplicates = len(self._duplicates) > MIN_DUPLICATE_SHARE * len(self._splitter.holdout.scored)
 
     def _check(self) -> None:
         run = self._run
@@ -173,12 +174,12 @@ class Planner:
         if groups is not None and not splitter.arrangement.is_ordered and len(set(groups)) == rows:
             text = "Each group has only one row, so the split keeps nothing together"
             yield Caveat("doubt", text, "if rows belong together, group them by the column that says so")
-        if self._duplicates > MIN_DUPLICATE_SHARE * rows:
+        if self._has_many_duplicates:
             text = (
-                f"The training rows have duplicates of {self._duplicates:,} of the {rows:,} test rows, so a model that "
-                "memorises rows looks better than it is"
+                f"The training rows have duplicates of {len(self._duplicates):,} of the {rows:,} test rows, so a "
+                "model that memorises rows looks better than it is"
             )
-            yield Caveat("doubt", text, "if they are copies, drop them before the split")
+            yield Caveat("doubt", text, "if they are copies, drop them before the split", topic="duplicates")
         stricter = [
             division.name
             for division in self._run.trace.divisions
@@ -198,13 +199,13 @@ class Planner:
         of_selection = ([selection.table] for selection in trace.selections if selection.moment is self._split)
         return next(of_division, None) or next(of_selection, [])
 
-    def _count_duplicates(self) -> int:
+    def _find_duplicates(self) -> list[int]:
         splitter = self._splitter
         if splitter.arrangement.qualifier:
-            return 0
+            return []
         tables = self._arguments() or splitter.tables
         if not tables:
-            return 0
+            return []
         return repeated_rows([*tables, splitter.labels], splitter.holdout.train, splitter.holdout.scored)
 
     # -- for the later runs
@@ -322,6 +323,7 @@ class Planner:
             end=self._model.stop,
             splitter=self._splitter,
             arguments=self._arguments(),
+            duplicates=self._duplicates if self._has_many_duplicates else [],
             snapshot=self._snapshot,
             results=results,
             functions=run.trace.functions,
@@ -351,7 +353,7 @@ class Planner:
     def _resampling(self) -> RunMoment | None:
         feeding = leading_to([statement.node for statement in self._run.statements], self._split.statement)
         for moment, rows in self._run.trace.resamplings:
-            has_made_rows = rows == len(self._splitter.labels) or self._duplicates > 0
+            has_made_rows = rows == len(self._splitter.labels) or bool(self._duplicates)
             if moment.clock < self._split.clock and has_made_rows and moment.statement in feeding:
                 return moment
         return None

@@ -105,7 +105,7 @@ class Preparation:
         score_region = code.region_of(file.number(first.statements[first.score.statement]))
         caveats = [*self._chosen.caveats, *draft.caveats, *self._columns.caveats()]
         if self._too_short:
-            caveats.append(Caveat("doubt", self._too_short))
+            caveats.append(Caveat("doubt", self._too_short, topic="short_holdout"))
         return replace(
             draft,
             cell=draft.cell if is_notebook(file.name) else score_region or draft.cell,
@@ -348,6 +348,7 @@ class Preparation:
             scorer=first.scorers[0],
             labels=self._chosen.truth,
             predictions=self._chosen.predicted.predictions,
+            duplicates=first.duplicates,
         )
 
     def _describe_variables(self, start: Start, fit: DealtFit) -> Iterator[tuple[str, str]]:

@@ -79,6 +79,7 @@ class LeaksInput(NamedTuple):
         compared: For each reshuffled fit, which of the holdout's predictions and which of its own must agree.
         labels: The true labels of the holdout.
         predictions: What her unchanged code predicts for it.
+        duplicates: The positions of the test rows that repeat a training row, if the plan warns of them.
     """
 
     own_leak: str
@@ -91,3 +92,4 @@ class LeaksInput(NamedTuple):
     scorer: Scorer
     labels: Array
     predictions: Array
+    duplicates: Sequence[int] = ()

@@ -5,6 +5,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.machine.studies.team import MAX_FLAGS, MAX_NOTES
+from hexdag_lab.views.model.team import team_data
 from tests.agent_tools.test_study_tools import ORDER, outside_frames
 from tests.agent_tools.test_tools import caller
 from tests.lab.study.conftest import DAG, improved, slope
@@ -33,6 +34,11 @@ def test_flags_prevail_by_trust_outlive_the_lab_and_yield_to_the_owner(lab, stud
     first.flag("a leak", by="bob")
     assert study.best == child
     first.flag("so it is", by="cy")
+    study.note("it is none", by="ann")
+    board = team_data(study.feed.state, "dana", may_invite=True)
+    lanes = [(lane["name"], lane["notes"], len(lane["flags"])) for lane in board["lanes"]]
+    assert lanes == [("ann", ["it is none"], 0), ("bob", [], 1), ("cy", [], 1)]
+    assert "cy" in board["candidates"]
     with pytest.raises(hx.Refused, match="only dana can overrule"):
         first.unflag(by="ann")
     lab.close()

@@ -150,7 +150,7 @@ def describe_change(terms: StudyTerms, control: Control) -> str:
     """Return how the sandbox changes the unchanged code, and the fix."""
     failure, again = control.record.failure, "Open the study again once that is fixed."
     if failure is not None:
-        where = terms.subject.node_name(control.record.node, otherwise=terms.changeable)
+        where = terms.subject.node_name(control.record.node, otherwise=terms.subject.words.whole)
         seen = f"the unchanged code fails in an experiment, in {where}: {str(failure).rstrip('.')}."
         if failure.kind == "TimeoutError":
             return f"{seen} Open the study again with a timeout= that {terms.subject.words.baseline} fits in."

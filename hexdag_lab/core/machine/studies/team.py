@@ -82,7 +82,7 @@ def leave(step: Step, m: ms.LeaveStudy) -> None:
         return step.reply(refused)
     if m.by not in study.terms.agents:
         fix = "name the agent that leaves, or stop the study"
-        return step.reply(NotAllowed(f"{m.by!r} is not one of this study's agents", rule="stranger", fix=fix))
+        return step.reply(NotAllowed(f"only agents leave a study, and {m.by} is none", rule="stranger", fix=fix))
     if not study.ended and m.by not in study.left:
         step.emit(ev.ExperimenterLeft, agent=m.by)
         watch_limits(step)
