@@ -8,7 +8,7 @@ import sys
 import termios
 import warnings
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, redirect_stdout, suppress
+from contextlib import ExitStack, nullcontext, redirect_stdout, suppress
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +30,7 @@ from ..core.votes.proposal import ProposalState
 from ..core.votes.study import UNLIMITED
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
+from ..lab.study.experimenters import agents_held_back
 from ..lab.study.terms import StudyRequest
 from ..plain_files.first_run import prepare_folds, run_file
 from ..plain_files.improve import (
@@ -80,13 +81,11 @@ def improve_file(
         # A wrong address is reported before the file runs.
         opens_first = _has_lab(options.store) or options.pool not in ("dask", "inline")
         lab = open_lab() if opens_first and not options.check else None
-        study = None if lab is None or options.again else _study_to_continue(lab, request, options)
+        study = None if lab is None else _study_to_continue(lab, request, options)
         if lab is not None and study is not None:
             _say_it_continues(study, request, options)
         else:
-            if lab is not None:
-                connection_of(lab).must_be_led("start a study")  # before the file runs
-            elif options.store == DEFAULT_STORE and not (options.check or options.detach):
+            if lab is None and options.store == DEFAULT_STORE and not (options.check or options.detach):
                 stack.enter_context(lock_working_directory())
             first = stack.enter_context(run_file(request, limits.sandbox, in_place=options.in_place))
             warned = print_plan(first.plan, first.texts, default_agents() if options.agents is None else options.agents)
@@ -99,8 +98,10 @@ def improve_file(
             prepared = prepare_folds(first)
             if is_short_search(options):
                 limits = limits._replace(seconds=short_search_seconds(prepared.plan.seconds))
-            study = _opened(lab, request, prepared, limits, options, go_unconfined)
-            if options.again and (note := take_over_from_last(lab, study)):
+            with agents_held_back(connection_of(lab)) if options.again else nullcontext():
+                study = _opened(lab, request, prepared, limits, options, go_unconfined)
+                note = take_over_from_last(lab, study) if options.again else ""
+            if note:
                 print(format_rows(("Note", safe_line(note))))
             say_what_is_new(study, warned)
         options.continues = f"`{_command(options)}` continues the study"
@@ -115,11 +116,15 @@ def _command(options: argparse.Namespace) -> str:
 
 
 def _study_to_continue(lab: Lab, request: FileRequest, options: argparse.Namespace) -> Study | None:
+    """Return the file's unfinished study, or None if a new one can start. This comes before the file runs."""
     try:
-        return unfinished_study(lab, request, options.agents)
+        study = None if options.again else unfinished_study(lab, request, options.agents)
+        if study is None:
+            connection_of(lab).must_be_led("start a study")
     except LabInUse:
-        text = f"another command or notebook is using this lab, which has an unfinished study of {options.run}"
-        raise LabInUse(f"{text}; continue there, or end that one and try again") from None
+        fix = "continue there, or end it and try again. Several can share a lab that `hexdag-lab up` leads"
+        raise LabInUse(f"another command or notebook is using this lab; {fix}") from None
+    return study
 
 
 def _say_it_continues(study: Study, request: FileRequest, options: argparse.Namespace) -> None:

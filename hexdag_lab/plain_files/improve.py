@@ -6,12 +6,13 @@ import itertools
 import os
 import re
 from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
 
 from ..agents import Agent, name_of
-from ..core.base.errors import Refused, RunFailed
+from ..core.base.errors import AlreadyDecided, Refused, RunFailed
 from ..core.base.safe_text import safe_line
 from ..core.dag.cells import CELLS, is_notebook
 from ..core.dag.code.syntax import lines_of
@@ -29,6 +30,7 @@ from ..lab.notebook.own_run import run_name
 from ..lab.pull.changed_cells import read_cells
 from ..lab.run_index import RunRow
 from ..lab.source_check import changed_sources, gaps_between, has_module_text, has_same_code, plan_of, present_path
+from ..lab.study.experimenters import agents_held_back
 from ..lab.study.opening import agents_for, open_study
 from ..lab.study.reviewers import check_reviewers
 from ..lab.study.short_search import short_search_seconds
@@ -155,8 +157,10 @@ def improve(
         asked = terms._replace(is_shown=search.is_shown, reviewers=advisers)
         if is_short:
             asked = asked._replace(seconds=short_search_seconds(plan.seconds))
-        study = open_file_study(lab, latest, prepared._replace(plan=plan), asked, agents, by)
-        if again and (note := take_over_from_last(lab, study)):
+        with agents_held_back(connection_of(lab)) if again else nullcontext():
+            study = open_file_study(lab, latest, prepared._replace(plan=plan), asked, agents, by)
+            note = take_over_from_last(lab, study) if again else ""
+        if note:
             search.notes.append(note)
             if not search.is_shown:
                 print(safe_line(note))
@@ -361,7 +365,10 @@ def take_over_from_last(lab: Lab, study: Study) -> str:
             where = region_name(study.plan.file, key)
             return f"The change of {proposal.id} is not measured again, because {where} has other code now."
     if cells or files:
-        study.submit(cells=cells, files=files, base="baseline", reason=proposal.title)
+        try:
+            study.submit(cells=cells, files=files, base="baseline", reason=proposal.title)
+        except AlreadyDecided:  # the agents of a service start at once
+            return f"The change of {proposal.id} is not measured again, because the agents have used all experiments."
     return ""
 
 

@@ -110,10 +110,16 @@ def _note(options: argparse.Namespace) -> None:
 def _flag(options: argparse.Namespace) -> None:
     with _open_study(options) as study:
         experiment = study.experiment(options.experiment)
+        proposal = study.proposal
+        was_open = proposal is not None and not proposal.terminal
         experiment.flag(options.reason, by=options.by)
         _print_standing(study, experiment)
-        if not experiment.set_aside:
-            print("It is set aside by the owner's flag, or by flaggers with more trust than its author.")
+        if experiment.record.is_cleared and not experiment.set_aside:
+            print("The owner has overruled its flags.")
+        elif not experiment.set_aside:
+            print("To set it aside takes the owner's flag, or flaggers with more trust than its author.")
+        if proposal is not None and was_open and proposal.terminal:
+            print(f"proposal {proposal.id} is {proposal.state}")
 
 
 def _unflag(options: argparse.Namespace) -> None:
@@ -126,3 +132,5 @@ def _unflag(options: argparse.Namespace) -> None:
 def _print_standing(study: Study, experiment: Experiment) -> None:
     standing = "is set aside" if experiment.set_aside else "counts"
     print(f"{experiment.id} {standing}, and the best is {study.best.id}")
+    if others := [other.id for other in study.experiments if other.set_aside and other != experiment]:
+        print(f"Set aside, with all that builds on them: {listed(others, most=8)}")

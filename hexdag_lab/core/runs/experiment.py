@@ -66,6 +66,7 @@ class ExperimentRecord:
     replaces_model  a built-in agent has put another kind of model in the place of the owner's
     code_key  the digest of its graph without comments and layout
     flags    member -> objection;  is_set_aside  these prevail;  is_cleared  the owner has overruled them
+    overruled  the flags that she has removed
     workers  node -> the worker of a cluster that has last begun it
     """
 
@@ -93,6 +94,7 @@ class ExperimentRecord:
     flags: FrozenDict[str] = NO_FLAGS
     is_set_aside: bool = False
     is_cleared: bool = False
+    overruled: FrozenDict[str] = NO_FLAGS
     workers: FrozenDict[str] = NO_WORKERS
 
     @property

@@ -11,8 +11,8 @@ import logging
 import sys
 import threading
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from math import ceil
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -34,6 +34,7 @@ MOST_FAILURES = 5  #: in a row, after which an agent is not asked until it is ad
 _ARGUMENTS = ("code", "cells", "files", "params", "remove", "base", "reason")
 _log = logging.getLogger(__name__)
 _running: WeakKeyDictionary[Connection, Experimenters] = WeakKeyDictionary()
+_held_back: list[Connection] = []
 _lock = threading.Lock()
 
 Experimenter = Callable[[Study], Any]
@@ -55,6 +56,17 @@ def keep_experimenting(connection: Connection, *, stands_in: bool = False) -> No
             if connection not in _running:
                 _running[connection] = Experimenters(connection, stands_in)
             _running[connection].check()
+
+
+@contextmanager
+def agents_held_back(connection: Connection) -> Iterator[None]:
+    """Start no further agent in this process meanwhile, so that the owner can submit first."""
+    _held_back.append(connection)
+    try:
+        yield
+    finally:
+        _held_back.remove(connection)
+    keep_experimenting(connection)
 
 
 class Experimenters:
@@ -79,6 +91,8 @@ class Experimenters:
 
     def check(self) -> None:
         """Start a thread for each agent that can be called here and has none."""
+        if self._connection in _held_back:
+            return
         for state in self._connection.held.states().values():
             for id_ in [id_ for id_ in opened(state) if not self._is_over(id_)]:
                 for name in extended_terms(state, id_).agents:

@@ -92,4 +92,4 @@ os.kill(os.getpid(), 9)
         study.leave(by="claude")
         evidence = study.wait(60).evidence
     assert evidence.experiment == "e1"
-    assert [note.text for note in evidence.notes] == ["three is too good", "flagged e2, which scored better: a leak"]
+    assert [note.text for note in evidence.notes] == ["flagged e2, which scored better: a leak", "three is too good"]

@@ -26,6 +26,7 @@ from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.pull.changed_cells import merged_cells
 from hexdag_lab.lab.pull.documents import document_of
 from hexdag_lab.lab.pull.pull import pull_modules
+from hexdag_lab.lab.study.experimenters import agents_held_back
 from hexdag_lab.plain_files.improve import (
     file_request,
     open_file_study,
@@ -172,8 +173,11 @@ def test_a_leak_or_a_check_withholds_the_verdict_and_a_module_is_measured_again(
     assert (evidence.subject, evidence.why in evidence.cuts) == ("file", False)
     assert (first.warnings.count(evidence.why), first.plan.notes) == (1, ("it is small",))
 
-    second = open_study(lab, script, run_id="train-2", unclear="The holdout is shorter than a season.")
-    assert take_over_from_last(lab, second) == ""
+    with agents_held_back(connection_of(lab)):
+        unclear = "The holdout is shorter than a season."
+        second = open_study(lab, script, run_id="train-2", unclear=unclear, agents=[agent])
+        assert take_over_from_last(lab, second) == ""
+    assert second.experiment("e1").by == "dana"
     assert second.experiment("e1").wait().files == {PATH: BETTER}
     evidence = second.propose().evidence
     assert (evidence.verdict, evidence.why) == ("unclear", "The holdout is shorter than a season.")

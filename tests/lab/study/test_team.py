@@ -52,6 +52,8 @@ def test_flags_prevail_by_trust_outlive_the_lab_and_yield_to_the_owner(lab, stud
         assert study.best == "e2"
         first.flag("they are right")
         assert study.best == "baseline"
+        first.unflag()
+        assert "bob: flagged e1, but the owner overruled that: still" in study.propose().to_markdown()
 
 
 def test_a_flood_is_limited_crowds_out_nobody_and_stays_text(lab, study):

@@ -147,7 +147,8 @@ def _add_flag(study: StudyState, e: ev.ExperimentFlagged) -> StudyState:
 def _remove_flag(study: StudyState, e: ev.ExperimentUnflagged) -> StudyState:
     record = replace(study.experiments[e.experiment], is_set_aside=e.is_set_aside)
     if e.overrules:
-        return _rank_with(study, replace(record, flags=FrozenDict(), is_cleared=True))
+        overruled = FrozenDict({**record.overruled, **record.flags})
+        return _rank_with(study, replace(record, flags=FrozenDict(), overruled=overruled, is_cleared=True))
     return _rank_with(study, replace(record, flags=record.flags.without([e.by])))
 
 

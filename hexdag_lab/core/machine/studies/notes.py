@@ -24,7 +24,7 @@ def latest_notes(notes: Sequence[StudyNote], count: int = MAX_PASSED_ON) -> tupl
 
 
 def notes_for_proposal(study: StudyState, chosen: ExperimentRecord) -> tuple[StudyNote, ...]:
-    """Return the latest notes, and the flags that bear on a proposal: on its steps, and on better experiments."""
+    """Return the flags on a proposal's steps and on better experiments, and then the latest notes."""
     assert chosen.score is not None
     steps = {record.same_as or record.id for record in study.lineage(chosen.id)}
     flags = []
@@ -37,4 +37,6 @@ def notes_for_proposal(study: StudyState, chosen: ExperimentRecord) -> tuple[Stu
             continue
         for by, reason in record.flags.items():
             flags.append(StudyNote(by, f"flagged {record.id}, {role}: {reason}", study.terms.id))
-    return latest_notes(study.notes) + latest_notes(flags)
+        for by, reason in record.overruled.items():
+            flags.append(StudyNote(by, f"flagged {record.id}, but the owner overruled that: {reason}", study.terms.id))
+    return latest_notes(flags) + latest_notes(study.notes)
