@@ -34,7 +34,7 @@ def check_cluster(lab: Lab, plan: FilePlan) -> tuple[Caveat, ...]:
         if isinstance(connection.cluster, str):  # a client's cluster may start its workers only when it has tasks
             _wait_for_worker(lab, address)
     _check_memory(lab.workers(), plan, address)
-    return caveats_of("note", [connection.other_versions(plan.packages)])
+    return caveats_of("doubt", [connection.other_versions(plan.packages)])
 
 
 def _wait_for_worker(lab: Lab, address: str) -> None:

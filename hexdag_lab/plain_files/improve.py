@@ -397,7 +397,9 @@ def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | st
         text = f"{plan.file} has the study {study.id}, with other arguments, changeable files or allowed columns"
         raise Refused(text, rule="study", fix="leave them out to continue it, or start anew with --again (again=True)")
     if study.open:
-        check_cluster(lab, plan)
+        for caveat in check_cluster(lab, plan):
+            if caveat not in plan.caveats:  # the workers are others than at its start
+                print(safe_line(str(caveat)))
     wanted = default_agents() if agents is None else agents
     for agent in [wanted] if isinstance(wanted, Agent | str) else wanted:
         if isinstance(agent, Agent) and agent.id in study.terms.agents and agent.id not in lab.agents:

@@ -17,6 +17,7 @@ import hexdag_lab as hx
 from hexdag_lab.cli import main
 from hexdag_lab.plain_files import cluster
 from hexdag_lab.runtime.pools.dask import blob_sender
+from hexdag_lab.views.model.board import changed_rows
 from hexdag_lab.worker.dask.machine_cache import PREFIX, MachineCache
 from hexdag_lab.worker.sandbox.access import Readable
 from tests.runtime.kit import until
@@ -66,6 +67,7 @@ def temporary(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.dask
+@pytest.mark.timeout(300)
 @pytest.mark.filterwarnings("error:nodes ")
 def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, monkeypatch):
     requests = {}
@@ -88,7 +90,8 @@ def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, 
             study.control.wait(120)
             away = project.rename(tmp_path / "away")
             experiment = study.submit(files=gated)
-            until(lambda: experiment.record.place == "0, 1", "its folds run on both workers")
+            until(lambda: experiment.workers == ["0", "1"], "its folds run on both workers")
+            assert changed_rows(study.state, None)[-1]["workers"] == "0, 1"
             theirs.workers[0].process.process.kill()
             (gates / "open").touch()
             assert experiment.wait(120).error is None

@@ -98,9 +98,9 @@ class ExperimentRecord:
     workers: FrozenDict[str] = NO_WORKERS
 
     @property
-    def place(self) -> str:
+    def worker_names(self) -> list[str]:
         """The names of its workers."""
-        return ", ".join(sorted(set(self.workers.values())))
+        return sorted(set(self.workers.values()))
 
     @property
     def handicap(self) -> float:

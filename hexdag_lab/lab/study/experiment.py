@@ -179,6 +179,11 @@ class Experiment:
         return Experiment(self._connection, self._study, parent, self._agent) if parent else None
 
     @property
+    def workers(self) -> list[str]:
+        """The names of the cluster's workers that run it, or ran it; empty on the lab's own workers."""
+        return self.record.worker_names
+
+    @property
     def seconds(self) -> float:
         """How long its nodes ran. Results that it shares with earlier experiments cost nothing."""
         return self.record.seconds

@@ -137,7 +137,7 @@ def _row(study: StudyState, record: ExperimentRecord, margin: float | None) -> E
         "lines": record.lines,
     }
     if record.workers:
-        row["workers"] = wording.clean(record.place, LONGEST_CELL)
+        row["workers"] = wording.clean(", ".join(record.worker_names), LONGEST_CELL)
     if not running:
         row["figures"] = figures(study, record)
         row["figures"]["score"] = "" if record.score is None else rounded_score(record.score, margin)

@@ -137,7 +137,7 @@ def line(study: Study, one: Experiment) -> Text:
         text += " (much worse)" if metric["is_much_worse"] else ""
     text += f", in {texts['time']}" if texts["score"] and record.seconds else ""
     if record.workers:
-        text += f", on {wording.clean(record.place, LONGEST)}"
+        text += f", on {wording.clean(', '.join(record.worker_names), LONGEST)}"
     text += f", {wording.clean(one.error, LONGEST)}" if one.error else ""
     text += f" {wording.clean(_remark(state, record), LONGEST)}".rstrip()
     text += f'  "{wording.clean(one.reason, LONGEST)}"' if one.reason else ""

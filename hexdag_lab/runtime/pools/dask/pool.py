@@ -148,7 +148,7 @@ class DaskPool:
     def _scheduler_down(self) -> None:
         """The scheduler is gone: report all its attempts as lost."""
         self._up, self._offered = False, (0, 0, ())
-        if self._connection.shared:
+        if self._connection.shared and self._versions.runs:
             fix = "restart it and its workers, or press Ctrl-C and continue without --pool (pool=)"
             _log.warning("the scheduler at %s is gone, and the work waits for it; %s", self.address, fix)
         self._connection.kill_workers()
