@@ -905,7 +905,8 @@ class Run:
         """Drop the large results that only old versions use, and free their disk space.
 
         The journal, code, metrics and previews stay, and reverting recomputes the results. Values set by hand,
-        results of nodes with `effects=True`, and results that other runs use stay too.
+        results of nodes with `effects=True`, and results that other runs use stay too. The ended study of a file
+        loses its data, and keeps its evidence.
 
         Args:
             keep: The number of recent versions whose results are kept.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...votes.proposal import Proposal
 from .. import events as ev
 from .. import messages as ms
-from ..execution.pruning import MOST_BLOBS, NOTHING_PRUNABLE, Prunable, may_drop, prunable, prunable_inputs
+from ..execution import pruning
 from ..state import RunState
 from ..step import Step
 from .opening import opened, runs_after_approval, terms_of
@@ -13,18 +13,18 @@ from .opening import opened, runs_after_approval, terms_of
 
 def prune(step: Step, m: ms.Prune) -> None:
     """Give up old results of a run, or else the data of its ended study. Answer with the number of values."""
-    if (refused := may_drop(step.state, m.by, "prune")) is not None:
+    if (refused := pruning.may_drop(step.state, m.by, "prune")) is not None:
         return step.reply(refused)
-    values = prunable(step.state, max(1, m.keep), MOST_BLOBS)
+    values = pruning.prunable(step.state, max(1, m.keep), pruning.MOST_BLOBS)
     is_data = m.study_data and not values.results
     if is_data:
-        values = prunable_data(step.state, MOST_BLOBS)
+        values = prunable_data(step.state, pruning.MOST_BLOBS)
     if values.results:
         step.emit(ev.ResultsPruned, by=m.by, keep=m.keep, results=values.results, blobs=values.blobs, is_data=is_data)
     return step.reply(len(values.results))
 
 
-def prunable_data(state: RunState, limit: int | None = None) -> Prunable:
+def prunable_data(state: RunState, limit: int | None = None) -> pruning.Prunable:
     """Return the data that a file's run, or its study, no longer needs. A run does not know if its study has ended."""
     if state.study is not None:
         is_done = state.resting and state.study.terms.plan is not None
@@ -32,7 +32,7 @@ def prunable_data(state: RunState, limit: int | None = None) -> Prunable:
         is_of_file = any(terms_of(state, study).plan is not None for study in opened(state))
         is_waiting = any(_needs_data(state, proposal) for proposal in state.open_proposals())
         is_done = is_of_file and not state.left and not is_waiting
-    return prunable_inputs(state, limit) if is_done else NOTHING_PRUNABLE
+    return pruning.prunable_inputs(state, limit) if is_done else pruning.NOTHING_PRUNABLE
 
 
 def _needs_data(state: RunState, proposal: Proposal) -> bool:
