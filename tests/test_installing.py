@@ -121,6 +121,12 @@ def pins_of(programs: Path) -> set[str]:
     return {f"{package.name.lower()}=={package.version}" for package in distributions(path=[str(packages)])}
 
 
+def check_first_plot(programs: Path, home: Path) -> None:
+    """Her old matplotlib meets the new IPython that we have brought."""
+    code = "from hexdag_lab.worker.cell import shell; shell.prepare(); from matplotlib import pyplot; pyplot.figure()"
+    subprocess.run([programs / "python", "-c", code], cwd=home, env=os.environ | {"MPLBACKEND": "agg"}, check=True)
+
+
 def check_extension(programs: Path, home: Path) -> None:
     command = [programs / "jupyter-labextension", "list"]
     listing = subprocess.run(command, cwd=home, capture_output=True, text=True, check=True)
@@ -141,6 +147,7 @@ def test_a_plain_installation_runs_the_demo_and_its_dashboard(source: str, wheel
     home = tmp_path / "home"
     home.mkdir()
     check_extension(programs, home)
+    check_first_plot(programs, home)
     text = output_of(programs, home, "demo", "--yes", "--pool", either("inline", "dask"))
     assert set(re.findall(r"e\d+ by (\w+): [\d,]+, gains", text)) == {"features", "tuner"}
     assert "The change is pulled into your file" in text

@@ -18,6 +18,7 @@ from IPython.core.interactiveshell import InteractiveShell
 from IPython.utils.text import SList
 from traitlets.config import Config
 
+from ..worker.cell.shell import support_old_matplotlib
 from .magic_rules import PROGRAMS, RULES
 
 
@@ -32,6 +33,7 @@ def shell_for(names: dict[str, Any]) -> CellShell:
 
 @cache
 def _start_shell() -> CellShell:
+    support_old_matplotlib()
     # It starts in a namespace of its own, so `In`, `Out` and `exit` never get into the pickles of hers.
     profile = tempfile.mkdtemp(prefix="ipython-")  # goes with the temporary folder of this process
     # A process has only one shell, and that of an attempt already has one, which records what is displayed.

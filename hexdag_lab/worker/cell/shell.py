@@ -59,7 +59,13 @@ def prepare() -> None:
             figures.install()
 
 
+def support_old_matplotlib() -> None:
+    """In a shell, the first plot of matplotlib 3.8 reads a table of windowing toolkits that IPython 9.16 lacks."""
+    on_import("IPython.core.pylabtools", lambda module: vars(module).setdefault("backend2gui", {}))
+
+
 def _new_shell() -> Any:
+    support_old_matplotlib()
     # A shell needs a folder only to start. A worker may have no home folder, and is killed without a clean-up.
     with TemporaryDirectory(prefix="hexdag-ipython-", ignore_cleanup_errors=True) as folder:
         shell: Any = _WorkerShell.instance(ipython_dir=folder, config=Config({"HistoryManager": {"enabled": False}}))
