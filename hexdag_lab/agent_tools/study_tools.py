@@ -19,6 +19,7 @@ from ..core.dag.cells import CELLS
 from ..core.dag.regions import regions_in
 from ..core.machine.state import RunState
 from ..core.machine.studies.evolve_studies import study_of
+from ..core.machine.studies.fits import fits_of
 from ..core.runs.experiment import BASELINE
 from ..core.runs.run import NodeState
 from ..lab.lab import connection_of
@@ -257,6 +258,7 @@ def finish_study(toolbox: Toolbox, experiment: str = "", run: str = "", study: s
     def answer() -> dict[str, Any]:
         said = {"study": found.id, "status": found.status} | ({"stopped": stopped} if stopped else {})
         if not found.feed.state.resting:
+            said |= _checks_left(found.feed.state)
             return said | {"next": "the holdout is being computed: call `finish_study` again"}
         if (proposal := found.proposal) is None:
             baseline = f"the baseline's {number(found.terms.baseline.mean)}"
@@ -268,3 +270,11 @@ def finish_study(toolbox: Toolbox, experiment: str = "", run: str = "", study: s
         return said | ({} if proposal.terminal else {"next": "a person decides: report this evidence, and stop"})
 
     return Wait(found.feed.until(lambda state: state.resting), answer)
+
+
+def _checks_left(state: RunState) -> dict[str, Any]:
+    """A verdict fits the model several times. Without a count, that cannot be told from a hang."""
+    study = study_of(state)
+    if not study.proposing:
+        return {}
+    return {"checks_left": len(fits_of(state, study.experiments[study.proposing]).missing)}

@@ -152,6 +152,8 @@ def experiment(study: Study, one: Experiment, *, with_diff: bool = True) -> Grou
     if with_diff and (text := one.diff_against(one.record.parent).text):
         parts.append(diff(safe(text).splitlines(), None))
     parts += _quoted("error", "\n".join(filter(None, (one.error, one.traceback))))
+    if one.output.strip() and (one.cells or one.files):
+        parts.append(Text("A score in its output is on shuffled labels, and means nothing."))
     return Group(*parts, *_quoted("output", one.output))
 
 
