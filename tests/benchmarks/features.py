@@ -1,23 +1,26 @@
-"""What do the default agents reach on whole pipelines, what does FLAML reach on the raw table, and is noise "better"?
+"""What do the default agents reach on whole pipelines, and what does FLAML reach on the raw table in the same time?
 
-    python -m tests.benchmarks.features FOLDER [--seconds 180] [--noise 200]
+    python -m tests.benchmarks.features TABLE.csv … [--seconds 180] [--one-core] [--only agents|flaml]
 
-FOLDER has CSV files that begin with a numeric label. Each becomes a script with a forest that leaves out dates and
-columns with many categories. FLAML gets all columns of the same rows, and the same time. It is in the group `bench`,
-and brings LightGBM; without it, the agents have scikit-learn alone. The notebooks in FOLDER are studied as they are.
+Each table begins with a numeric label. It becomes a script with a forest that drops dates and columns with many
+categories. A notebook of the same name is studied in its place, and must split the same rows as SCRIPT does.
+FLAML gets all columns, so the agents are allowed the dropped ones too, also where one alone tells much of the label.
+FLAML is in the group `bench`, with LightGBM; without that, pass `--only agents`.
 """
 
 from __future__ import annotations
 
 import argparse
 import io
+import multiprocessing
 import os
 import tempfile
+import time
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import contextmanager, redirect_stdout, suppress
 from importlib.util import find_spec
 from pathlib import Path
 
-import numpy as np
 import pandas as pd
 from sklearn.metrics import mean_absolute_error
 from sklearn.model_selection import train_test_split
@@ -56,72 +59,79 @@ def script_for(table, trees=60):
         yield script
 
 
-@contextmanager
-def ended_study(path, **options):
-    with redirect_stdout(io.StringIO()), hx.Lab(store="memory://") as lab:
-        study = hx.improve(path, lab=lab, **options)
-        study.wait()
-        assert not study.errors, study.errors
-        yield study
+def cores():
+    return sorted(os.sched_getaffinity(0))
 
 
-def figures_of(path, seconds):
-    """Her test score, the proposal's, the lines of its diff, and the tuner's experiments a minute."""
-    with ended_study(path, seconds=seconds) as study:
-        pace = sum(experiment.by == "tuner" for experiment in study.experiments) * 60 / seconds
-        before = study.plan.value
-        if study.proposal is None:
-            return f"{before:.4g} | {before:.4g} | 0 | {pace:.1f}"
-        evidence = study.proposal.evidence
+def agents_figures(path, seconds):
+    table = pd.read_csv(path)
+    notebook = path.with_suffix(".ipynb")
+    with (
+        script_for(table) as script,
+        redirect_stdout(io.StringIO()),
+        hx.Lab(store="memory://", workers=len(cores())) as lab,
+    ):
+        file = notebook if notebook.exists() else script
+        study = hx.improve(file, lab=lab, seconds=seconds, allow_columns=text_columns(table))
+        proposal = study.wait()
+        assert study.plan.train_rows + study.plan.test_rows == len(table), f"{file} has other rows than {path}"
+        remarks = [f"hers {study.plan.value:.5g}", f"{len(study.experiments)} experiments", *study.errors.values()]
+        if proposal is None:
+            return study.plan.value, remarks
+        evidence = proposal.evidence
         lines = study.experiment(evidence.experiment).lines
-        return f"{before:.4g} | {evidence.holdout_after:.4g} | {lines} | {pace:.1f}"
+        return evidence.holdout_after, [*remarks, f"{lines} changed lines", evidence.verdict, proposal.title]
 
 
-def flaml_error(table, seconds):
+def flaml_figures(path, seconds):
     from flaml import AutoML
 
+    table = pd.read_csv(path)
     features = table.iloc[:, 1:].astype(dict.fromkeys(text_columns(table), "category"))
     for name in text_columns(table):
         with suppress(ValueError):
             features[name] = pd.to_datetime(table[name], format="ISO8601").astype("datetime64[ns]")
     train, test, y_train, y_test = train_test_split(features, table.iloc[:, 0], random_state=42)
     search = AutoML()
-    search.fit(train, y_train, task="regression", metric="mae", time_budget=seconds, seed=0, verbose=0)
-    return mean_absolute_error(y_test, search.predict(test))
+    search.fit(
+        train, y_train, task="regression", metric="mae", time_budget=seconds, n_jobs=len(cores()), seed=0, verbose=0
+    )
+    return mean_absolute_error(y_test, search.predict(test)), [search.best_estimator]
 
 
-def is_noise_better(seed):
-    rng = np.random.default_rng(seed)
-    table = pd.DataFrame(rng.normal(size=(600, 6)), columns=["label", *"abcde"])
-    table["day"] = rng.choice(pd.date_range("2020", periods=700).astype(str), 600)
-    table["shop"] = rng.choice([f"shop {number}" for number in range(20)], 600)
-    # Without the tuner, whose more cautious models are truly better on noise.
-    with script_for(table) as script, ended_study(script, agents=[hx.FeatureFinder()]) as study:
-        return study.proposal is not None and study.proposal.evidence.verdict == "better"
+SEARCHES = {"agents": agents_figures, "flaml": flaml_figures}
 
 
-def report(folder, seconds, studies):
+def measure(path, search, seconds):
+    """Run a search in a new process, which has the cores of this thread."""
+    began = time.monotonic()
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        future = pool.submit(SEARCHES[search], path.resolve(), seconds)
+    if future.exception():  # the other rows are still worth having
+        return f"| {path.stem} | {search} | failed | - | {future.exception()!r} |"
+    error, remarks = future.result()
+    return f"| {path.stem} | {search} | {error:.5g} | {time.monotonic() - began:.0f} | {'; '.join(remarks)} |"
+
+
+def report(paths, searches, seconds, *, one_core):
     load = os.getloadavg()[0]
-    yield "| file | her test score | the agents' | changed lines | the tuner's experiments a minute | FLAML's score |"
-    yield "| --- " * 6 + "|"
-    for path in sorted(folder.glob("*.ipynb")):
-        yield f"| {path.name} | {figures_of(path, seconds)} | - |"
-    for path in sorted(folder.glob("*.csv")):
-        table = pd.read_csv(path)
-        flaml = f"{flaml_error(table, seconds):.4g}" if find_spec("flaml") else "-"
-        with script_for(table) as script:
-            yield f"| {path.name} | {figures_of(script, seconds)} | {flaml} |"
-    yield f'\n{sum(map(is_noise_better, range(studies)))} of {studies} studies of noise are "better".'
-    yield f"{machine(load)}, {'with' if find_spec('lightgbm') else 'without'} LightGBM."
+    yield "| table | search | test error | seconds, with start and last fit | remarks |"
+    yield "| --- " * 5 + "|"
+    lanes = [[core] for core in cores()] if one_core else [cores()]
+    with ThreadPoolExecutor(len(lanes), initializer=lambda: os.sched_setaffinity(0, lanes.pop())) as pool:
+        rows = [pool.submit(measure, path, search, seconds) for path in paths for search in searches]
+        yield from (row.result() for row in rows)
+    yield f"\n{machine(load)}, {'with' if find_spec('lightgbm') else 'without'} LightGBM."
+    yield f"Each search had {seconds:.0f} s on {'one core' if one_core else 'all cores'}."
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("folder", type=Path)
+    parser.add_argument("tables", type=Path, nargs="+")
     parser.add_argument("--seconds", type=float, default=180, help="of each search; default: %(default)s")
-    parser.add_argument("--noise", type=int, default=200, help="studies of random labels; default: %(default)s")
+    parser.add_argument("--one-core", action="store_true", help="run the searches side by side, on a core each")
+    parser.add_argument("--only", choices=SEARCHES)
     options = parser.parse_args()
-    if not options.folder.is_dir():
-        parser.error(f"{options.folder} is not a folder")
-    for line in report(options.folder.resolve(), options.seconds, options.noise):
+    chosen = [options.only] if options.only else list(SEARCHES)
+    for line in report(options.tables, chosen, options.seconds, one_core=options.one_core):
         print(line, flush=True)
