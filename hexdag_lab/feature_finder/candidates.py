@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from itertools import combinations, permutations
 from typing import Any, NamedTuple
 
@@ -166,10 +166,18 @@ def _of_dates(rows: pd.DataFrame, dates: dict[str, str], numbers: list[str], dia
         origin = quote(f"{first.year}-01-01{' 00:00Z' if first.tz else ''}", dialect.mark)
         days = f"({date} - {dialect.pandas}.Timestamp({origin})).dt.days"
         yield Feature(f"{stem}_days", days, (name,))
-        for other in filter(_DAYS_NAME.search, numbers):  # such as the day of a booking
+        spans = sorted(filter(_DAYS_NAME.search, numbers), key=lambda other: -rows[other].nunique())
+        for other in spans:  # such as the day of a booking
             yield Feature(f"{stem}_minus_{other}", f"{days} - {dialect.column(other)}", (name, other))
     for start, end in combinations(dates, 2):
         yield Feature(f"days_{start}_to_{end}", f"({dates[end]} - {dates[start]}).dt.days", (start, end))
+
+
+def other_clocks(features: Sequence[Feature], columns: Container[str]) -> list[Feature]:
+    """Return the other counts of days for each date of which some columns already have one."""
+    clocks = [feature for feature in features if re.search(r"\.dt\.(days|day_of_year)", feature.expression)]
+    dates = {feature.sources[0] for feature in clocks if feature.name in columns}
+    return [feature for feature in clocks if feature.sources[0] in dates and feature.name not in columns]
 
 
 def _is_prose(values: pd.Series) -> bool:

@@ -15,7 +15,7 @@ import numpy as np
 import pandas as pd
 from threadpoolctl import threadpool_limits
 
-from .candidates import ID_NAME, fill_gaps, is_id, make_candidates
+from .candidates import ID_NAME, fill_gaps, is_id, make_candidates, other_clocks
 from .pipeline import FitInput, OwnerPipeline
 from .reading import predictions_of_new_rows
 from .recipe import Feature, FeatureRecipe
@@ -28,6 +28,8 @@ MAX_ROWS = 5_000
 MAX_COLUMNS = 60  #: of her model's input, and of the columns that features are made from
 MAX_SPARSE_COLUMNS = 500
 MAX_CORRELATION = 0.9995  #: with the label, beyond which a feature is the label's own formula
+MIN_UNSCREENED_ROWS = 3_000
+MAX_UNSCREENED = 2
 WIRING_SECONDS = 30.0
 NO_ROUTE = "a new column does not reach the model. Choose the columns by name, in code that may change"
 
@@ -113,9 +115,15 @@ class _Search:
             safe = _make_safe(feature, seen, rows)
             return safe and wiring.connect(safe)
 
-        screening = Screening(sample, self._candidates(seen, rows, sample.targets))
+        features = self._features(seen, rows, sample.targets)
+        candidates = self._evaluate(features, seen, rows, sample.targets)
+        screening = Screening(sample, candidates)
         chosen = screening.select(limit, lambda feature: finish(feature) is not None)
-        return tuple(filter(None, map(finish, chosen)))
+        if len(rows) >= MIN_UNSCREENED_ROWS and not (sample.is_linear or sample.is_ordered):
+            # Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides.
+            clocks = other_clocks(features, rows.columns)[:MAX_UNSCREENED]
+            chosen += [clock for clock in clocks if clock in candidates and clock not in chosen]
+        return tuple(filter(None, map(finish, chosen[:limit])))
 
     def _sample(self, taken: Matrix) -> TrainingSample:
         fit = self._unchanged
@@ -133,14 +141,19 @@ class _Search:
             np.hstack(columns[:MAX_COLUMNS]), targets, fit.groups[taken], self._pipeline.is_ordered, is_linear
         )
 
-    def _candidates(self, seen: SeenSite, rows: pd.DataFrame, targets: Matrix) -> dict[Feature, Matrix]:
+    def _features(self, seen: SeenSite, rows: pd.DataFrame, targets: Matrix) -> list[Feature]:
         names = [name for name in self._columns(seen, "used", "unused") if rows[name].notna().any()]
         names.sort(key=lambda name: (rows[name].dtype.kind in "biuf", -association(as_matrix(rows[name]), targets)))
         sources = [name for name in names[:MAX_COLUMNS] if not is_id(rows[name])]
+        return list(make_candidates(rows[sources], self._columns(seen, "unused"), seen.dialect))
+
+    def _evaluate(
+        self, features: Iterable[Feature], seen: SeenSite, rows: pd.DataFrame, targets: Matrix
+    ) -> dict[Feature, Matrix]:
         unused = self._columns(seen, "unused")
         taken = {*rows.columns, *self._roles}
         candidates = {}
-        for feature in make_candidates(rows[sources], unused, seen.dialect):
+        for feature in features:
             if not feature.expression or feature.name not in taken:
                 taken.add(feature.name)
                 with suppress(TypeError, ValueError, AttributeError, SyntaxError):  # such as dates in mixed time zones

@@ -95,7 +95,8 @@ class Tuning:
                 study.report_error(why)
             return None
 
-        chosen = next_candidate(space, _history(study, own, base, space), self.seed)
+        noise = own[0].noise if own else None  # later ones may be compared with a model of their own kind
+        chosen = next_candidate(space, _history(study, own, base, space), self.seed, noise=noise)
         if chosen is None:
             return None
         candidate, reason = chosen
@@ -176,7 +177,8 @@ def _model_input(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> M
     is_vectorized = "Vectorizer(" in text and not re.search("toarray|todense|TruncatedSVD", text)
     has_gaps = data.has_gaps or any(map(_MISSING.search, errors))
     is_sparse = data.is_sparse or is_vectorized or any(map(_SPARSE.search, errors))
-    return replace(data, has_gaps=has_gaps, is_sparse=is_sparse)
+    is_positive = data.has_positive_labels and "TransformedTargetRegressor" not in text
+    return replace(data, has_gaps=has_gaps, is_sparse=is_sparse, has_positive_labels=is_positive)
 
 
 def _code_of(dag: Dag, baseline: Dag, terms: StudyTerms, shipping: Shipping) -> TunedCode:

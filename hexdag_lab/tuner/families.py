@@ -36,6 +36,15 @@ class Knob(NamedTuple):
         return round(short) if isinstance(self.low, int) else short
 
 
+class Losses(NamedTuple):
+    """The argument for a regressor's loss, and its values. `relative` fits on a scale of logarithms."""
+
+    argument: str
+    squared: str
+    absolute: str
+    relative: str = ""
+
+
 class Family(NamedTuple):
     """A kind of model, with a class for each task that it can do.
 
@@ -47,6 +56,7 @@ class Family(NamedTuple):
         if_new: Arguments that it gets in the place of another model.
         offers: The attributes and keywords that not every estimator has.
         always: Arguments that all its candidates get, unless the owner has set them higher.
+        rounds: The argument for the number of boosted trees.
     """
 
     title: str
@@ -60,6 +70,8 @@ class Family(NamedTuple):
     if_new: Mapping[str, int] = {}
     offers: str = ""
     always: Mapping[str, int] = {}
+    losses: Losses | None = None
+    rounds: str = ""
     needs_scaling: bool = False
     takes_missing: bool = False
     takes_sparse: bool = True
@@ -76,7 +88,8 @@ class Family(NamedTuple):
 
     def usual_name(self, argument: str) -> str:
         """Return the name under which the tuner knows an argument."""
-        return next((name for name in self.spellings(argument) if name in self.knobs or self.has(name)), argument)
+        tuned = {*self.knobs, self.losses and self.losses.argument}
+        return next((name for name in self.spellings(argument) if name in tuned or self.has(name)), argument)
 
     def has(self, attribute: str) -> bool:
         """Return whether it offers an attribute or a keyword."""
@@ -106,7 +119,7 @@ _FOREST = {
     "min_samples_split": _written(2, 20, 2),
 }
 _SMALL_TREES = {"learning_rate": 0.05, "max_iter": 200, "max_leaf_nodes": 6, "max_features": 0.5}
-_SMALL_LIGHTGBM = {"learning_rate": 0.03, "n_estimators": 300, "num_leaves": 8, "colsample_bytree": 0.6}
+_SMALL_LIGHTGBM = {"learning_rate": 0.04, "n_estimators": 400, "num_leaves": 8, "colsample_bytree": 0.6}
 
 BOOSTING = Family(
     "gradient boosting", "sklearn.ensemble", "HistGradientBoostingClassifier", "HistGradientBoostingRegressor",
@@ -120,6 +133,7 @@ BOOSTING = Family(
         {"learning_rate": 0.06, "max_iter": 500, "max_leaf_nodes": 48, "min_samples_leaf": 8, "max_features": 0.5},
         _SMALL_TREES,
     ),
+    losses=Losses("loss", "squared_error", "absolute_error", "gamma"), rounds="max_iter",
     offers="predict_proba decision_function staged_predict random_state class_weight",
     takes_missing=True, takes_sparse=False, takes_categories=not _IS_OLD_SKLEARN,
 )  # fmt: skip
@@ -145,6 +159,7 @@ CLASSIC_BOOSTING = Family(
         {"learning_rate": 0.06, "n_estimators": 400, "max_depth": 8, "min_samples_leaf": 10, "max_features": 0.3},
         {"n_estimators": 150, "max_depth": 4, "min_samples_leaf": 10, "max_features": 0.3},
     ),
+    losses=Losses("loss", "squared_error", "huber"), rounds="n_estimators",
     offers=f"{_TREES} decision_function estimators_ staged_predict train_score_",
 )  # fmt: skip
 LOGISTIC = Family(
@@ -163,13 +178,13 @@ KERNEL = Family(
 LIGHTGBM = Family(
     "LightGBM", "lightgbm", "LGBMClassifier", "LGBMRegressor",
     {
-        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 1500, 100), "num_leaves": Knob(3, 96, 31),
-        "min_child_samples": Knob(3, 80, 20), "colsample_bytree": _share(0.3), "max_depth": _written(2, 16, -1),
+        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 3000, 100), "num_leaves": Knob(3, 96, 31),
+        "min_child_samples": Knob(3, 80, 20), "colsample_bytree": _share(0.2), "max_depth": _written(2, 16, -1),
     },
     starts=(_SMALL_LIGHTGBM,),
     large_starts=(
         {
-            "learning_rate": 0.05, "n_estimators": 1000, "num_leaves": 48, "min_child_samples": 5,
+            "learning_rate": 0.07, "n_estimators": 750, "num_leaves": 24, "min_child_samples": 8,
             "colsample_bytree": 0.5,
         },
         _SMALL_LIGHTGBM,
@@ -181,6 +196,7 @@ LIGHTGBM = Family(
         "feature_fraction colsample_bytree sub_feature",
         "seed random_state random_seed",
     ),
+    losses=Losses("objective", "regression", "mae", "gamma"), rounds="n_estimators",
     if_new={"n_jobs": 0, "verbose": -1},  # 0 obeys OpenMP's limit; by default, each experiment would take all cores
     offers=f"{_TREES} class_weight booster_ best_iteration_ evals_result_ feature_name_",
     takes_missing=True, takes_categories=True,
@@ -193,6 +209,7 @@ XGBOOST = Family(
     },
     starts=({"learning_rate": 0.05, "n_estimators": 300, "max_depth": 4, "subsample": 0.8},),
     aliases=("learning_rate eta", "random_state seed"),
+    losses=Losses("objective", "reg:squarederror", "reg:absoluteerror", "reg:gamma"), rounds="n_estimators",
     offers=f"{_TREES} get_booster best_iteration evals_result save_model",
     takes_missing=True, takes_categories=True, takes_targets=True,
 )  # fmt: skip
@@ -205,8 +222,9 @@ CATBOOST = Family(
     starts=({"learning_rate": 0.08, "iterations": 500},),
     aliases=(
         "learning_rate eta", "iterations n_estimators num_boost_round num_trees", "depth max_depth",
-        "l2_leaf_reg reg_lambda", "random_seed random_state",
+        "l2_leaf_reg reg_lambda", "random_seed random_state", "loss_function objective",
     ),
+    losses=Losses("loss_function", "RMSE", "MAE"), rounds="iterations",
     if_new={"verbose": 0},
     offers=f"{_TREES} get_feature_importance get_best_iteration best_iteration_ tree_count_ save_model",
     takes_missing=True, takes_categories=True, takes_targets=True,
@@ -281,13 +299,21 @@ ATTRIBUTES = frozenset(name for family in FAMILIES for name in family.offers.spl
 _NOT_TUNED = re.compile(r"(^|_)(seed|random|rng|jobs|workers|threads|verbose|test|val|valid|folds?|splits|cv)(_|$)")
 
 
-def metric_knobs(family: Family, task: ModelTask, metric: str) -> dict[str, Knob]:
-    """Return the arguments that suit a model to a metric other than its own loss."""
-    if task == "classifier" and family.has("class_weight") and re.search("balanced|recall|f1|fbeta", metric):
+def weight_knobs(family: Family, metric: str) -> dict[str, Knob]:
+    """Return the argument that suits a classifier to a metric in which rare classes count more."""
+    if family.has("class_weight") and re.search("balanced|recall|f1|fbeta", metric):
         return {"class_weight": _choice(None, "balanced")}
-    if task == "regressor" and family in (BOOSTING, CLASSIC_BOOSTING) and re.search("absolute|mae|[mw]ape", metric):
-        return {"loss": _choice("squared_error", "absolute_error")}
     return {}
+
+
+def loss_knobs(losses: Losses, metric: str, *, has_positive_labels: bool) -> dict[str, Knob]:
+    """Return the argument with the losses that may suit a metric. One of her own may be of any kind."""
+    others = []
+    if not re.search("squared|r2|variance|msl?e", metric.lower()):
+        others.append(losses.absolute)
+    if has_positive_labels and losses.relative:
+        others.append(losses.relative)
+    return {losses.argument: _choice(losses.squared, *others)} if others else {}
 
 
 def knob_around(name: str, value: object) -> Knob | None:

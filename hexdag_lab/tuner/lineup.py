@@ -7,10 +7,11 @@ from typing import NamedTuple
 
 from ..core.votes.file_plan import ModelInput
 from . import families
-from .families import Family, ModelTask, StartingPoint
+from .families import Family, Knob, ModelTask, StartingPoint
 from .usage import ModelUsage
 
 MAX_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too long
+MIN_LIGHTGBM_ROWS = 1_000  #: below which its speed is not worth a new import
 MIN_LARGE_ROWS = 3_000  #: from which many deep trees pay, and a fit's time counts
 
 
@@ -30,6 +31,7 @@ class Lineup(NamedTuple):
     data: ModelInput
     rows: int
     is_scaled: bool
+    metric: str
 
     def models(self) -> list[str]:
         """Return the names of the classes, the most promising first."""
@@ -37,18 +39,27 @@ class Lineup(NamedTuple):
         others = [families.FOREST, families.LOGISTIC, families.RIDGE, families.EXTRA_TREES]
         if self.task == "classifier" and self.rows <= MAX_KERNEL_ROWS and (self.is_scaled or self._allows_pipeline):
             others.append(families.KERNEL)
-        standard = [boosting, *others]
-        if self.rows >= MIN_LARGE_ROWS and find_spec("lightgbm"):  # on a small table it is not worth a new import
-            standard = [families.LIGHTGBM, *others, boosting]
-        suited = filter(self._suits, [*standard, self.hers])
+        if self.rows >= MIN_LIGHTGBM_ROWS and find_spec("lightgbm") and self._suits(families.LIGHTGBM):
+            boosting = families.LIGHTGBM
+        suited = filter(self._suits, [boosting, *others, self.hers])
         names = (family.class_for(self.task) for family in (*suited, self.present))
         return list(dict.fromkeys(filter(None, names)))
 
     def starts(self, family: Family) -> tuple[StartingPoint, ...]:
         """Return the arguments to try first with a family."""
-        if self.rows >= MIN_LARGE_ROWS and family.large_starts:
-            return family.large_starts
-        return family.starts
+        is_large = self.rows >= MIN_LARGE_ROWS and family.large_starts
+        first, *others = family.large_starts if is_large else family.starts
+        if family is families.CLASSIC_BOOSTING:  # its other losses take several times as long
+            return first, *others
+        # The loss often matters more than all other settings.
+        with_losses = [{**first, name: loss} for name, knob in self.losses(family).items() for loss in knob.choices]
+        return *(with_losses or [first]), *others
+
+    def losses(self, family: Family) -> dict[str, Knob]:
+        """Return the argument with the losses to try, if there are several."""
+        if self.task != "regressor" or family.losses is None or not self.metric or self.data.targets > 1:
+            return {}
+        return families.loss_knobs(family.losses, self.metric, has_positive_labels=self.data.has_positive_labels)
 
     def steps(self, family: Family) -> list[str]:
         """Return the preprocessing that a family needs besides the owner's."""

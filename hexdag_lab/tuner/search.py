@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import re
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from math import inf, sqrt
 
 import optuna
@@ -19,16 +19,24 @@ OPEN_ROUNDS = 4  #: rounds in which each of the three best models is tuned, befo
 RANDOM_TRIALS = 4  #: scores of a model that Optuna needs before it learns from them
 MOST_FAILURES = 6  #: by which a model's failures may outnumber its scores, before it is given up
 MOST_DRAWS = 20  #: that give only what was tried already, after which a model has nothing left
+MAX_LAG = 2.0  #: standard errors behind the best, beyond which a model waits until the others are tuned
 _STUDY_NAME = "hexdag-lab-tuner"
 
 # Optuna announces each new study. This hides only ours, and leaves the owner's settings of its log alone.
 logging.getLogger("optuna.storages._in_memory").addFilter(lambda record: _STUDY_NAME not in record.getMessage())
 
 
-def next_candidate(space: SearchSpace, history: Sequence[Attempted], seed: int) -> tuple[Candidate, str] | None:
-    """Return what to try next, and the reason. The same history and seed give the same answer."""
+def next_candidate(
+    space: SearchSpace, history: Sequence[Attempted], seed: int, *, noise: float | None = None
+) -> tuple[Candidate, str] | None:
+    """Return what to try next, and the reason. The same history and seed give the same answer.
+
+    `noise` is the standard error of a difference between two kinds of model."""
     by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}
+    lagging = _lagging(by_model, noise)
     for model, attempts in by_model.items():
+        if model in lagging and _has_come_again(attempts):
+            continue
         is_retry = len(attempts) == 1 and attempts[0].deserves_retry
         if attempts and all(past.has_failed for past in attempts) and not is_retry:
             continue
@@ -36,11 +44,26 @@ def next_candidate(space: SearchSpace, history: Sequence[Attempted], seed: int) 
         for start in _openings(space, model, attempts):
             if is_retry or start not in tried:
                 return start, _first_reason(space, start, is_retry=is_retry)
-    for model in _in_turn(space, by_model):
-        candidate = _suggested(model, space.knobs(model), by_model[model], f"{seed} {len(history)}")
+    for model in _in_turn(space, by_model, lagging):
+        knobs = space.knobs(model)
+        candidate = _refined(knobs, by_model[model]) or _suggested(
+            model, knobs, by_model[model], f"{seed} {len(history)}"
+        )
         if candidate is not None:
             return candidate, _tuning_reason(space, candidate, by_model[model])
     return None
+
+
+def _lagging(by_model: Mapping[str, Sequence[Attempted]], noise: float | None) -> set[str]:
+    if not noise:
+        return set()
+    gains = {model: _best_gain(attempts) for model, attempts in by_model.items() if _gains(attempts)}
+    return {model for model, gain in gains.items() if gain < max(gains.values()) - MAX_LAG * noise}
+
+
+def _has_come_again(attempts: Sequence[Attempted]) -> bool:
+    candidates = [past.candidate for past in attempts if past.gain is not None]
+    return any(candidates.count(candidate) > 1 for candidate in candidates)
 
 
 def _openings(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> list[Candidate]:
@@ -49,14 +72,15 @@ def _openings(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> 
     earlier = [past for past in attempts if past.is_earlier and past.gain is not None]
     if not earlier or not model:
         return starts
-    best = max(earlier, key=lambda past: past.gain or 0.0).candidate
     tried = [past.candidate for past in earlier]
+    latest = [past for index, past in enumerate(earlier) if past.candidate not in tried[index + 1 :]]
+    best = max(latest, key=lambda past: past.gain or 0.0).candidate
     # The last start is the most cautious one, which new features do not help more than the others.
-    again = [start for start in starts if start not in tried or start != starts[-1]]
-    return [best, *again]
+    again = [start for start in starts[:-1] if tried.count(start) == 1]
+    return [best, *(start for start in starts if start not in tried), *again]
 
 
-def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]]) -> list[str]:
+def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]], lagging: set[str]) -> list[str]:
     """The models that are worth tuning, beginning with the one whose turn it is."""
     models = [model for model, attempts in by_model.items() if space.knobs(model) and not _is_hopeless(attempts)]
     models.sort(key=lambda model: -_best_gain(by_model[model]))
@@ -69,7 +93,7 @@ def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]]) ->
         first = models[turn % 3 == 2]
     # A model with one setting is soon at its best, and then waits for the others.
     ordered = [first, *(model for model in models if model != first)]
-    return sorted(ordered, key=lambda model: len(by_model[model]) // (8 * len(space.knobs(model))))
+    return sorted(ordered, key=lambda model: (len(by_model[model]) // (8 * len(space.knobs(model))), model in lagging))
 
 
 def _best_gain(attempts: Sequence[Attempted]) -> float:
@@ -85,6 +109,51 @@ def _gains(attempts: Sequence[Attempted]) -> list[float]:
 def _is_hopeless(attempts: Sequence[Attempted]) -> bool:
     failures = sum(past.has_failed for past in attempts)
     return 0 < failures == len(attempts) or failures >= len(_gains(attempts)) + MOST_FAILURES
+
+
+def _refined(knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted]) -> Candidate | None:
+    """Take one step from the best settings of boosting. Optuna needs more scores for that than a short search has."""
+    current = [past for past in attempts if not past.is_earlier]
+    scored = [past for past in current if past.gain is not None]
+    if not scored:
+        return None
+    best = max(scored, key=lambda past: past.gain or 0.0).candidate
+    if not best.model or not BY_CLASS[best.model][0].rounds:
+        return None
+    tried = [past.candidate for past in current]
+    steps = [step for step in _steps_from(best, knobs) if step not in tried]
+
+    def times_beaten(step: Candidate) -> int:
+        """How many worse settings lie in about that direction."""
+        direction = _direction(best, step)
+        others = (_direction(best, other) for other in tried)
+        return sum(direction <= other and len(other) <= len(direction) + 1 for other in others)
+
+    return min(steps, key=times_beaten, default=None)
+
+
+def _steps_from(best: Candidate, knobs: Mapping[KnobKey, Knob]) -> Iterator[Candidate]:
+    """Yield the settings with more trees at a lower rate, and those in which one argument differs."""
+    rounds = BY_CLASS[best.model][0].rounds
+    names = [name for _, name in knobs if name != rounds]
+    for factors in [{rounds: 2, "learning_rate": 0.7}, *({name: factor} for factor in (0.6, 1.7) for name in names)]:
+        values = dict(best.values)
+        for key, value in best.values.items():
+            if key[1] in factors and isinstance(value, int | float):
+                values[key] = knobs[key].rounded(value * factors[key[1]])
+        yield best._replace(values=values)
+    for key, knob in knobs.items():
+        yield from (best._replace(values={**best.values, key: choice}) for choice in knob.choices)
+
+
+def _direction(start: Candidate, end: Candidate) -> set[tuple[KnobKey, KnobValue]]:
+    """For each setting that differs, whether it rises, or else its new value."""
+    direction: set[tuple[KnobKey, KnobValue]] = set()
+    for key, new in end.values.items():
+        old = start.values[key]
+        if new != old:
+            direction.add((key, new > old if isinstance(old, int | float) and isinstance(new, int | float) else new))
+    return direction
 
 
 def _suggested(model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], seed: str) -> Candidate | None:

@@ -15,7 +15,7 @@ from .families import KEPT_ARGUMENTS, Family, Knob, KnobValue
 from .lineup import Lineup
 from .locating import ScoredModel, remembered_calls, scored_calls
 from .reading import EstimatorCall, TextKey, grid_keys, imported_names, literal, nodes_in, statements_in
-from .usage import usage_of
+from .usage import OwnSearch, usage_of
 
 UNKNOWN = "auto"  #: the value of an argument that depends on the task, or comes with `**params`; it is never written
 _MODULES = {
@@ -87,6 +87,16 @@ class SearchSpace:
         self._lineup = self._make_lineup(data) if self._calls else None
         self.own = self._model.name if self._calls else ""
         self.is_searched = self._lineup is not None and self._lineup.usage.is_searched
+        self._search = self._exhausted_search()
+        if self._lineup and self._search:
+            self._lineup = self._lineup._replace(usage=self._lineup.usage._replace(is_searched=False))
+
+    def _exhausted_search(self) -> OwnSearch | None:
+        """Her search, if it leaves nothing to tune, or has no grid. Other models are then tried without that grid."""
+        search = self._lineup.usage.search if self._lineup else None
+        if search is None or search.call not in nodes_in(self._code.texts[self._model.place]):
+            return None
+        return search if literal(search.grid) == {} or not self.knobs(self.own) else None
 
     def _calls_in(self, texts: Mapping[TextKey, str]) -> list[EstimatorCall]:
         return scored_calls(texts, self._imports, self._code.score, self._code.model)
@@ -99,7 +109,7 @@ class SearchSpace:
         if code.model is not None and code.model.name in families.BY_CLASS:
             hers = families.BY_CLASS[code.model.name][0]
         is_scaled = any(re.search(r"(Scaler|Tfidf\w+)\(", text) for text in texts)
-        return Lineup(model.family, hers, model.task, usage, data, code.rows, is_scaled)
+        return Lineup(model.family, hers, model.task, usage, data, code.rows, is_scaled, code.metric)
 
     @property
     def _model(self) -> EstimatorCall:
@@ -120,6 +130,8 @@ class SearchSpace:
 
     def steps(self, model: str) -> list[str]:
         """Return the preprocessing that a model needs besides the owner's."""
+        if self.is_searched and model == self.own:  # the keys of her grid would not fit a pipeline
+            return []
         return self._lineup.steps(families.BY_CLASS[model][0]) if self._lineup else []
 
     def _is_in_grid(self, family: Family, argument: str) -> bool:
@@ -147,8 +159,15 @@ class SearchSpace:
         return knobs
 
     def _knobs_of(self, family: Family, call: EstimatorCall) -> dict[str, Knob]:
-        suited = families.metric_knobs(family, call.task, self._code.metric)
-        return {**family.knobs, **{name: knob for name, knob in suited.items() if name not in call.arguments}}
+        knobs = dict(family.knobs)
+        if call.task == "classifier" and "class_weight" not in call.arguments:
+            knobs |= families.weight_knobs(family, self._code.metric)
+        if self._lineup and call is self._model:
+            for name, knob in self._lineup.losses(family).items():
+                written = call.arguments.get(name) if family is call.family else None
+                if written is None or literal(written) in knob.choices:  # another, as for a quantile, has a purpose
+                    knobs[name] = knob
+        return knobs
 
     def _own_knobs(self, index: int, params: Mapping[KnobKey, Knob]) -> dict[KnobKey, Knob]:
         """An argument that is a node's parameter is tuned there, and one that is computed is left alone."""
@@ -275,6 +294,8 @@ class SearchSpace:
             arguments |= {name: writing.spelled(value) for name, value in family.if_new.items()}
             name = ast.unparse(call.node.func) if candidate.model == self.own else candidate.model
             edits = [writing.with_class(text, call, name, arguments)]
+            if self._search and candidate.model != self.own:
+                edits += writing.without_grid(text, self._search)
         else:
             edits = writing.with_arguments(text, call, arguments)
         return [*edits, *writing.after_steps(text, call, steps)] if steps else edits
@@ -325,6 +346,8 @@ class SearchSpace:
         others = [other for place, other in self._code.texts.items() if place != call.place]
         others += [*self._code.above, *self._code.below]
         used = {node.id for other in others for node in nodes_in(other) if isinstance(node, ast.Name)}
+        if self._search:
+            text = writing.without_import(text, ast.unparse(self._search.call.func), used)
         return writing.without_import(text, ast.unparse(call.node.func), used)
 
     def _imports_before(self, call: EstimatorCall) -> dict[str, str]:

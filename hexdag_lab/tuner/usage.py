@@ -8,12 +8,23 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ..core.dag.code.syntax import Function, name_nodes, root_of
-from .families import ATTRIBUTES
+from .families import ATTRIBUTES, BY_CLASS
 from .reading import EstimatorCall, called_name
 
 _TAKES_A_TREE = ("plot_tree", "export_graphviz", "export_text")
 _SETS_ARGUMENTS = re.compile(r".*SearchCV|set_params|validation_curve")
 _COMMON_TO_FIT = re.compile(r"X|y|.*sample_weight")
+_SEARCH_RESULT = re.compile(r"best_\w+_|n_splits_|refit_time_|scorer_|score")  # `score` uses its scoring
+_NEEDS_GRID = re.compile(r"cv_results_|best_params_[\[.]|(=|\*\*|return) ?[\w.]+\.best_params_")
+
+
+class OwnSearch(NamedTuple):
+    """A grid search for the model alone. `is_read` says whether the code asks it for more than predictions."""
+
+    call: ast.Call
+    estimator: ast.expr
+    grid: ast.expr
+    is_read: bool
 
 
 class ModelUsage(NamedTuple):
@@ -23,11 +34,13 @@ class ModelUsage(NamedTuple):
         needs: The attributes and keywords that not every estimator has.
         is_searched: Whether the code sets the model's arguments by name, as a grid search does.
         has_weights: Whether it passes weights to `fit`.
+        search: That search, if the code would also work without its grid.
     """
 
     needs: frozenset[str] = frozenset()
     is_searched: bool = False
     has_weights: bool = False
+    search: OwnSearch | None = None
 
 
 def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage:
@@ -40,6 +53,8 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
 
     needs = {node.attr for node in uses if isinstance(node, ast.Attribute)} & ATTRIBUTES
     needs = set(filter(model.family.has, needs))  # the others belong to an object around her model
+    if not any(_transforms_with(model, call) for call in calls):  # each scaler near the model has that method too
+        needs.discard("transform")
     checks = (call for call in calls if called_name(call) == "hasattr")
     needs -= {_word(argument) for call in checks for argument in call.args[1:]}
     needs |= {keyword for keyword in fit_keywords if not _COMMON_TO_FIT.fullmatch(keyword)}
@@ -56,7 +71,37 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
         frozenset(needs),
         is_searched=any(map(_SETS_ARGUMENTS.fullmatch, called)),
         has_weights=any(keyword.endswith("sample_weight") for keyword in fit_keywords),
+        search=_own_search(model, calls, statements),
     )
+
+
+def _is_model(code: ast.AST, model: EstimatorCall) -> bool:
+    return code is model.node or ast.unparse(code) in model.label
+
+
+def _transforms_with(model: EstimatorCall, call: ast.Call) -> bool:
+    if not isinstance(call.func, ast.Attribute) or call.func.attr != "transform":
+        return False
+    match call.func.value:
+        case ast.Call(ast.Attribute(receiver, "fit")) | receiver:
+            return _is_model(receiver, model)
+
+
+def _own_search(model: EstimatorCall, calls: Sequence[ast.Call], statements: Sequence[ast.stmt]) -> OwnSearch | None:
+    searches = {call for call in calls if _SETS_ARGUMENTS.fullmatch(called_name(call))}
+    if len(searches) != 1 or any(_NEEDS_GRID.search(ast.unparse(statement)) for statement in statements):
+        return None
+    [call] = searches
+    arguments = dict(zip(("estimator", "param_grid"), call.args, strict=False))
+    arguments |= {str(keyword.arg): keyword.value for keyword in call.keywords}
+    estimator = arguments.get("estimator")
+    grid = arguments.get("param_grid") or arguments.get("param_distributions")
+    if estimator is None or grid is None or called_name(call) not in ("GridSearchCV", "RandomizedSearchCV"):
+        return None
+    if not _is_model(estimator, model) and model.node not in ast.walk(estimator):  # it may serve other models too
+        return None
+    attributes = (node.attr for part in statements for node in ast.walk(part) if isinstance(node, ast.Attribute))
+    return OwnSearch(call, estimator, grid, is_read=any(map(_SEARCH_RESULT.fullmatch, attributes)))
 
 
 def _uses(model: ast.Call, statements: Sequence[ast.stmt]) -> Iterator[ast.AST]:
@@ -65,7 +110,7 @@ def _uses(model: ast.Call, statements: Sequence[ast.stmt]) -> Iterator[ast.AST]:
     holders: set[str] = set()
     for statement in statements:
         if _mentions(statement, model, holders):
-            holders |= _stored(statement)
+            holders |= _stored(statement) - _other_estimators(statement, model, holders)
         elif isinstance(statement, ast.Assign):
             holders -= {target.id for target in statement.targets if isinstance(target, ast.Name)}
         for node in ast.walk(statement):
@@ -83,6 +128,21 @@ def _mentions(code: ast.AST, model: ast.Call, holders: set[str]) -> bool:
             case _ if node is model:
                 return True
     return False
+
+
+def _other_estimators(statement: ast.stmt, model: ast.Call, holders: set[str]) -> set[str]:
+    """The variables of a function or loop that only ever have an estimator that is constructed without the model."""
+    stored = [name.id for name in name_nodes(statement) if isinstance(name.ctx, ast.Store)]
+    others = set()
+    for node in ast.walk(statement):
+        match node:
+            case ast.Assign(
+                [ast.Name(name)], ast.Call(ast.Attribute(ast.Call() as call, "fit")) | (ast.Call() as call)
+            ):
+                is_only_value = called_name(call) in BY_CLASS and stored.count(name) == 1
+                if is_only_value and not _mentions(call, model, {*holders, *stored}):
+                    others.add(name)
+    return others
 
 
 def _stored(statement: ast.stmt) -> set[str]:

@@ -11,6 +11,7 @@ from ..core.dag.code.source import import_block
 from ..core.dag.code.syntax import Function, first_line, has_no_effect, lines_of, name_nodes
 from .families import KnobValue
 from .reading import EstimatorCall, nodes_in, statements_in
+from .usage import OwnSearch
 
 WIDTH = 100  #: of a line, beyond which the arguments of a changed call get lines of their own
 _TIMED = re.compile(r"\s*(?:[\w, ]+=\s*)?(%time\s+)")
@@ -91,6 +92,15 @@ def with_class(text: str, call: EstimatorCall, name: str, arguments: Mapping[str
     return TextEdit(*span(text, call.node), f"{name}({written})")
 
 
+def without_grid(text: str, search: OwnSearch) -> list[TextEdit]:
+    """Return the edits that leave only the estimator of a search, or empty its grid if she reads its results."""
+    if search.is_read:
+        return [TextEdit(*span(text, search.grid), "{}")]
+    start, end = span(text, search.call)
+    inner_start, inner_end = span(text, search.estimator)
+    return [TextEdit(start, inner_start, ""), TextEdit(inner_end, end, "")]
+
+
 def wrapped(text: str, call: EstimatorCall) -> str:
     """Return a text in which a long line with an estimator is broken up, at its outermost call or list."""
     number, line = call.node.lineno, lines_of(text)[call.node.lineno - 1]
@@ -108,9 +118,21 @@ def wrapped(text: str, call: EstimatorCall) -> str:
             rows = [text[start + 1 : end - 1].strip()]
             if len(margin) + 4 + len(rows[0]) > WIDTH:
                 rows = [text[slice(*span(text, item))] + "," for item in items]
+            if outer is call.node:
+                rows = _fill_lines(rows, WIDTH - len(margin) - 4)
             broken = "".join(f"\n{margin}    {row}" for row in rows) + f"\n{margin}"
             return edited(text, [TextEdit(start + 1, end - 1, broken)])
     return text
+
+
+def _fill_lines(arguments: Sequence[str], width: int) -> list[str]:
+    lines = [arguments[0]]
+    for argument in arguments[1:]:
+        if len(lines[-1]) + len(argument) < width:
+            lines[-1] += f" {argument}"
+        else:
+            lines.append(argument)
+    return lines
 
 
 def _items(outer: ast.Call | ast.List) -> list[ast.expr | ast.keyword]:

@@ -7,6 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from hexdag_lab.feature_finder.candidates import Dialect, make_candidates, other_clocks
 from hexdag_lab.feature_finder.pipeline import FitInput
 from hexdag_lab.feature_finder.recipe import FeatureRecipe
 from hexdag_lab.feature_finder.screening import TrainingSample
@@ -198,3 +199,10 @@ def test_the_screening_keeps_groups_together_and_never_looks_ahead():
     assert [set(groups[train]) & set(groups[scored]) for train, scored in sample.folds()] == [set()] * 3
     in_time = sample._replace(is_ordered=True).folds()
     assert [(groups[train].max(), groups[scored].min()) for train, scored in in_time] == [(5, 6), (7, 8)]
+
+
+def test_a_date_that_has_paid_offers_its_other_counts_of_days():
+    rows = orders(weekend)[["day"]].assign(lead=np.arange(ROWS))
+    features = list(make_candidates(rows, ["day"], Dialect()))
+    assert other_clocks(features, ["day_weekend"]) == []
+    assert [clock.name for clock in other_clocks(features, ["day_days"])] == ["day_day_of_year", "day_minus_lead"]

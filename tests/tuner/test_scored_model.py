@@ -153,3 +153,56 @@ def test_methods_of_her_own_class_and_attributes_behind_hasattr_restrict_nothing
     text = "job = Job(Ridge())\njob.save_model()\nif hasattr(job.model, 'coef_'):\n    print(job.model.coef_)\n"
     assert space_of({5: text}).restrictions() == []
     assert space_of({5: text.replace("hasattr", "wanted")}).restrictions() == ["coef_"]
+
+
+@pytest.mark.parametrize(
+    ("text", "needs"),
+    [
+        ("def run():\n    m = LDA()\n    steps = make()\n    m.fit(steps.transform(X), y)", []),
+        ("def run():\n    m = LDA()\n    other = Perceptron().fit(X, y)\n    print(other.coef_)", []),
+        ("def fit(m): m.fit(scaler.transform(X), y)\nfit(LDA())", []),
+        ("other = LDA()\nm = LDA()\nother.transform(X)", []),
+        ("\nm = LDA()\nm.fit(X, y).transform(X)", ["transform"]),
+    ],
+)
+def test_what_she_asks_of_objects_near_her_model_restricts_nothing(text, needs):
+    name = "LinearDiscriminantAnalysis"
+    assert space_of({5: text.replace("LDA", name)}, name, 2).restrictions() == needs
+
+
+@pytest.mark.parametrize(
+    ("later", "expected"), [("", "m = NEW"), ("print(m.best_params_)", "m = GridSearchCV(NEW, {}, cv=3)")]
+)
+def test_a_search_that_leaves_nothing_to_tune_gets_rivals(later, expected):
+    texts = {5: "m = GridSearchCV(Ridge(), {'alpha': [1, 2]}, cv=3)"}
+    space = space_of(texts, below=(later,))
+    now = written(space, BOOSTING)
+    assert now[5].endswith(expected.replace("NEW", f"{BOOSTING}(random_state=0)"))
+    assert written(space) == {}
+    assert FOREST in space_of(texts, now=now, below=(later,)).models()
+    assert space_of(texts, below=("m.best_params_['alpha']",)).is_empty
+
+
+@pytest.mark.parametrize(
+    ("hers", "metric", "is_positive", "losses"),
+    [
+        ("", "wape", False, {"squared_error", "absolute_error"}),
+        ("loss='gamma'", "r2_score", True, {"squared_error", "gamma"}),
+        ("", "rmse", False, {None}),
+        ("loss='quantile'", "pinball", True, {None}),
+    ],
+)
+def test_boosting_starts_with_the_losses_that_suit_her_metric_and_labels(hers, metric, is_positive, losses):
+    data = ModelInput(has_positive_labels=is_positive)
+    space = space_of({5: f"{BOOSTING}({hers})"}, BOOSTING, metric=metric, data=data)
+    assert {start.values.get((0, "loss")) for start in space.starts(BOOSTING)} == losses
+
+
+def test_boosting_that_leads_clearly_gets_all_turns_and_first_more_trees():
+    space = space_of({5: "m = Ridge()"})
+    starts = [start for model in space.models() for start in space.starts(model)]
+    history = [Attempted(start, float(start == starts[0])) for start in starts]
+    for _ in range(8):
+        history.append(Attempted(next_candidate(space, history, 0, noise=0.1)[0], 0.5))
+    assert {past.candidate.model for past in history[-8:]} == {BOOSTING}
+    assert history[-8].candidate == space.completed(BOOSTING, {(0, "max_iter"): 200, (0, "learning_rate"): 0.07})

@@ -4,6 +4,7 @@ from collections import Counter
 from math import log
 
 from hexdag_lab.core.votes.file_plan import ModelInput
+from hexdag_lab.lab.study.turns import slots_for_each
 from hexdag_lab.tuner.search import Attempted, next_candidate
 from hexdag_lab.tuner.space import SearchSpace, TunedCode
 
@@ -60,3 +61,8 @@ def test_it_ends_when_it_has_tried_all_values():
     space = SearchSpace(TunedCode({}, {"fit": {"degree": 2}}), ModelInput())
     degrees = [past.candidate.values["fit", "degree"] for past in searched(space, lambda candidate: (0.0,), 50)[0]]
     assert 7 <= len(degrees) == len(set(degrees)) <= 9
+
+
+def test_it_gets_all_slots_but_the_one_that_the_finder_needs():
+    assert [slots_for_each(slots, 2, finders=1) for slots in (1, 2, 8)] == [1, 1, 7]
+    assert slots_for_each(8, 2, finders=0) == 4

@@ -64,6 +64,7 @@ class ExperimentRecord:
     same_as  the earlier experiment that it repeats;  lines  how many it changes in the baseline, if that is known
     discarded  why somebody has struck it out
     replaces_model  a built-in agent has put another kind of model in the place of the owner's
+    adds_lines  a built-in agent has made the change of another experiment longer
     code_key  the digest of its graph without comments and layout
     flags    member -> objection;  is_set_aside  these prevail;  is_cleared  the owner has overruled them
     overruled  the flags that she has removed
@@ -90,6 +91,7 @@ class ExperimentRecord:
     lines: int | None = None
     discarded: str = ""
     replaces_model: bool = False
+    adds_lines: bool = False
     code_key: str = ""
     flags: FrozenDict[str] = NO_FLAGS
     is_set_aside: bool = False
@@ -104,8 +106,8 @@ class ExperimentRecord:
 
     @property
     def handicap(self) -> float:
-        """By how much it must beat the owner's kind of model: one standard error, so that luck does not replace it."""
-        return (self.noise or 0.0) if self.replaces_model else 0.0
+        """By how much it must beat her kind of model, or its shorter parent: one standard error, against luck."""
+        return (self.noise or 0.0) if self.replaces_model or self.adds_lines else 0.0
 
     @property
     def is_cut_short(self) -> bool:

@@ -110,6 +110,7 @@ class ModelInput:
         has_categories: Whether some columns are not numbers.
         has_weights: Whether the rows are weighted.
         targets: The number of label columns.
+        has_positive_labels: Whether all labels are numbers above 0, as prices are.
     """
 
     has_gaps: bool = False
@@ -117,6 +118,7 @@ class ModelInput:
     has_categories: bool = False
     has_weights: bool = False
     targets: int = 1
+    has_positive_labels: bool = False
 
 
 @record

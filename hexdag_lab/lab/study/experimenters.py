@@ -13,7 +13,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from math import ceil
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -27,7 +26,7 @@ from ...runtime.journal import store_schema
 from ...worker.failures import message_of
 from ..connection.connection import Connection
 from .study import Study
-from .turns import built_in_teammates, gives_way
+from .turns import built_in_teammates, gives_way, slots_for_each
 
 POLL_INTERVAL = 0.5  #: seconds between two checks for new studies, and whether the lab is still open
 MOST_FAILURES = 5  #: in a row, after which an agent is not asked until it is added again
@@ -182,6 +181,7 @@ class Experimenters:
         teammates = built_in_teammates(study.feed.state, name)
         functions = {other: self._function(study.id, seats.get(other)) for other in teammates}
         partners = [other for other in teammates if functions[other] and _goes_second(functions[other]) != goes_second]
+        finders = {other for other in teammates if _goes_second(functions[other])}
 
         def due(state: RunState) -> bool:
             found = study_of(state)
@@ -191,10 +191,11 @@ class Experimenters:
             if len(found.queue) >= slots or idle.get((study.id, name), -1) >= ended:
                 return False
             starting = [other for other in partners if other in state.seats and (study.id, other) not in self._rested]
-            if gives_way(found, name, starting, goes_second=goes_second):
+            if gives_way(state, name, starting, goes_second=goes_second):
                 return False
             eager = [a for a in found.terms.agents if (study.id, a) in self._threads and (study.id, a) not in idle]
-            return sum(found.experiments[id_].by == name for id_ in found.queue) < ceil(slots / max(1, len(eager)))
+            share = slots_for_each(slots, len(eager), finders=len(finders.intersection(eager)))
+            return sum(found.experiments[id_].by == name for id_ in found.queue) < share
 
         while self._connection.open:
             with suppress(TimeoutError):

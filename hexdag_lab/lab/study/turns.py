@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from math import ceil
 
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.state import StudyState
 
 HEAD_START = 0.25  #: the share of the experiments that an agent may use before its teammates have a first result
+WIDE_HEAD_START = 0.5  #: the same on a cluster, which would stand idle meanwhile
+MIN_WIDE_SLOTS = 5
 
 
 def built_in_teammates(state: RunState, agent: str) -> list[str]:
@@ -18,10 +20,16 @@ def built_in_teammates(state: RunState, agent: str) -> list[str]:
     return [name for name in names if name != agent] if agent in names else []
 
 
-def gives_way(study: StudyState, agent: str, starting: Collection[str], *, goes_second: bool) -> bool:
+def slots_for_each(slots: int, agents: int, *, finders: int) -> int:
+    """Return how many experiments each of some agents may have at once. A finder among them needs only one slot."""
+    return max(1, ceil((slots - finders) / max(1, agents - finders)))
+
+
+def gives_way(state: RunState, agent: str, starting: Collection[str], *, goes_second: bool) -> bool:
     """Return whether an agent waits for some teammates, which have not run out of ideas so far.
 
     Otherwise the tuner would use up a small limit while the finder screens, and none would be left to build on that."""
+    study = study_of(state)
     if not starting:
         return False
     if not study.tried:
@@ -29,4 +37,5 @@ def gives_way(study: StudyState, agent: str, starting: Collection[str], *, goes_
     records = [record for record in study.in_order() if not record.look]
     with_result = {record.by for record in records if record.id not in study.queue}
     used = sum(record.by == agent for record in records)
-    return used >= max(1, int(HEAD_START * study.terms.experiments)) and not with_result.issuperset(starting)
+    share = WIDE_HEAD_START if state.slots >= MIN_WIDE_SLOTS else HEAD_START
+    return used >= max(1, int(share * study.terms.experiments)) and not with_result.issuperset(starting)

@@ -137,7 +137,9 @@ class Preparation:
         inner = self._columns.model_input
         if inner is None:
             return of_pipeline
-        return replace(inner, has_weights=of_pipeline.has_weights, targets=of_pipeline.targets)
+        return replace(
+            of_pipeline, has_gaps=inner.has_gaps, is_sparse=inner.is_sparse, has_categories=inner.has_categories
+        )
 
     # -- the inputs
 

@@ -112,12 +112,14 @@ def describe_input(features: Any, labels: Any, keywords: Collection[str]) -> Mod
     """Return what a model's `fit` gets."""
     kinds = [dtype.kind for dtype in features.dtypes] if isinstance(features, pd.DataFrame) else []
     shape: tuple[int, ...] = getattr(labels, "shape", ())
+    values = np.asarray(labels if isinstance(labels, pd.Series | pd.DataFrame | np.ndarray) else None)
     return ModelInput(
         has_gaps=isinstance(features, pd.DataFrame | np.ndarray) and bool(np.asarray(pd.isna(features)).any()),
         is_sparse=hasattr(features, "toarray"),
         has_categories=any(kind not in "biuf" for kind in kinds),
         has_weights=any(name.endswith("sample_weight") for name in keywords),
         targets=int(shape[1]) if len(shape) > 1 else 1,
+        has_positive_labels=values.dtype.kind in "iuf" and bool((values > 0).all()),
     )
 
 

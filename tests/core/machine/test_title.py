@@ -1,5 +1,7 @@
 """A study's proposal takes its title from the reasons of its experiments."""
 
+from itertools import cycle
+
 import pytest
 
 from hexdag_lab.core.dag.changeset import Changeset
@@ -13,9 +15,10 @@ BOOSTING = "Try gradient boosting with its usual settings, in place of logistic 
 TITLE = "Use gradient boosting instead of logistic regression"
 
 
-def title(*reasons):
+def title(*reasons, by=("ann",)):
     """Each step gains more than the one before."""
-    steps = tuple(Gain(f"e{number}", "ann", reason, 1.0, number) for number, reason in enumerate(reasons, 1))
+    authors = cycle(by)
+    steps = tuple(Gain(f"e{number}", next(authors), reason, 1.0, number) for number, reason in enumerate(reasons, 1))
     evidence = Evidence("fit~s1", steps[-1].experiment, "loss", "min", 2.0, 1.0, len(steps), steps)
     return title_of(RunState(), Proposal("fit/s1", "ann", Changeset.between(Dag.of(), Dag.of()), 1, evidence=evidence))
 
@@ -41,6 +44,13 @@ def title(*reasons):
 def test_the_title_says_what_changes(reasons, expected):
     assert title(*reasons).startswith(expected)
     assert title(*reasons) == expected or title(*reasons).endswith("…")
+
+
+def test_the_turns_of_a_built_in_agent_make_one_change():
+    reasons = [BOOSTING, "Add arrival_days and agent_count", "Tune gradient boosting: max_iter=9", "Add day"]
+    assert title(*reasons, by=["tuner", "features"]) == f"{TITLE}, and add features"
+    forest = "Try a forest with its usual settings, in place of gradient boosting"
+    assert title(BOOSTING, forest, by=["tuner"]) == "Use a forest instead of logistic regression"
 
 
 @pytest.mark.parametrize("reason", ["x" * 300, "a\x1b[2Jb\u202e\rc", " \n ", ".", ": a=1", "word " * 60])

@@ -46,10 +46,7 @@ def _capitalize(text: str) -> str:
 
 def _from_reasons(steps: Sequence[Gain]) -> str:
     """Name all steps if they fit, or else those that gained most."""
-    gains: dict[str, float] = {}
-    for step in steps:
-        if headline := _headline(step.reason):
-            gains[headline] = gains.get(headline, 0.0) + (step.gain or 0.0)
+    gains = _gains_by_headline(steps)
     ranked = sorted(gains, key=lambda headline: -gains[headline])
     for count in range(len(ranked), 0, -1):
         named = [headline for headline in gains if headline in ranked[:count]]
@@ -59,6 +56,30 @@ def _from_reasons(steps: Sequence[Gain]) -> str:
             if len(title := _join([*parts, *rest])) <= MAX_TITLE_LENGTH:
                 return title
     return _cut(ranked[0]) if ranked else ""
+
+
+def _gains_by_headline(steps: Sequence[Gain]) -> dict[str, float]:
+    """The built-in agents take turns, but all steps of one make one change: of the model, or of the features."""
+    gains: dict[str, float] = {}
+    for step in steps:
+        own = [_headline(other.reason) for other in steps if other.by == step.by]
+        headline = _headline(step.reason)
+        if step.by == "tuner":
+            headline = _net_change_of_model(own)
+        elif step.by == "features" and len(own) > 1:
+            headline = "Add features"
+        if headline:
+            gains[headline] = gains.get(headline, 0.0) + (step.gain or 0.0)
+    return gains
+
+
+def _net_change_of_model(headlines: Sequence[str]) -> str:
+    swaps = [swap for headline in headlines if (swap := re.fullmatch("Use (.+) instead of (.+)", headline))]
+    if not swaps:
+        return headlines[-1]
+    hers = swaps[0][2]
+    last = swaps[-1][1]
+    return f"Tune {last}" if last == hers else f"Use {last} instead of {hers}"
 
 
 def _headline(reason: str) -> str:

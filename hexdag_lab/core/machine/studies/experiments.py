@@ -76,7 +76,7 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     id_ = f"look{study.looks + 1}" if m.look else f"e{study.tried + 1}"
     lines = None if m.look else changed_lines(state, m.change)
     new = ExperimentRecord(id_, m.by, m.change, m.parent, m.reason, step.at, m.look, same_as=same_as, lines=lines)
-    new = replace(new, replaces_model=_replaces_model(state, m), code_key=key)
+    new = _with_handicaps(state, replace(new, code_key=key))
     step.emit(ev.ExperimentSubmitted, experiment=new, proof=m.proof)
     _answer_from_record(step, new)
     if same_as and (why := _repeats_itself(step.state, m.by)):
@@ -84,16 +84,21 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     return step.reply(id_)
 
 
-def _replaces_model(state: RunState, m: ms.SubmitExperiment) -> bool:
-    """A person or a language model may have reasons for another kind of model. A built-in agent has only the score."""
-    seat = state.seats.get(m.by)
-    if m.look or seat is None or not seat.no_foreign_code:
-        return False
+def _with_handicaps(state: RunState, new: ExperimentRecord) -> ExperimentRecord:
+    """A person or a language model may have reasons for a larger change. A built-in agent has only the score."""
     study = study_of(state)
-    parent = study.experiments[m.parent]
-    if parent.replaces_model:
-        return True
-    return study.terms.subject.replaces_model(state.dag.apply(parent.change), state.dag.apply(m.change))
+    seat = state.seats.get(new.by)
+    if new.look or seat is None or not seat.no_foreign_code:
+        return new
+    if study.terms.experiments == 1:  # it is not the luckiest of several, so the test rows alone judge it
+        return new
+    parent = study.experiments[new.parent]
+    graphs = state.dag.apply(parent.change), state.dag.apply(new.change)
+    return replace(
+        new,
+        replaces_model=parent.replaces_model or study.terms.subject.replaces_model(*graphs),
+        adds_lines=0 < (parent.lines or 0) < (new.lines or 0),
+    )
 
 
 def _original(state: RunState, m: ms.SubmitExperiment, key: str) -> str:
