@@ -6,7 +6,7 @@ import ast
 from collections.abc import Collection, Iterator, Sequence
 from itertools import count
 
-from ..core.dag.code.syntax import lines_of, name_nodes
+from ..core.dag.code.syntax import lines_of, name_nodes, root_of
 from ..core.dag.regions import RegionKey
 from ..tuner.reading import nodes_in, statements_in
 from ..tuner.writing import WIDTH, TextEdit, edited, span
@@ -38,9 +38,28 @@ def write_recipe(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, str
         elif columns.is_dropped and kept.intersection(columns.names) and not is_gone:
             edits[columns.region] += _shorten(text, columns, kept)
     lines = [feature.setup for feature in recipe.features if feature.setup]
+    if any(feature.expression for feature in recipe.features):
+        borrowed = [frame for frame in site.frames if _is_borrowed(frame, statement, regions[site.region])]
+        lines += [f"{frame} = {frame}.copy()" for frame in borrowed]
     lines += _assignments(regions, site, recipe.features)
     edits[site.region].append(insert_above(regions[site.region], statement, lines))
     return {region: edited(text, edits[region]) for region, text in regions.items()}
+
+
+def _is_borrowed(frame: str, statement: ast.stmt, text: str) -> bool:
+    """Whether a variable has the frame of a function's caller, which that function leaves unchanged so far."""
+    functions = (node for node in nodes_in(text) if isinstance(node, ast.FunctionDef) and statement in ast.walk(node))
+    nodes = [node for function in functions for node in ast.walk(function)]
+    for node in nodes:
+        match node:
+            case ast.Name(name, ast.Store()) if name == frame and node.lineno < statement.lineno:
+                return False
+            case ast.Subscript(ctx=ast.Store() | ast.Del()) | ast.Attribute(attr="pop" | "insert"):
+                if root_of(node) == frame:
+                    return False
+            case ast.keyword("inplace"):
+                return False
+    return any(isinstance(node, ast.arg) and node.arg == frame for node in nodes)
 
 
 def _assignments(regions: Regions, site: FeatureSite, features: Sequence[Feature]) -> list[str]:

@@ -206,3 +206,9 @@ def test_a_date_that_has_paid_offers_its_other_counts_of_days():
     features = list(make_candidates(rows, ["day"], Dialect()))
     assert other_clocks(features, ["day_weekend"]) == []
     assert [clock.name for clock in other_clocks(features, ["day_days"])] == ["day_day_of_year", "day_minus_lead"]
+
+
+@pytest.mark.parametrize("function", [IN_FUNCTION, IN_FUNCTION.replace("    rows = rows.copy()\n", "")])
+def test_a_function_still_leaves_the_frame_of_its_caller_alone(function):
+    text = Script(f"{function}X = prepare(df)\n{SPLIT}", orders(weekend)).improve()
+    assert text.startswith('def prepare(rows):\n    rows = rows.copy()\n    rows["day_weekend"] = ')

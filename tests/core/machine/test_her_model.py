@@ -11,13 +11,22 @@ from tests.lab.study.test_regions_of_files import PLAN, graph
 
 
 class NoisyDiary(StudyDiary):
-    """Each gain over the baseline has a standard error of 0.1."""
+    """Each gain over `parent_loss` has a standard error of 0.1."""
+
+    parent_loss = 1.0
 
     def _report(self, task):
         report = super()._report(task)
         if report.measure is None:
             return report
-        return replace(report, measure=replace(report.measure, noise=0.1, against=kept("loss", 1.0).sha256))
+        return replace(
+            report, measure=replace(report.measure, noise=0.1, against=kept("loss", self.parent_loss).sha256)
+        )
+
+
+def tuned_diary(**terms):
+    tuner = Seat("tuner", Role.EXECUTOR, experiments="here", no_foreign_code=True)
+    return NoisyDiary(lambda params: params.get("loss", 1.0), seats=(tuner,), agents=("tuner",), **terms).work()
 
 
 @pytest.mark.parametrize(
@@ -31,8 +40,7 @@ class NoisyDiary(StudyDiary):
 )
 def test_another_kind_of_the_tuner_must_lead_by_a_standard_error(monkeypatch, by, is_replaced, losses, best):
     monkeypatch.setattr(GraphSubject, "replaces_model", lambda *_: is_replaced)
-    tuner = Seat("tuner", Role.EXECUTOR, experiments="here", no_foreign_code=True)
-    diary = NoisyDiary(lambda params: params.get("loss", 1.0), seats=(tuner,), agents=("tuner",)).work()
+    diary = tuned_diary()
     for loss in losses:
         diary.submit(by, loss=loss).work()
     assert diary.study.best == best
@@ -47,3 +55,17 @@ def test_another_kind_of_the_tuner_must_lead_by_a_standard_error(monkeypatch, by
 def test_a_file_knows_its_model_by_the_class_that_its_plan_names(model, text, is_replaced):
     subject = FileSubject(replace(PLAN, model_class=model))
     assert subject.replaces_model(graph("SVR()"), graph(text)) is is_replaced
+
+
+def test_the_only_experiment_of_a_study_is_left_to_the_test_rows(monkeypatch):
+    monkeypatch.setattr(GraphSubject, "replaces_model", lambda *_: True)
+    assert tuned_diary(experiments=1).submit("tuner", loss=0.95).work().study.best == "e1"
+
+
+@pytest.mark.parametrize(("by", "loss", "best"), [("tuner", 0.45, "e1"), ("tuner", 0.3, "e2"), ("dana", 0.45, "e2")])
+def test_a_further_step_of_the_tuner_must_be_worth_its_lines(monkeypatch, by, loss, best):
+    lines = iter([2, 4])
+    monkeypatch.setattr("hexdag_lab.core.machine.studies.experiments.changed_lines", lambda *_: next(lines))
+    diary = tuned_diary().submit("tuner", loss=0.5).work()
+    diary.parent_loss = 0.5
+    assert diary.submit(by, base="e1", loss=loss).work().study.best == best
