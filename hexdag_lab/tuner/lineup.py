@@ -51,9 +51,11 @@ class Lineup(NamedTuple):
         first, *others = family.large_starts if is_large else family.starts
         if family is families.CLASSIC_BOOSTING:  # its other losses take several times as long
             return first, *others
+        if not self.rows:  # in a graph, the name of the objective says little about its metric
+            return first, *others
         # The loss often matters more than all other settings.
         with_losses = [{**first, name: loss} for name, knob in self.losses(family).items() for loss in knob.choices]
-        return *(with_losses or [first]), *others
+        return *(with_losses or [dict(first)]), *others
 
     def losses(self, family: Family) -> dict[str, Knob]:
         """Return the argument with the losses to try, if there are several."""

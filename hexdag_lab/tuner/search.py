@@ -46,7 +46,7 @@ def next_candidate(
                 return start, _first_reason(space, start, is_retry=is_retry)
     for model in _in_turn(space, by_model, lagging):
         knobs = space.knobs(model)
-        candidate = _refined(knobs, by_model[model]) or _suggested(
+        candidate = _refine(knobs, by_model[model]) or _suggested(
             model, knobs, by_model[model], f"{seed} {len(history)}"
         )
         if candidate is not None:
@@ -111,7 +111,7 @@ def _is_hopeless(attempts: Sequence[Attempted]) -> bool:
     return 0 < failures == len(attempts) or failures >= len(_gains(attempts)) + MOST_FAILURES
 
 
-def _refined(knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted]) -> Candidate | None:
+def _refine(knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted]) -> Candidate | None:
     """Take one step from the best settings of boosting. Optuna needs more scores for that than a short search has."""
     current = [past for past in attempts if not past.is_earlier]
     scored = [past for past in current if past.gain is not None]

@@ -194,7 +194,7 @@ def test_a_search_that_leaves_nothing_to_tune_gets_rivals(later, expected):
 )
 def test_boosting_starts_with_the_losses_that_suit_her_metric_and_labels(hers, metric, is_positive, losses):
     data = ModelInput(has_positive_labels=is_positive)
-    space = space_of({5: f"{BOOSTING}({hers})"}, BOOSTING, metric=metric, data=data)
+    space = space_of({5: f"{BOOSTING}({hers})"}, BOOSTING, metric=metric, data=data, rows=500)
     assert {start.values.get((0, "loss")) for start in space.starts(BOOSTING)} == losses
 
 
