@@ -32,6 +32,7 @@ from ..lab import Lab, ProposalHandle, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.study.experimenters import agents_held_back
 from ..lab.study.terms import StudyRequest
+from ..plain_files.cluster import describe_cluster
 from ..plain_files.first_run import prepare_folds, run_file
 from ..plain_files.improve import (
     continuing,
@@ -91,6 +92,8 @@ def improve_file(
             warned = print_plan(first.plan, first.texts, default_agents() if options.agents is None else options.agents)
             if options.reviewer:
                 print(format_rows(("Reviewers", listed([*map(name_of, limits.reviewers)]) or "none")))
+            if lab is not None and (workers := describe_cluster(lab)):
+                print(format_rows(("Workers", safe_line(workers))))
             print(format_rows(("Limits", _limits_in_words(options))), flush=True)
             if options.check or not (options.yes or _agrees_to_start()):
                 return 0, {"plan": first.plan.to_dict()}

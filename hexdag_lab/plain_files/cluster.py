@@ -37,6 +37,15 @@ def check_cluster(lab: Lab, plan: FilePlan) -> tuple[Caveat, ...]:
     return caveats_of("doubt", [connection.other_versions(plan.packages)])
 
 
+def describe_cluster(lab: Lab) -> str:
+    """Say where the experiments will run; "" for this machine."""
+    cluster = connection_of(lab).cluster
+    if cluster is None:
+        return ""
+    names = first_few([worker.id for worker in lab.workers()], MAX_NAMES) or "none yet"
+    return f"{names}, at {pool_text(cluster)}; they get your table and code"
+
+
 def _wait_for_worker(lab: Lab, address: str) -> None:
     give_up = time.monotonic() + WORKER_TIMEOUT
     while not lab.workers():

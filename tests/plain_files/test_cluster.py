@@ -69,7 +69,7 @@ def temporary(tmp_path, monkeypatch):
 @pytest.mark.dask
 @pytest.mark.timeout(300)
 @pytest.mark.filterwarnings("error:nodes ")
-def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, monkeypatch):
+def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, monkeypatch, caplog):
     requests = {}
     answer = blob_sender.BlobSender.answer
 
@@ -93,6 +93,7 @@ def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, 
             until(lambda: experiment.workers == ["0", "1"], "its folds run on both workers")
             assert changed_rows(study.state, None)[-1]["workers"] == "0, 1"
             theirs.workers[0].process.process.kill()
+            until(lambda: "worker 0 is lost" in caplog.text, "the owner is told")
             (gates / "open").touch()
             assert experiment.wait(120).error is None
             assert study.state.used == 1
@@ -122,6 +123,7 @@ def test_unfit_workers_are_named_before_the_search(monkeypatch):
         until(lab.workers, "a worker has joined")
         with pytest.raises(hx.Refused, match=r"of memory, and worker 0 has .*--memory \d+GB"):
             cluster.check_cluster(lab, plan)
+        assert cluster.describe_cluster(lab).startswith(f"0, at {theirs.scheduler_address}")
         plan.memory = 0
         assert cluster.check_cluster(lab, plan) == ()
         handlers = theirs.workers[0].handlers

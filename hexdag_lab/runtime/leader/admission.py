@@ -97,7 +97,14 @@ class ProposedCode:
             await asyncio.to_thread(self._store, code.data)
         except Exception:  # the proposal is decided anyway, and its nodes fail if their code cannot be read
             _log.exception("run %s: the code that a node proposes could not be stored", run)
-        self._put_back(self._waiting.pop(run))
+        self._put_back([_dated_now(item) for item in self._waiting.pop(run)])
+
+
+def _dated_now(item: Item) -> Item:
+    """A blob that is newer than the last row with its name counts as written again, and would not be freed."""
+    if isinstance(item.message, ms.Succeeded):
+        return item._replace(message=replace(item.message, at=time.time()))
+    return item
 
 
 def _is_report(item: Item) -> bool:

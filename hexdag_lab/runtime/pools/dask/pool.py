@@ -148,7 +148,7 @@ class DaskPool:
     def _scheduler_down(self) -> None:
         """The scheduler is gone: report all its attempts as lost."""
         self._up, self._offered = False, (0, 0, ())
-        if self._connection.shared and self._versions.runs:
+        if self._connection.shared and (self._versions.runs or self._attempts.needed):
             fix = "restart it and its workers, or press Ctrl-C and continue without --pool (pool=)"
             _log.warning("the scheduler at %s is gone, and the work waits for it; %s", self.address, fix)
         self._connection.kill_workers()
@@ -350,6 +350,8 @@ class DaskPool:
                 message = replace(message, is_remote=True)
             return self._attempts.began(attempt, message)
         if isinstance(message, Succeeded):
+            if is_study(run) and not self.reaches_blobs:  # its blobs were written here, after the worker's report
+                message = replace(message, at=time.time())
             self._holders.note(message.result, message.worker)
             if kind := self._attempts.succeeded(attempt, message.worker):
                 self._bundler.measured(kind, message.seconds, message.result.size)
@@ -387,7 +389,10 @@ class DaskPool:
             self._report_missed_starts(address)
             self._report_memory_kill(address)
             had = self._attempts.of_tasks(keys)
-            self._attempts.dropped(had, self._table.died(address, [node for _, node, _ in had]))
+            worker = self._table.died(address, [node for _, node, _ in had])
+            self._attempts.dropped(had, worker)
+            if self._connection.shared and self._has_study() and not said.get("expected"):
+                _log.warning("worker %s is lost; its experiments run again, and count once", worker)
         self._news.set()
 
     def _report_missed_starts(self, address: str) -> None:
@@ -467,6 +472,9 @@ class DaskPool:
         if tasks:
             _log.info("submitting %s attempts again, because another one in their bundle is slow", len(tasks))
             await self.submit(tasks, self._read_code)
+
+    def _has_study(self) -> bool:
+        return any(is_study(run) for run, _, _ in self._attempts.needed)
 
     async def _look_at_workers(self) -> None:
         async with self._look_lock:
