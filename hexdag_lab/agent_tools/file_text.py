@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from ..agents.prompt_context import framed_lines
-from ..core.base.wording import shortened
+from ..core.base.wording import listed, shortened
 from ..core.dag.cells import cells_text
 from ..core.dag.code.packages import not_installed
 from ..core.dag.code.secrets import masked_code
@@ -14,6 +14,7 @@ from .pages import WHOLE
 
 MAX_COLUMNS = 100  #: of one role that are named
 MAX_TYPES = 12  #: among these
+MAX_ATTRIBUTES = 8
 MAX_NAME_LENGTH = 60
 MAX_VARIABLE_LENGTH = 32
 MAX_INPUT_TOKENS = 600
@@ -27,10 +28,11 @@ def file_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
     for argument, keys in (("cells", cells), ("files", plan.files)):
         if keys:
             whole.append(f'{argument}={{"{next(iter(keys))}": "…"}}')
+    needed = f", also {listed(plan.later_attributes, most=MAX_ATTRIBUTES)}" if plan.later_attributes else ""
     rules = [
         f'Change only {plan.changeable_code}: call `experiment` with edits=[{{"old": "…", "new": "…"}}], '
         f"or with {' and '.join(whole)}, each a whole text.",
-        "Write as their owner would, and keep the names that later cells use.",
+        f"Write as their owner would, and keep the names that later cells use{needed}.",
         f"They get the imports and `inputs`. A fold of the training rows ({plan.folds} in all) acts as the test rows.",
         "Its labels are shuffled, so a printed score means nothing: pass them only to the metric, as now.",
         "Keep every row. `inspect` runs a cell on those inputs.",

@@ -158,6 +158,12 @@ def test_a_lab_in_memory_has_no_address():
 
 
 @pytest.mark.slow
+def test_one_command_invites_in_a_fresh_folder(tmp_path):
+    Shell(tmp_path)("mcp", "--install", "claude-code", "--yes")
+    assert "hexdag-claude-code" in (tmp_path / ".mcp.json").read_text()
+
+
+@pytest.mark.slow
 def test_the_command_shows_the_settings_and_writes_them_with_yes(tmp_path):
     opened(tmp_path).close()
     shell, settings = Shell(tmp_path), tmp_path / ".mcp.json"

@@ -61,7 +61,9 @@ model.fit(X_train, y_train)
 
 pred = model.predict(X_test)
 print("MAE", mean_absolute_error(y_test, pred))
-print("R2", r2_score(y_test, pred))"""
+print("R2", r2_score(y_test, pred))
+
+print(pd.Series(model.feature_importances_, index=X.columns).nlargest(15))"""
 MODEL_CELL = 7
 NOTE = "Prices follow the season, so the day of the year helps more than the month; deeper trees gain little. "
 

@@ -59,6 +59,7 @@ def test_thirty_experiments_and_ten_notes_fit_into_a_short_answer(tmp_path):
         assert len(study.experiments) == 30
         answer = study_answer(lab)
         assert size_of(answer) < 2500
+        assert "also model.feature_importances_." in answer["rules"]
         assert all(note.text[:100] in answer["notes"] for note in study.notes)
         in_full = caller(Toolbox(lab, "claude"))("experiments", tokens=10_000)["notes"]
         assert study.notes[-1].text.strip() in in_full

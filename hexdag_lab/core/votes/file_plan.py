@@ -173,6 +173,7 @@ class FilePlan:
         model_input: What the model is fitted on.
         gaps: The code between each changeable cell and the next, without secrets.
         options: A digest of `args`, `may_change` and `allow_columns`; empty if none was given.
+        later_attributes: What the code below the score reads of the model and its results, such as "coef_".
         memory: The bytes that an experiment needs, estimated from the first run; 0 in a study of 0.3.
     """
 
@@ -222,6 +223,7 @@ class FilePlan:
     model_input: ModelInput = ModelInput()
     gaps: tuple[str, ...] = ()
     options: str = ""
+    later_attributes: tuple[str, ...] = ()
     memory: int = 0
 
     @property
@@ -295,7 +297,7 @@ class FilePlan:
         where = self.on_screen(self.line or self.cell)
         way = "lower" if self.best == "min" else "higher"
         rows = [("Score", f"{where}   {self.call} = {rounded_as_printed(self.value)}, {way} is better")]
-        # "1 more" would take the line that it saves.
+        # Counting a single further score would take the line that it saves.
         shown = self.others if len(self.others) <= MOST_OTHERS + 1 else self.others[-MOST_OTHERS:]
         for other in shown:
             text = f"{self.on_screen(other.cell)}   {other.call} = {rounded_as_printed(other.value)}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -125,7 +126,20 @@ class Preparation:
             model_input=self._model_input(draft.model_input),
             model_place=code.place_of(first.model_site),
             split_place=code.place_of(self._splitter.moment.site),
+            later_attributes=tuple(dict.fromkeys(self._later_attributes())),
         )
+
+    def _later_attributes(self) -> Iterator[str]:
+        """Agents do not see the cells below the score, and another model may lack what these read."""
+        first = self._first
+        names = {name for statement in first.statements[first.model : first.end] for name in bound_by(statement.node)}
+        for statement in first.request.file.statements()[first.end :]:
+            for node in ast.walk(statement.node):
+                match node:
+                    case ast.Attribute(value=ast.Name(id=name)) if name in names:
+                        yield f"{name}.{node.attr}"
+                    case ast.Attribute(attr=attribute) if attribute.endswith("_") and not attribute.startswith("_"):
+                        yield attribute  # fitted, as in pipeline[-1].coef_
 
     def _estimate_seconds(self) -> float:
         """The folds have not run yet, so the one fit on all training rows stands for each, by its share of them."""
