@@ -63,12 +63,14 @@ class Pages:
         self.requests: list[str] = []
         self.errors: list[str] = []
 
-    def open(self, url: str, **options: Any) -> Any:
+    def open(self, url: str, *, script: str = "", **options: Any) -> Any:
         context = self._browser.new_context(**{"viewport": {"width": 1280, "height": 900}, **options})
         self._contexts.append(context)
         page = context.new_page()
         page.on("request", lambda request: self.requests.append(request.url))
         page.on("pageerror", lambda error: self.errors.append(str(error)))
+        if script:
+            page.add_init_script(script)
         page.goto(url)
         return page
 

@@ -6,8 +6,8 @@ import { ICommandPalette } from "@jupyterlab/apputils";
 import { INotebookTracker, NotebookActions, type NotebookPanel } from "@jupyterlab/notebook";
 import { CommandToolbarButton } from "@jupyterlab/ui-components";
 import { answerCells } from "./open_notebook.ts";
-import { showPictures } from "./pictures.js";
 import { PulledCells } from "./pulled_cells.ts";
+import { restoreViews } from "./saved_views.ts";
 
 const IMPROVE = "hexdag-lab:improve";
 const CELL = "import hexdag_lab as hx\n\nhx.improve()";
@@ -35,6 +35,7 @@ export const improvePlugin: JupyterFrontEndPlugin<void> = {
       if (!panel.toolbar.insertAfter("cellType", "improve", button)) panel.toolbar.addItem("improve", button);
       panel.context.model.metadataChanged.connect(() => app.commands.notifyCommandChanged(IMPROVE));
       answerCells(panel);
+      void restoreViews(panel);
       if (files.has(panel.context)) return;
       const file = new PulledCells(panel.context, app.serviceManager.contents);
       files.set(panel.context, file);
@@ -46,7 +47,6 @@ export const improvePlugin: JupyterFrontEndPlugin<void> = {
       // The search reads the saved notebook.
       if (isEdited && CALL.test(cell.model.sharedModel.getSource())) context.save().catch(() => undefined);
     });
-    showPictures(notebooks);
   },
 };
 

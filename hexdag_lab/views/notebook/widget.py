@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from typing import Any
+from uuid import uuid4
 
 import anywidget
 import traitlets
@@ -33,7 +34,7 @@ class BenchWidget(anywidget.AnyWidget):
     cell = traitlets.Bool(True).tag(sync=True)
     kind = traitlets.Unicode().tag(sync=True)  # its view in static/widgets/views.js
     hides = traitlets.Unicode().tag(sync=True)  # the CSS class of a picture that stands for it in a saved notebook
-    comm_id = traitlets.Unicode().tag(sync=True)  # for static/widgets/reopened.js
+    comm_id = traitlets.Unicode().tag(sync=True)  # for static/widgets/kernel.js
 
     def __init__(
         self,
@@ -42,8 +43,8 @@ class BenchWidget(anywidget.AnyWidget):
         heard: Callable[[Bench, ToServer], None] = lambda bench, message: bench.receive(message),
         **traits: Any,
     ) -> None:
-        super().__init__(**traits)
-        self.comm_id = self.model_id
+        comm_id = uuid4().hex  # it is part of the first state, since a slow page misses later ones
+        super().__init__(model_id=comm_id, comm_id=comm_id, **traits)
         self.bench = open_bench(self._put)
         self.on_msg(lambda _, message, __: heard(self.bench, message))
         heard_beside_cells(self)

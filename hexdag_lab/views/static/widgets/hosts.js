@@ -1,7 +1,7 @@
 // Gives the workbench its element and its connection, in a notebook's widget or in a Panel component.
 
 import { render as renderWorkbench } from "../workbench/workbench.js";
-import { connected, rememberKernel } from "./reopened.js";
+import { connected, rememberKernel } from "./kernel.js";
 import { VIEWS } from "./views.js";
 import STYLE from "./widgets.css";
 

@@ -1,16 +1,18 @@
-// Keeps a widget alive when its notebook's tab is closed and opened again. JupyterLab then gives it the model of the
-// closed tab, whose connection to the kernel is gone, so the widget opens one of its own.
+// Connects a widget to its kernel directly, because its model can lose that connection for good, in two ways:
+// - anywidget drops every message to a widget whose script took more than two seconds to start, as on a busy machine.
+// - When a notebook's tab is closed and opened again, JupyterLab gives the widget the model of the closed tab.
 
 /**
  * @typedef {import("./hosts.js").Model} Model
  * @typedef {import("./hosts.js").Listener} Listener
  * @typedef {{ comm_id?: string, data?: { method?: string, content?: unknown } }} CommContent
+ * @typedef {(kernel: Kernel, event: { direction: string, msg: { content: CommContent } }) => void} Slot
  * @typedef {object} Kernel The part of JupyterLab's `IKernelConnection` that is used here.
  * @property {boolean} isDisposed
  * @property {string} clientId
  * @property {(options: { handleComms: boolean }) => Kernel} clone
  * @property {(message: object) => void} sendShellMessage
- * @property {{ connect: (slot: (kernel: Kernel, message: { content: CommContent }) => void) => void }} iopubMessage
+ * @property {{ connect: (slot: Slot) => void, disconnect: (slot: Slot) => void }} anyMessage
  * @property {() => void} dispose
  * @typedef {Model & { widget_manager?: { kernel?: Kernel | null } }} WidgetModel
  */
@@ -23,7 +25,7 @@ const kernels = new WeakMap();
  * @param {WidgetModel} model
  */
 export function rememberKernel({ widget_manager: manager }) {
-  if (manager?.kernel) kernels.set(manager, manager.kernel);
+  if (manager?.kernel?.anyMessage) kernels.set(manager, manager.kernel);
 }
 
 /**
@@ -32,27 +34,35 @@ export function rememberKernel({ widget_manager: manager }) {
  * @returns {[Model, () => void]}
  */
 export function connected(model) {
-  const kernel = model.widget_manager && kernels.get(model.widget_manager);
-  if (!kernel) return [model, () => {}];
-  if (!kernel.isDisposed) {
-    return [{ ...model, send: (message) => (kernel.isDisposed ? undefined : model.send(message)) }, () => {}];
-  }
-  const own = kernel.clone({ handleComms: false }); // else it would close the comms of widgets that it does not know
+  const original = model.widget_manager && kernels.get(model.widget_manager);
+  if (!original) return [model, () => {}];
+  // With `handleComms`, a clone would close the comms of widgets that it does not know.
+  const kernel = original.isDisposed ? original.clone({ handleComms: false }) : original;
   const comm = model.get("comm_id");
   /** @type {Set<Listener>} */
   const listeners = new Set();
-  own.iopubMessage.connect((_, { content }) => {
-    if (content.comm_id !== comm || content.data?.method !== "custom") return;
+  /** @type {Slot} */
+  const receive = (_, { direction, msg: { content } }) => {
+    if (direction !== "recv" || content.comm_id !== comm || content.data?.method !== "custom") return;
     for (const listener of listeners) listener(content.data.content);
-  });
-  /** @type {Model} */
-  const reconnected = {
-    get: (name) => model.get(name),
-    send: (message) => own.sendShellMessage(commMessage(own, comm, message)),
-    on: (event, listener) => event === "msg:custom" && listeners.add(listener),
-    off: (_, listener) => listeners.delete(listener),
   };
-  return [reconnected, () => own.dispose()];
+  kernel.anyMessage.connect(receive); // `iopubMessage` lacks those that anywidget has refused
+  /** @type {Model} */
+  const direct = {
+    get: (name) => model.get(name),
+    send(message) {
+      if (kernel.isDisposed) return;
+      if (kernel === original) model.send(message);
+      else kernel.sendShellMessage(commMessage(kernel, comm, message));
+    },
+    on: (event, listener) => (event === "msg:custom" ? listeners.add(listener) : model.on(event, listener)),
+    off: (event, listener) => (event === "msg:custom" ? listeners.delete(listener) : model.off(event, listener)),
+  };
+  const disconnect = () => {
+    kernel.anyMessage.disconnect(receive);
+    if (kernel !== original) kernel.dispose();
+  };
+  return [direct, disconnect];
 }
 
 /**
