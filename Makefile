@@ -133,7 +133,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.team
 
 screenshots: install ## the pictures in README, from a run of the demo
-	$(BIN)/python docs/make_screenshots.py
+	$(BIN)/python -m docs.make_screenshots
 
 lock: ## remake requirements.lock from pyproject.toml (newer releases: make lock ARGS=--upgrade)
 	@sh .ci/lock $(ARGS)

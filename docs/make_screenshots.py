@@ -1,25 +1,27 @@
-"""Take the pictures in README and the manual: `python docs/make_screenshots.py`. Needs chromium.
+"""Take the pictures in README and the manual: `make screenshots`. Needs chromium.
 
-*Review* and *Studies* show the study of `hexdag-lab demo`. *Run* and *Compare* show a graph that an agent changes.
+`python -m docs.make_screenshots waves` takes only those of one scene.
 """
 
 from __future__ import annotations
 
 import re
 import runpy
-import shutil
-import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
-from contextlib import chdir
+from contextlib import chdir, closing
 from pathlib import Path
 from typing import Any
 
+from playwright.sync_api import Browser, Page, sync_playwright
+
 import hexdag_lab as hx
+from hexdag_lab.demo.project import new_notebook
+from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
 
 IMAGES = Path(__file__).parent / "images"
-SIZE = {"width": 1280, "height": 800}
+THE_IDEA = Path(__file__).parents[1] / "notebooks" / "the_idea.py"
+PATIENCE = 300_000  # milliseconds
 PIPELINE = """\
 from sklearn import datasets, metrics, model_selection, svm
 
@@ -56,36 +58,32 @@ dag = hx.Dag.of(digits, split, model, report, confusion)
 
 
 def main() -> None:
-    IMAGES.mkdir(exist_ok=True)
-    draw_difference()
-    with tempfile.TemporaryDirectory() as home:
-        visit(["demo", "--serve", "--owner", "dana", "--run-id", "digits"], home, shoot_study)
-    with tempfile.TemporaryDirectory() as home, chdir(home), hx.Lab(pool="inline", owner="dana") as lab:
-        propose_a_change(lab)
-        visit(["serve", "--port", "0"], home, shoot_run)
-
-
-def visit(command: list[str], home: str, look: Callable[[Any, str], None]) -> None:
-    """Start a command that serves a dashboard, and call `look` with a page and the dashboard's address."""
-    from playwright.sync_api import sync_playwright
-
-    chromium = shutil.which("chromium")
-    if chromium is None:
+    if CHROMIUM is None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
-    with sync_playwright() as playwright:
-        server = subprocess.Popen(
-            [sys.executable, "-m", "hexdag_lab", *command],
-            cwd=home, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL, text=True,
-        )  # fmt: skip
-        assert server.stdout is not None
-        address = next(found.group() for line in server.stdout if (found := re.search(r"http://\S+token=\S+", line)))
-        browser = playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox", "--disable-gpu"])
-        try:
-            look(browser.new_page(viewport=SIZE), address)
-        finally:
-            browser.close()
-            server.terminate()
-            server.wait(20)
+    scenes = {"cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
+    if unknown := set(sys.argv[1:]) - scenes.keys():
+        sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
+    draw_difference()
+    for name in sys.argv[1:] or scenes:
+        with tempfile.TemporaryDirectory() as home, chdir(home), sync_playwright() as playwright:
+            scenes[name](playwright.chromium.launch(executable_path=CHROMIUM, args=QUIET))
+
+
+def open_page(browser: Browser, address: str, *, width: int = 1280, height: int = 800) -> Page:
+    page = browser.new_page(viewport={"width": width, "height": height})
+    page.set_default_timeout(PATIENCE)
+    page.goto(address)
+    return page
+
+
+def press(page: Page, name: str) -> None:
+    page.get_by_role("button", name=name, exact=True).click()
+
+
+def shoot(page: Page, name: str) -> None:
+    page.mouse.move(0, 0)
+    page.wait_for_timeout(1500)  # for transitions
+    page.screenshot(path=IMAGES / f"{name}.png")
 
 
 def draw_difference() -> None:
@@ -103,47 +101,80 @@ def draw_difference() -> None:
     (IMAGES / "diff.svg").write_text(hx.diff(dag, new)._repr_mimebundle_()["image/svg+xml"] + "\n", "utf-8")
 
 
-def propose_a_change(lab: hx.Lab) -> None:
-    """Leave a run in which an agent's proposal has two votes, and waits for its owner."""
-    lab.add_agent(hx.Agent("scout", role="executor"))
-    lab.add_agent(hx.Agent("analyst", trust=0.8, vote=lambda _: hx.Ballot("approve", "C is far below its default")))
-    lab.add_agent(hx.Agent("treasurer", trust=0.3, vote=lambda _: hx.Ballot("reject", "it fits the model again")))
-    Path("pipeline.py").write_text(PIPELINE, "utf-8")
-    run = lab.start(runpy.run_path("pipeline.py")["dag"], run_id="digits", policy=hx.Majority())
-    run.wait()
-    proposal = run.set_params("model", {"C": 10}, by="scout", reason="the model underfits")
-    run.feed.wait(lambda state: len(state.proposals[proposal.id].ballots) == 2, 60)
+def shoot_one_cell(browser: Browser) -> None:
+    """Dana improves the demo's notebook in JupyterLab, and asks Marie for a review."""
+    notebook = new_notebook().resolve()
+    with starting(Path.cwd()) as start:
+        server = JupyterLab(start, Path.cwd(), notebook.parent, LOGNAME="dana")
+        page = open_page(browser, f"{server.address}/lab/tree/{notebook.name}?token=tok", height=1000)
+        page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for()
+        page.keyboard.press("Control+b")  # hides the file browser
+        page.get_by_role("menuitem", name="Run", exact=True).click()
+        page.locator(".lm-Menu").get_by_text("Run All Cells", exact=True).click()
+        page.locator(".jp-OutputArea-executeResult").wait_for()
+        page.get_by_role("button", name="Improve this notebook").click()
+        page.locator(".tried").get_by_text("e8", exact=True).wait_for()
+        press(page, "Review the best now")
+        press(page, "Request a review")
+        page.keyboard.type("marie\n")
+        shoot_colleague(open_page(browser, page.locator(".address").inner_text()))
+        press(page, "Request a review")  # closes its form
+        fit_window_to_cell(page)
+        shoot(page, "one-cell")
+        server.end_kernels()
 
 
-def shoot_run(page: Any, address: str) -> None:
-    page.set_viewport_size({**SIZE, "height": 880})
-    page.goto(f"{address}&page=Run")
-    approve = page.get_by_role("button", name="Approve")
-    approve.wait_for()
+def fit_window_to_cell(page: Page) -> None:
+    hidden = page.locator(".reading").evaluate("part => part.scrollHeight - part.clientHeight")
+    cell = page.locator(".jp-Cell", has=page.locator(".study-cell"))
+    height = cell.evaluate("cell => cell.offsetHeight") + hidden
+    page.set_viewport_size({"width": 1280, "height": height + 125})  # with JupyterLab's own bars
     page.wait_for_timeout(1000)
-    page.screenshot(path=IMAGES / "proposal.png")
-    approve.click()
-    page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=120_000)
-    page.set_viewport_size(SIZE)
-    turn(page, "Compare")
-    page.screenshot(path=IMAGES / "compare.png")
+    cell.evaluate("cell => cell.scrollIntoView()")
 
 
-def shoot_study(page: Any, address: str) -> None:
-    page.goto(address)
+def shoot_colleague(page: Page) -> None:
     page.locator(".review .diff-row").first.wait_for()
-    page.wait_for_timeout(1000)
-    page.screenshot(path=IMAGES / "review.png")
-    page.get_by_role("button", name="All experiments").click()
+    shoot(page, "review")
+    page.get_by_label("Reason").fill("We know these columns when we predict.")
+    press(page, "Approve")
+    page.get_by_text("You have approved it.").wait_for()
+    press(page, "All experiments")
+    page.set_viewport_size({"width": 1280, "height": 960})
     page.locator(".experiment .diff-row").first.wait_for()
-    page.wait_for_timeout(500)
-    page.screenshot(path=IMAGES / "study.png")
+    shoot(page, "study")
+    page.close()
 
 
-def turn(page: Any, name: str) -> None:
-    """Open a page of the workbench."""
-    page.get_by_role("navigation").get_by_role("button", name=re.compile(f"^{name}(,|$)")).click()
-    page.wait_for_timeout(1500)
+def shoot_waves(browser: Browser) -> None:
+    """The tour of the idea, while the node `research` waits for the vote on the node that it has proposed."""
+    idea = runpy.run_path(str(THE_IDEA))
+    ending = Path("enough").resolve()
+    with hx.Lab(pool="inline", workers=2, owner="dana") as lab, closing(Serving(lab, {"t": "marie"})) as serving:
+        idea["join"](lab)
+        dag = hx.Dag.of(*(idea[name] for name in ("collect", "research", "publish", "index")))
+        inputs = {"topic": "voting", "until": str(ending)}
+        run = lab.start(dag, inputs=inputs, run_id="the-idea", policy=idea["POLICY"], budget=10)
+        try:
+            idea["opened"](run, "researcher", ballots=3)
+            page = open_page(browser, f"{serving.address}?token=t&page=Run", width=1180, height=860)
+            page.get_by_role("button", name="Approve").wait_for()
+            shoot(page, "waves")
+        finally:
+            ending.touch()
+
+
+def shoot_versions(browser: Browser) -> None:
+    """Two versions of a run, which differ in a parameter."""
+    Path("pipeline.py").write_text(PIPELINE, "utf-8")
+    with hx.Lab(pool="inline", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        run = lab.start(runpy.run_path("pipeline.py")["dag"], run_id="digits")
+        run.wait()
+        run.set_params("model", {"C": 10}, reason="the model underfits").wait()
+        run.wait()
+        page = open_page(browser, f"{serving.address}?token=t&page=Compare")
+        page.locator(".diff-row").first.wait_for()
+        shoot(page, "compare")
 
 
 if __name__ == "__main__":
