@@ -36,6 +36,19 @@ ONE_EXPERIMENT = f"""import hexdag_lab as hx
 study = hx.improve(lab=hx.Lab(pool="inline"), agents=[], folds=1)
 study.submit(cells={{4: {NEIGHBOURS!r}}}, reason="<img src=x onerror=alert(1)> round").wait()
 study.propose();"""
+#: What a busy machine can do to a page: anywidget's time for a script to start is over before it has started, and the
+#: widgets arrive during the last pause of ipywidgets' polling for them.
+BUSY_PAGE = """{
+  const later = setTimeout, arrived = Promise.withResolvers();
+  AbortSignal.timeout = (milliseconds) => {
+    const limit = new AbortController();
+    queueMicrotask(() => limit.abort());
+    later(arrived.resolve, milliseconds);
+    return limit.signal;
+  };
+  const isPolling = () => new Error().stack.includes("get_model");
+  window.setTimeout = (step, ...rest) => (isPolling() ? arrived.promise.then(step) : later(step, ...rest));
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -63,10 +76,10 @@ def screenshot(page: Any, name: str) -> None:
 class Notebook:
     """A notebook's file, and its tab."""
 
-    def __init__(self, server: JupyterLab, pages: Pages, path: Path) -> None:
+    def __init__(self, server: JupyterLab, pages: Pages, path: Path, *, script: str = "") -> None:
         self.path = path
         address = f"{server.address}/lab/tree/{path.parent.name}/{path.name}?reset&token=tok"
-        self.page = pages.open(address, permissions=["clipboard-read", "clipboard-write"])
+        self.page = pages.open(address, script=script, permissions=["clipboard-read", "clipboard-write"])
         self.page.set_default_timeout(PATIENCE)
         self.page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for()
         self.view = self.page.locator(".study-cell")
@@ -124,6 +137,7 @@ def get_a_review(book: Notebook, pages: Pages) -> None:
     approve = phone.get_by_role("button", name="Approve", exact=True)
     expect(approve).to_be_in_viewport(ratio=1, timeout=PATIENCE)
     expect(phone.locator(".evidence .pill")).to_be_in_viewport(ratio=1)
+    expect(phone.get_by_text("you review it as marie")).to_be_in_viewport(ratio=1)
     phone.get_by_label("Reason").fill("a circle needs a curve")
     approve.tap()
     phone.get_by_text("You have approved it. Waits for").wait_for()
@@ -134,13 +148,13 @@ def get_a_review(book: Notebook, pages: Pages) -> None:
     screenshot(book.page, "2 reviewed")
 
 
-@pytest.mark.alone  # on a busy machine, a page that loads again does not always get its widgets back
+@pytest.mark.alone  # on a busy machine, anywidget reports its own timeout as an error of the page
 def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(opened: Any, pages: Pages) -> None:
     book = opened(CELLS)
     page, view = book.page, book.view
     page.get_by_role("button", name="Improve this notebook").click()
     view.get_by_text(re.compile(r"Accuracy 0\.\d+ on 160 test rows")).wait_for()
-    expect(view.locator(".plan summary")).to_contain_text("cells [2] to [5] may change import pandas")
+    expect(view.locator(".plan summary")).to_contain_text("cells [2] to [5] may change, starting at import pandas")
     view.get_by_text("Searching for up to 3 min").wait_for()
     view.locator(".tried .is-best", has_text="best").wait_for()
     view.locator(".tried tbody tr").nth(4).wait_for()
@@ -222,7 +236,6 @@ def test_her_edit_during_the_review_stays_and_a_reason_is_text(opened: Any) -> N
     screenshot(book.page, "6 edited")
 
 
-@pytest.mark.alone  # the second tab has to get the widgets back, too
 def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cells(
     opened: Any, server: JupyterLab, pages: Pages
 ) -> None:
@@ -240,7 +253,7 @@ def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cel
     book.save_until(lambda: "Verdict" in str(book.saved()[-1]["outputs"]))
     assert "circle/s1" in str(book.saved()[-1]["outputs"])
 
-    second = Notebook(server, pages, book.path)
+    second = Notebook(server, pages, book.path, script=BUSY_PAGE)
     second.button("Approve and update my cells").wait_for()
     book.button("Approve and update my cells").click()
     until(lambda: book.saved_text(3) != MODEL, 60)
@@ -251,6 +264,62 @@ def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cel
     second.append(1, "  # mine")
     second.save_until(lambda: book.saved_text(1).endswith("# mine"))
     assert book.saved_text(3) == approved
+
+
+def test_she_sees_flags_and_notes_and_prefers_the_simpler_experiment(opened: Any) -> None:
+    longer = f"{NEIGHBOURS}\nunused = 1\nspare = 2"
+    call = f"""import hexdag_lab as hx
+team = [hx.Agent(name, "executor") for name in ("ann", "bob")]
+study = hx.improve(lab=hx.Lab(pool="inline"), agents=team, folds=1, experiments=4)
+study.submit(cells={{4: {longer!r}}}, by="bob").wait().flag("too long", by="ann")
+study.submit(cells={{4: {NEIGHBOURS!r}}}, by="ann").wait()
+study.submit(cells={{4: {MODEL.replace("()", "(C=2)")!r}}}, by="ann").wait().flag("a line again")
+study.note("it is round", by="ann");"""
+    book = opened([CELLS[0], LOAD.replace(", random_state=0", ""), *CELLS[2:], call])
+    book.menu("Run", "Run All Cells")
+    book.view.get_by_text("ann notes it is round").wait_for()
+    for text in ("flagged by ann: too long", "or 4 experiments", "The split has no random_state"):
+        expect(book.view).to_contain_text(text)
+    screenshot(book.page, "11 team")
+    book.button("All experiments in detail").click()
+    book.view.get_by_role("row", name=re.compile("e3 Set aside")).scroll_into_view_if_needed()
+    screenshot(book.page, "11 team details")
+    book.view.get_by_label("Who joins").select_option("tuner")
+    book.button("Review the best now").click()
+    book.button("Reject this, and review the simpler experiment e2").click()
+    book.view.get_by_text("ann proposed this").wait_for()
+    screenshot(book.page, "11 simpler")
+    book.button("Approve and update my cells").click()
+    until(lambda: book.saved_text(3) == NEIGHBOURS, 60)
+
+
+def test_a_module_is_updated_and_undone_with_her_cells_unless_she_has_edited_it(opened: Any, tmp_path: Path) -> None:
+    old = "def features(df):\n    return df[['a', 'c']]\n"
+    new = old.replace("'c'", "'b'")
+    module = tmp_path / "columns.py"
+    module.write_text(old)
+    load = "from columns import features\n" + LOAD.replace('df[["a", "b"]]', "features(df)")
+    call = ONE_EXPERIMENT.replace("reason=", f"files={{'columns.py': {new!r}}}, reason=")
+    book = opened([CELLS[0], load, *CELLS[2:], call])
+    book.menu("Run", "Run All Cells")
+    book.button("Approve and update my cells").click()
+    book.view.get_by_text("and columns.py. Restart the kernel").wait_for()
+    until(lambda: book.saved_text(3) == NEIGHBOURS, 60)
+    assert module.read_text() == new
+    screenshot(book.page, "10 module")
+
+    module.write_text(f"{new}# mine\n")
+    book.button("Undo").click()
+    book.view.get_by_text("Nothing was written").wait_for()
+    screenshot(book.page, "10 module edited")
+    expect(book.editor(3)).to_contain_text("KNeighborsClassifier()")
+    assert module.read_text() == f"{new}# mine\n"
+
+    module.write_text(new)
+    book.button("Undo").click()
+    book.button("Update my cells and columns.py").wait_for()
+    until(lambda: book.saved_text(3) == MODEL, 60)
+    assert module.read_text() == old
 
 
 def test_without_our_extension_she_gets_the_text_to_copy(start: Start, pages: Pages, tmp_path: Path) -> None:

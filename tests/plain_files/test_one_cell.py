@@ -14,6 +14,7 @@ from hexdag_lab.lab.pull.stale_prose import stale_prose
 from hexdag_lab.plain_files import cell_names, running_cell
 from hexdag_lab.plain_files.improve import file_request
 from hexdag_lab.plain_files.running_cell import RunningCell, find_notebook, wait_until_saved
+from hexdag_lab.views.session.user_session import Identity, UserSession, outcome_of
 from tests.plain_files.samples import notebook_text
 from tests.runtime.kit import until
 from tests.worker.sandbox.confined import MARKS
@@ -171,3 +172,12 @@ def test_again_that_is_left_in_a_cell_does_not_end_a_search_on_the_same_code(his
         study = hx.improve(lab=lab, agents=[], folds=1, again=True)
         assert hx.improve(lab=lab, agents=[], folds=1, again=True) == study
         assert study.open
+
+
+@slow
+def test_the_board_invites_the_tuner_before_it_is_a_member(tmp_path) -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        study = hx.improve(write(tmp_path / "moons.ipynb", CELLS), lab=lab, agents=[], folds=1, experiments=1)
+        message = {"t": "do", "n": 1, "act": "invite_agent", "study": study.id, "agent": "tuner"}
+        assert outcome_of(UserSession(lab, Identity("dana", "notebook")), None, message) == ""
+        assert until(lambda: study.experiments, 60)[0].by == "tuner"

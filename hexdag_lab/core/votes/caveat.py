@@ -8,7 +8,7 @@ from typing import Literal
 from ..base.codec import record
 
 CaveatKind = Literal["note", "pause", "doubt", "exposure", "leak"]
-CaveatTopic = Literal["duplicates", "short_holdout"]
+CaveatTopic = Literal["duplicates", "short_holdout", "random_split"]
 
 
 @record

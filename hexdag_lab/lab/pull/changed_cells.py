@@ -16,7 +16,7 @@ from ...core.base.limits import check_file
 from ...core.dag.cells import CELLS, cells_in, files_in, is_notebook, is_run, place
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
-from ...core.machine.state import RunState
+from ...core.machine.state import Version
 from ..source_check import module_path
 from .documents import Document, document_of
 from .notebook_json import source_of, without_outputs
@@ -61,18 +61,18 @@ def read_document(path: Path) -> Document:
     return document
 
 
-def cell_edits(state: RunState, file: Path) -> list[FileEdit]:
-    """Return the edit that gives a file the run's cells, if it needs one. Raises `Refused` for an edited cell."""
+def cell_edits(steps: Sequence[Version], file: Path) -> list[FileEdit]:
+    """Return the edit that gives a file the last version's cells, if any. Raises `Refused` for an edited cell."""
     document = read_document(file)
-    versions = [cells_in(version.dag.nodes.get(CELLS)) for version in state.versions]
+    versions = [cells_in(version.dag.nodes.get(CELLS)) for version in steps]
     history = {number: [cells.get(number, text) for cells in versions] for number, text in versions[-1].items()}
     data, diff = merged_cells(document, history)
     return [FileEdit(document, data, diff)] if diff else []
 
 
-def module_edits(state: RunState, file: Path) -> list[FileEdit]:
-    """Return the edits that give a file's modules the run's text. Raises `Refused` for an edited module."""
-    versions = [files_in(version.dag.nodes.get(CELLS)) for version in state.versions]
+def module_edits(steps: Sequence[Version], file: Path) -> list[FileEdit]:
+    """Return the edits that give a file's modules the last version's text. Raises `Refused` for an edited one."""
+    versions = [files_in(version.dag.nodes.get(CELLS)) for version in steps]
     edits = []
     for name, original in versions[0].items():  # no later version can add a path to write to
         texts = [files.get(name, original) for files in versions]

@@ -114,8 +114,8 @@ def _pull_cells(connection: Connection, state: RunState, target: Path, *, check:
     """Pull the run of an ordinary notebook or script."""
     if target.is_dir():
         target /= state.dag.nodes[CELLS].params["file"]
-    of_cells = cell_edits(state, target)
-    edits = of_cells + module_edits(state, target)
+    of_cells = cell_edits(state.versions, target)
+    edits = of_cells + module_edits(state.versions, target)
     if not edits:
         return Pulled("", "", (), (), ())
     outdated = changed_sources(state, connection.site, target)
@@ -131,9 +131,25 @@ def _pull_cells(connection: Connection, state: RunState, target: Path, *, check:
     return Pulled(diff, commit_message(state, range(2, state.version + 1)), (), tuple(notes), ())
 
 
-def pull_modules(state: RunState, notebook: Path) -> None:
-    """Write only the modules of a notebook's run, all or none. The editor that has it open writes its cells."""
-    _write(module_edits(state, notebook))
+def write_version(state: RunState, number: int, file: Path, *, only_modules: bool) -> None:
+    """Give a studied file and its modules the text of a version, all or none. Raises `Refused` if one was edited.
+
+    `only_modules` is for an open notebook, whose editor writes its cells."""
+    _write(_edits_for(state, number, file, only_modules=only_modules))
+
+
+def has_version(state: RunState, number: int, file: Path, *, only_modules: bool) -> bool:
+    """Return whether `write_version` has nothing left to write."""
+    try:
+        return not _edits_for(state, number, file, only_modules=only_modules)
+    except (Refused, OSError):
+        return False
+
+
+def _edits_for(state: RunState, number: int, file: Path, *, only_modules: bool) -> list[FileEdit]:
+    steps = [*state.versions, state.versions[number - 1]]
+    modules = module_edits(steps, file)
+    return modules if only_modules else cell_edits(steps, file) + modules
 
 
 def _write(edits: Sequence[FileEdit]) -> None:

@@ -94,5 +94,5 @@ def seed_caveats(*divisions: Division) -> list[Caveat]:
         is_random = division.options.get("shuffle", division.kind == "call" or "Shuffle" in division.name)
         if is_random and "random_state" not in division.options and "numpy" not in division.moment.generators.seeded:
             text = "the split has no random_state, so your own runs will have other test rows and other scores"
-            return [Caveat("note", text)]
+            return [Caveat("note", text, topic="random_split")]
     return []

@@ -134,6 +134,7 @@ def _row(study: StudyState, record: ExperimentRecord, margin: float | None) -> E
         "error": "" if record.failure is None else wording.clean(str(record.failure), LONGEST_CELL),
         "same_as": record.same_as,
         "discarded": wording.clean(why_excluded(study, record), LONGEST_CELL),
+        "is_set_aside": record.id in study.excluded and not record.discarded,
         "lines": record.lines,
     }
     if record.workers:

@@ -66,11 +66,11 @@ class ExperimentRequest(TypedDict):
 
 
 class CellRequest(TypedDict):
-    """A button of the cell of `hx.improve()`: stop a study that is being opened, open the next, or write the file."""
+    """A button of the cell of `hx.improve()`: stop a study that is being opened, open the next, or write files."""
 
     t: Literal["cell"]
     n: int  # the answer is a `DoneMessage` with this number
-    ask: Literal["stop", "search_again", "pull", "pull_modules"]
+    ask: Literal["stop", "search_again", "pull", "undo"]
 
 
 class ByeMessage(TypedDict):

@@ -34,6 +34,7 @@ def review_data(
         "next": next(later, "") if proposal.terminal else "",
         "markdown": (markdown.head, markdown.tail),
         "may_request_review": viewer == state.owner and not proposal.terminal,
+        "colleague": "" if viewer == state.owner else wording.clean(viewer, 40),
     }
 
 
@@ -49,6 +50,7 @@ def no_review(why: str) -> ReviewData:
         "next": "",
         "markdown": ("", ""),
         "may_request_review": False,
+        "colleague": "",
     }
 
 

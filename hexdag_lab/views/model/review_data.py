@@ -253,7 +253,8 @@ class RemarkData(TypedDict):
 class ReviewData(TypedDict):
     """The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
 
-    `markdown` is the text of a pull request, before and after the lines of the diff."""
+    `markdown` is the text of a pull request, before and after the lines of the diff.
+    `colleague` is the viewer's name, unless the run is hers."""
 
     card: CardData | None
     error: str
@@ -264,3 +265,4 @@ class ReviewData(TypedDict):
     next: str
     markdown: tuple[str, str]
     may_request_review: bool
+    colleague: str

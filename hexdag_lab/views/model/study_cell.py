@@ -7,14 +7,15 @@ from pathlib import Path
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS
 from ...core.dag.regions import changed_regions
+from ...core.machine.explain.checklist import split_warnings
 from ...core.machine.state import RunState
 from ...core.machine.studies.finding import warnings_of
 from ...core.machine.studies.requests import proposals_of
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState
 from ...lab import Study
+from ...lab.pull.pull import has_version
 from ...lab.pull.stale_prose import stale_prose
-from ...lab.source_check import has_module_text
 from ...plain_files.search import Search
 from .study_data import CellEdit, PlanData, StudyCellData
 
@@ -37,14 +38,16 @@ def study_cell(search: Search) -> StudyCellData:
         "file": search.path.name if search.path else "",
         "is_here": search.is_here,
         "plan": None if plan is None else plan_data(plan),
-        "warnings": list(search.notes),
+        "warnings": [*search.notes, *split_warnings(plan)],
         "is_over": False,
         "may_search": search.can_start,
+        "is_earlier": search.is_earlier,
         "proposal": "",
+        "simpler": "",
         "is_applied": False,
         "edits": [],
         "modules": [],
-        "are_modules_written": False,
+        "are_files_written": False,
         "prose": [],
     }
     if study is None:
@@ -53,9 +56,11 @@ def study_cell(search: Search) -> StudyCellData:
     data["is_over"] = study.feed.state.resting
     proposal = latest_proposal(study)
     if proposal is None:
-        data["warnings"] = [*search.notes, *map(safe_line, warnings_of(study.state) if study.state else ())]
+        data["warnings"] = [*data["warnings"], *map(safe_line, warnings_of(study.state) if study.state else ())]
         return data
     data["proposal"] = proposal.id
+    if proposal.evidence and proposal.evidence.simpler and not proposal.terminal:
+        data["simpler"] = proposal.evidence.simpler.experiment
     data["may_search"] &= proposal.terminal
     data["is_applied"] = proposal.state is ProposalState.APPLIED
     if plan is not None and data["is_applied"]:  # code that is not approved cannot be taken
@@ -93,5 +98,5 @@ def _add_edits(data: StudyCellData, run: RunState, proposal: Proposal, plan: Fil
             modules.append({"name": key, "old": old, "new": new})
     data["edits"] = cells
     data["modules"] = modules
-    data["are_modules_written"] = all(has_module_text(file, edit["name"], edit["new"]) for edit in modules)
+    data["are_files_written"] = has_version(run, run.version, file, only_modules=data["is_here"])
     data["prose"] = stale_prose(file, [old for old, _ in changed.values()], [new for _, new in changed.values()])

@@ -120,7 +120,8 @@ class ExperimentFigures(TypedDict):
 class ExperimentRow(TypedDict):
     """An experiment in the ledger, with shortened texts. The baseline has the number 0.
 
-    It has `figures` once it has ended. "stopped": it was cut short. `ended_after` is in seconds since the opening."""
+    It has `figures` once it has ended. "stopped": it was cut short. `ended_after` is in seconds since the opening.
+    `discarded` says why it cannot be the best. `is_set_aside`: nobody has discarded this one; it is flagged, say."""
 
     id: str
     number: int
@@ -134,6 +135,7 @@ class ExperimentRow(TypedDict):
     error: str
     same_as: str
     discarded: str
+    is_set_aside: bool
     lines: int | None
     figures: NotRequired[ExperimentFigures]
     workers: NotRequired[str]
@@ -198,6 +200,8 @@ class StudyCellData(TypedDict):
     """A study in a notebook's cell. While it is being opened, it has a `step` and no id.
 
     `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
+    `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
+    `are_files_written`: the modules have the change, and so has the file unless it is this notebook.
     `prose` points out text that still names what the `edits` replace."""
 
     study: str
@@ -208,10 +212,12 @@ class StudyCellData(TypedDict):
     warnings: Sequence[str]
     is_over: bool
     may_search: bool
+    is_earlier: bool
     proposal: str
+    simpler: str
     is_applied: bool
     edits: Sequence[CellEdit]
     modules: Sequence[CellEdit]
-    are_modules_written: bool
+    are_files_written: bool
     prose: Sequence[str]
     picture: NotRequired[SavedPicture]

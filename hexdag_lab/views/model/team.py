@@ -14,6 +14,8 @@ from ...core.votes.study import StudyNote
 from .review_data import NoteData
 from .study_data import FlagData, LaneData, TeamData
 
+BUILT_IN_AGENTS = frozenset({"tuner", "features"})  #: the owner can invite them before they are members
+
 
 def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
     """Return a lane for each agent of a study, and for everybody else who has spoken in it."""
@@ -32,6 +34,8 @@ def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
     ]
     present = {*study.terms.agents, state.owner, EXECUTOR} - study.left
     able = {name for name, seat in state.seats.items() if seat.role is not Role.OBSERVER}
+    if study.terms.plan is not None and viewer == state.owner:
+        able |= BUILT_IN_AGENTS - state.seats.keys()
     return {
         "lanes": lanes,
         "earlier_notes": notes_data(study.terms.earlier_notes, state.run),

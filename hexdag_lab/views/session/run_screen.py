@@ -10,6 +10,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.persistent.overlay import Overlay
+from ...core.machine.explain.checklist import verdict_line
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import story
 from ...core.machine.state import RunState
@@ -239,6 +240,8 @@ def receipt_of(run: Run, card: dict[str, Any]) -> str:
     if key in _RECEIPTS:
         return _RECEIPTS[key]
     proposal = run.proposal(card["id"])
+    if card["file"] and proposal.evidence is not None:  # its run has only the validation score
+        return verdict_line(proposal.evidence)
     if (receipt := proposal.receipt) is None:
         return ""
     text = run_panel.receipt(receipt, proposal.evidence)

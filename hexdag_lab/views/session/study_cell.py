@@ -10,10 +10,10 @@ from functools import partial
 
 from ...core.base.errors import HexdagError
 from ...lab import Study
-from ...lab.pull.pull import pull_modules
+from ...lab.pull.pull import write_version
 from ...plain_files.search import Search
 from ..model.messages import CellRequest, ToServer
-from ..model.study_cell import study_cell
+from ..model.study_cell import latest_proposal, study_cell
 from ..model.study_data import SavedPicture, StudyCellData
 from .board import BoardSession
 from .proposal_card import ProposalPart
@@ -167,8 +167,13 @@ class StudyCellSession:
             search.stop()
         elif request["ask"] == "search_again" and study_cell(search)["may_search"]:
             search.start_next()
-        elif request["ask"] == "pull" and search.study is not None:
-            search.study.run.pull(search.path)
-        elif request["ask"] == "pull_modules" and search.study is not None and search.path is not None:
-            pull_modules(search.study.run.view.state, search.path)
-            self._look_soon()
+        elif request["ask"] in ("pull", "undo"):
+            self._write_files(undo=request["ask"] == "undo")
+
+    def _write_files(self, *, undo: bool) -> None:
+        study, path = self._search.study, self._search.path
+        if study is None or path is None or (proposal := latest_proposal(study)) is None:
+            return
+        run = study.run.view.state
+        write_version(run, proposal.base if undo else run.version, path, only_modules=self._search.is_here)
+        self._look_soon()

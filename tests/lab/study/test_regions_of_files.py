@@ -25,7 +25,7 @@ from hexdag_lab.core.votes.file_plan import FilePlan, TableColumn
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.pull.changed_cells import merged_cells
 from hexdag_lab.lab.pull.documents import document_of
-from hexdag_lab.lab.pull.pull import pull_modules
+from hexdag_lab.lab.pull.pull import write_version
 from hexdag_lab.lab.study.experimenters import agents_held_back
 from hexdag_lab.plain_files.improve import (
     file_request,
@@ -159,6 +159,8 @@ def test_blocks_and_a_module_are_changed_reviewed_and_pulled_together(lab, scrip
     assert (script.read_bytes(), module.read_bytes()) == (saved(pulled), saved(BETTER))
     assert (study.run.pull(script), outdated_by(study, request)) == ("", "")
     assert unfinished_study(lab, file_request(script, None, None), []) is None
+    write_version(study.run.view.state, 1, script, only_modules=False)  # Undo
+    assert (script.read_bytes(), module.read_bytes()) == (saved(SCRIPT), saved(MODULE))
     script.write_text(pulled.replace("if math", "rate = 0\nif math"))
     assert "was edited" in outdated_by(study, request)
 
@@ -185,9 +187,12 @@ def test_a_leak_or_a_check_withholds_the_verdict_and_a_module_is_measured_again(
     second.proposal.vote("dana", "approve")
     second.run.wait()
     cell = study_cell(Search.of(second))
-    assert (cell["modules"], cell["are_modules_written"]) == ([{"name": PATH, "old": MODULE, "new": BETTER}], False)
-    pull_modules(second.run.view.state, script)
-    assert study_cell(Search.of(second))["are_modules_written"]
+    assert (cell["modules"], cell["are_files_written"]) == ([{"name": PATH, "old": MODULE, "new": BETTER}], False)
+    before = (script.parent / PATH).read_bytes()
+    write_version(second.run.view.state, 2, script, only_modules=False)
+    assert study_cell(Search.of(second))["are_files_written"]
+    write_version(second.run.view.state, 1, script, only_modules=False)
+    assert (script.parent / PATH).read_bytes() == before
 
 
 def merged(text, history):

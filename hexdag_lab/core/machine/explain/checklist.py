@@ -12,6 +12,7 @@ from ...base.safe_text import safe_line
 from ...votes.advice import Advice
 from ...votes.digits import margin_of, rounded_gain, rounded_pair, rounded_share
 from ...votes.evidence import ONE_FOLD, Evidence
+from ...votes.file_plan import FilePlan
 from ...votes.proposal import Proposal
 from ...votes.study import UNCONFINED, better
 from ..state import RunState
@@ -92,6 +93,12 @@ def cautions_of(evidence: Evidence) -> Iterator[str]:
         yield f"The test rows have scored {evidence.holdout_uses} versions so far, so a gain may be partly luck."
 
 
+def split_warnings(plan: FilePlan | None) -> list[str]:
+    """Return why the owner's own run will not print the test score."""
+    texts = [caveat.text for caveat in plan.caveats if caveat.topic == "random_split"] if plan else []
+    return [f"{text.capitalize()}." for text in texts]
+
+
 def passed_by(evidence: Evidence) -> Iterator[str]:
     """Yield the checks that the change has passed."""
     if evidence.verdict == "better":
@@ -139,7 +146,7 @@ def steps_of(evidence: Evidence) -> list[str]:
         line = f"{step.by}: {step.reason or 'no reason given'}"
         if step.gain is not None:
             way = "gains" if step.gain >= 0 else "loses"
-            line += f" ({way} {rounded_gain(abs(step.gain), step.noise)} in validation)"
+            line += f" ({step.experiment} {way} {rounded_gain(abs(step.gain), step.noise)} in validation)"
         lines.append(safe_line(line))
     return lines
 

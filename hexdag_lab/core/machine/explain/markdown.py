@@ -11,7 +11,7 @@ from ...base.safe_text import safe_line
 from ...votes.evidence import Evidence
 from ...votes.proposal import Proposal
 from ..state import RunState
-from ..studies.opening import evidence_now
+from ..studies.opening import evidence_now, terms_of
 from . import checklist
 from .needed import needed_for
 from .review import objective_note
@@ -74,6 +74,8 @@ def _checks(state: RunState, proposal: Proposal, evidence: Evidence | None, unse
     yield from (f"{checklist.WARNING} {text}" for text in warnings)
     yield from (f"{checklist.FAILED} {check.message}" for check in proposal.checks if not check.ok)
     if evidence is not None:
+        plan = terms_of(state, evidence.study).plan
+        yield from (f"{checklist.WARNING} {text}" for text in checklist.split_warnings(plan))
         yield from map(str, checklist.checks_of(evidence))
     else:
         yield from (f"{checklist.PASSED} {check.message or check.rule}" for check in proposal.checks if check.ok)
@@ -85,7 +87,7 @@ def _votes(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[
     if voters := needed_for(state, proposal, viewer or "").words():
         yield f"Waits for {as_text(voters)}"
     else:
-        yield proposal.state.value.capitalize()
+        yield f"Outcome: {proposal.state.value.capitalize()}"
 
 
 def _list(items: Iterable[str]) -> str:

@@ -31,8 +31,9 @@ const CHOICES: Record<string, [words: string, tone: string]> = {
 };
 
 /** "✓ Applied by dana". */
-export function outcomeOf({ state, decided_by: by }: CardData): string {
-  return (OUTCOMES[state] ?? "Open") + (by && by !== "checks" && state !== "EXPIRED" ? ` by ${by}` : "");
+export function outcomeOf({ state, decided_by: by, file }: CardData): string {
+  const shown = file && state === "APPLIED" ? "APPROVED" : state; // whether the file has the change is another matter
+  return (OUTCOMES[shown] ?? "Open") + (by && by !== "checks" && state !== "EXPIRED" ? ` by ${by}` : "");
 }
 
 export const Waits = ({ card }: Props) =>
@@ -145,11 +146,8 @@ export const Advice = ({ card: { advice = [] } }: Props) =>
         const [words, tone] = CHOICES[choice] ?? [choice, "dim"];
         return (
           <p key={voter}>
-            <b>{voter}</b>{" "}
-            <span class="dim" title="Trust">
-              {trust}
-            </span>{" "}
-            <span class={tone}>{words}</span> <span class="dim">(advice)</span> {reason}
+            <Bot size={15} class="dim" role="img" aria-label="agent" /> <b>{voter}</b> <span class={tone}>{words}</span>{" "}
+            {reason} <span class="dim">(advice, weight {trust})</span>
           </p>
         );
       })}

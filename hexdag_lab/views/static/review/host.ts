@@ -7,6 +7,8 @@ type Overrides = {
   approve?: string;
   /** Stands in the place of the outcome and the command to pull, once the proposal is applied. */
   applied?: ComponentChildren;
+  /** Stands below the advice, and offers another experiment. */
+  alternative?: ComponentChildren;
 };
 
 export const Host = createContext<Overrides>({});

@@ -40,6 +40,7 @@ export function Review({ data, acts, go, pages, graph }: Props) {
 
 function Proposal({ card, data, acts, to, graph }: ProposalProps) {
   const deciding = useDeciding(card, acts);
+  const { alternative } = useContext(Host);
   const end = useRef<HTMLDivElement>(null);
   const hasSeenEnd = useSeen(end, !card.source?.length);
   const isOpen = !isDecided(card) || card.renewable;
@@ -48,10 +49,11 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
   return (
     <main class="hx-part review" data-proposal={card.id} tabIndex={-1}>
       <div class="reading" tabIndex={0} role="region" aria-label={`Proposal ${card.id}`}>
-        <Heading card={card} base={data.base} to={to} />
+        <Heading card={card} data={data} to={to} />
         <div class="panels">
           <Scores card={card} />
           <Advice card={card} />
+          {alternative}
           {card.terms && <Terms of={card.terms} title="What an approval allows" />}
           <Doubts texts={card.standing} />
           <div class="columns">
@@ -79,15 +81,19 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
                 )}
             </div>
             <div class="stack beside">
-              <section class="panel">
-                <h3>Votes</h3>
-                <Votes card={card} />
-                {isOpen && card.evidence && <Facts card={card} />}
-                <Checks card={card} />
-                {card.rivals.length > 0 && (
-                  <p>Competes with {card.rivals.map((id, k) => [k > 0 && ", ", <Link act={review(id)}>{id}</Link>])}</p>
-                )}
-              </section>
+              {hasVotesToShow(card) && (
+                <section class="panel">
+                  <h3>Votes</h3>
+                  <Votes card={card} />
+                  {isOpen && card.evidence && <Facts card={card} />}
+                  <Checks card={card} />
+                  {card.rivals.length > 0 && (
+                    <p>
+                      Competes with {card.rivals.map((id, k) => [k > 0 && ", ", <Link act={review(id)}>{id}</Link>])}
+                    </p>
+                  )}
+                </section>
+              )}
               {data.notes.length > 0 && (
                 <section class="panel">
                   <h3>Notes, in their authors' words</h3>
@@ -119,14 +125,19 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
         {isOpen ? (
           <>
             <p class="outlook dim">
-              {hasSeenEnd ? outlookOf(card) : <Link act={() => readOn(end.current)}>↓ Read the rest of the diff</Link>}
+              {hasSeenEnd ? (
+                outlookOf(card, deciding.said)
+              ) : (
+                <Link act={() => readOn(end.current)}>↓ Read the rest of the diff</Link>
+              )}
             </p>
             <Buttons card={card} deciding={deciding} />
           </>
         ) : (
           <>
             <p class="outlook" role="status">
-              <Outcome card={card} /> {data.next && ["Continued in ", <Link act={review(data.next)}>{data.next}</Link>]}
+              <Outcome card={card} mayPull={!card.file || !data.colleague} />{" "}
+              {data.next && ["Continued in ", <Link act={review(data.next)}>{data.next}</Link>]}
             </p>
             {mayProposeAgain(card) && !data.next && <ProposeAgain card={card} deciding={deciding} />}
             {toDecide && (
@@ -143,8 +154,15 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
   );
 }
 
-function outlookOf(card: CardData): string {
-  if (card.may_vote && card.waits && !card.needs_you) return `${card.waits}. Your vote alone does not decide it.`;
+/** For a file that only waits for its owner, the panel would repeat the heading. */
+function hasVotesToShow({ file, ballots, share, checks, whole, rivals }: CardData): boolean {
+  return Boolean(!file || ballots.length || share || whole || rivals.length || checks.some(({ ok }) => !ok));
+}
+
+/** The `answer` to a vote says already whom the proposal waits for. */
+function outlookOf(card: CardData, answer: string): string {
+  if (!answer && card.may_vote && card.waits && !card.needs_you)
+    return `${card.waits}. Your vote alone does not decide it.`;
   return countdown(card) || "Nothing changes until it is decided.";
 }
 
@@ -153,7 +171,8 @@ function readOn(end: Element | null) {
   reading?.scrollBy({ top: 0.85 * reading.clientHeight });
 }
 
-function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
+function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">) {
+  const authors = new Intl.ListFormat("en").format(new Set(data.steps.map(({ by }) => by)));
   const toDecide = to({ page: "Decide" });
   const study = card.evidence?.study ?? (card.state === "APPLIED" ? card.terms?.study : "");
   return (
@@ -169,13 +188,14 @@ function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
         {toDecide && <Link act={toDecide}>All decisions</Link>}
       </div>
       <p class="dim">
-        <b>{card.by}</b> proposed this {ago(card.at)} for{" "}
+        <b>{(card.file && authors) || card.by}</b> proposed this {ago(card.at)} for{" "}
         {card.file || (
           <Link act={to({ page: "Run", run: card.run })}>
-            {card.run} v{base}
+            {card.run} v{data.base}
           </Link>
         )}
         {study && !card.file && [" · study ", <Link act={to({ page: "Studies", study })}>{study}</Link>]}
+        {data.colleague && card.may_vote && [" · you review it as ", <b>{data.colleague}</b>]}
         {countdown(card) && <b class="warn"> · {countdown(card)}</b>}
       </p>
       {card.evidence && card.reason && <p>{card.reason}</p>}
@@ -183,17 +203,17 @@ function Heading({ card, base, to }: { card: CardData; base: number; to: To }) {
   );
 }
 
-function Outcome({ card }: { card: CardData }) {
+function Outcome({ card, mayPull }: { card: CardData; mayPull: boolean }) {
   const { applied } = useContext(Host);
   if (applied && card.state === "APPLIED") return <>{applied}</>;
   return (
     <>
       <b class={card.state === "APPLIED" ? "ok" : ""}>
         {outcomeOf(card)}
-        {card.version !== null && ` as v${card.version}`}.
+        {card.version !== null && !card.file && ` as v${card.version}`}.
       </b>{" "}
       <span class="dim">{card.receipt || card.why}</span>
-      {card.version !== null && (
+      {card.version !== null && mayPull && (
         <span class="pull">
           To write it into your file:{" "}
           <code>

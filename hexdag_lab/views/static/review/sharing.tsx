@@ -40,6 +40,7 @@ export function Sharing({ card, data, acts }: Props) {
 function RequestReview({ card, acts }: Omit<Props, "data">) {
   const { said, failed, busy, send } = useAction(acts);
   const [name, setName] = useState("");
+  const [earlierVoters] = useState(card.ballots.map(({ voter }) => voter));
   const [reviewer, setReviewer] = useState("");
   const [isCopied, setCopied] = useState(false);
   const request = async (event: Event) => {
@@ -50,7 +51,14 @@ function RequestReview({ card, acts }: Omit<Props, "data">) {
     setCopied(false);
   };
   const address = said && !failed && !busy ? absolute(said) : "";
-  const answer = card.ballots.find(({ voter }) => voter === reviewer);
+  // Who has voted already may need the address once more.
+  const answer = card.ballots.find(({ voter }) => voter === reviewer && !earlierVoters.includes(voter));
+  if (answer)
+    return (
+      <div class="shared">
+        <Vote of={answer} isWeighed={false} />
+      </div>
+    );
   return (
     <form class="shared" onSubmit={(event) => void request(event)}>
       <input
@@ -68,7 +76,7 @@ function RequestReview({ card, acts }: Omit<Props, "data">) {
         <>
           <p role="status">
             <span class="ok">{reviewer} can now vote at this address.</span> Send it to nobody else.
-            {isLocal(address) && " It opens only on this machine, unless you forward its port."}
+            {isLocal(address) && <Forwarding port={new URL(address).port} />}
           </p>
           <code class="address">{address}</code>
           <button type="button" onClick={() => void copy(address).then(setCopied)}>
@@ -76,10 +84,16 @@ function RequestReview({ card, acts }: Omit<Props, "data">) {
           </button>
         </>
       )}
-      {answer && <Vote of={answer} isWeighed={false} />}
     </form>
   );
 }
+
+const Forwarding = ({ port }: { port: string }) => (
+  <>
+    {" It opens on this machine, and on another after "}
+    <code>{`ssh -L ${port}:127.0.0.1:${port} THIS_MACHINE`}</code>
+  </>
+);
 
 /** A served page gets an address that is relative to itself, because only the browser knows of a proxy. */
 const absolute = (address: string) => (address.startsWith("?") ? new URL(address, location.href).href : address);

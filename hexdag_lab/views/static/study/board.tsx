@@ -266,7 +266,7 @@ function Limits({
       <details>
         <summary>
           May change {head.may_change.join(", ")}
-          {remarks.length > 0 && <span class="dim"> · {counted(remarks.length, "note")}</span>}
+          {remarks.length > 0 && <span class="dim"> · {counted(remarks.length, "remark")}</span>}
         </summary>
         <Terms of={{ ...head.terms, doubts: remarks }} />
       </details>

@@ -59,7 +59,19 @@ function OfFile({ bench, parts, data }: StudyProps) {
     </button>
   );
   const review = data.proposal && data.is_over && parts.review?.card?.evidence?.study === data.study && parts.review;
+  const reviewSimpler = async () => {
+    const { proposal, study, simpler: experiment } = data;
+    const seen = parts.review?.card?.seen ?? "";
+    const reason = `${experiment} is simpler`;
+    const error = await update.acts({ act: "vote", proposal, choice: "reject", reason, seen, renew: false });
+    say(error || (await bench.acts({ act: "propose_experiment", study, experiment })));
+  };
   const overrides = {
+    alternative: data.simpler && (
+      <p>
+        <Link act={reviewSimpler}>Reject this, and review the simpler experiment {data.simpler}</Link>
+      </p>
+    ),
     approve: data.is_here ? "Approve and update my cells" : `Approve and update ${data.file}`,
     applied: <UpdateOutcome update={update} data={data} />,
   };
@@ -88,7 +100,7 @@ function PlanLine({ plan }: { plan: PlanData | null }) {
     <details class="plan">
       <summary>
         <b>{plan.score}</b> · {plan.may_change}
-        {plan.first_line && [" ", <code>{plan.first_line}</code>]}
+        {plan.first_line && [", starting at ", <code>{plan.first_line}</code>]}
       </summary>
       <dl>
         {plan.rows.map(([heading, text]) => [<dt>{heading}</dt>, <dd>{text}</dd>])}

@@ -22,7 +22,7 @@ const TRUNK = 180;
 const BRANCH = 210;
 const HEIGHT = 226;
 const LABELLED = 21; // between two experiments, from which the lineage has their numbers
-const DRAWN: Outcome[] = ["dropped", "discarded", "stopped", "failed", "running", "kept", "best"];
+const DRAWN: Outcome[] = ["dropped", "aside", "discarded", "stopped", "failed", "running", "kept", "best"];
 
 export function Chart({ head, entries, selected, select }: Props) {
   const box = useRef<HTMLDivElement>(null);

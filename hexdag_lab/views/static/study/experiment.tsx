@@ -49,7 +49,11 @@ export function Experiment({ entry, entries, details, head, tab, turn, select, c
           next.length > MOST_LINKED ? ` and ${next.length - MOST_LINKED} more.` : ".",
         ]}
       </p>
-      {entry.discarded && <p class="warn">Discarded: {entry.discarded}</p>}
+      {entry.discarded && (
+        <p class="warn">
+          {entry.is_set_aside ? "Set aside" : "Discarded"}: {entry.discarded}
+        </p>
+      )}
       {reason && <blockquote tabIndex={0}>{reason}</blockquote>}
       <Figures entry={entry} entries={entries} head={head} />
       {entry.state === "stopped" && <p class="dim">{entry.error}</p>}

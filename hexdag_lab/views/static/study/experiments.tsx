@@ -17,7 +17,7 @@ type Props = {
   select: (id: string) => void;
 };
 
-const FILTERS: Exclude<Filter, "all">[] = ["kept", "dropped", "discarded", "stopped", "failed", "running"];
+const FILTERS: Exclude<Filter, "all">[] = ["kept", "dropped", "aside", "discarded", "stopped", "failed", "running"];
 
 const WITHOUT_METRICS = 530; // pixels that the other columns need
 const METRIC_WIDTH = 76;
@@ -114,7 +114,7 @@ function metricColumn(name: string): Column<Entry> {
 
 function columnsOf(direction: "min" | "max", scoreHead: string, metrics: string[]): Column<Entry>[] {
   const column = (
-    field: Exclude<keyof Entry, "figures" | "workers">,
+    field: Exclude<keyof Entry, "figures" | "workers" | "is_set_aside">,
     head: string,
     cell: Column<Entry>["cell"],
   ): Column<Entry> => ({

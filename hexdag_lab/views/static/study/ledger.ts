@@ -2,7 +2,7 @@
 
 import type { BoardMessage, ExperimentData, ExperimentRow, StudyHead } from "../messages.d.ts";
 
-export type Outcome = "best" | "kept" | "dropped" | "discarded" | "stopped" | "failed" | "running";
+export type Outcome = "best" | "kept" | "dropped" | "aside" | "discarded" | "stopped" | "failed" | "running";
 /** `change` is the score minus that of the parent. */
 export type Entry = ExperimentRow & { outcome: Outcome; change: number | null };
 /** `rows` is indexed by the number of an experiment, and starts with the baseline. */
@@ -35,7 +35,8 @@ export function entriesOf(rows: ExperimentRow[], best: string): Entry[] {
   for (let row = byId.get(best); row; row = byId.get(row.parent)) kept.add(row.id);
   return rows.map((row) => {
     const before = byId.get(row.parent)?.score ?? null;
-    const scored = row.discarded ? "discarded" : row.id === best ? "best" : kept.has(row.id) ? "kept" : "dropped";
+    const excluded = row.is_set_aside ? "aside" : "discarded";
+    const scored = row.discarded ? excluded : row.id === best ? "best" : kept.has(row.id) ? "kept" : "dropped";
     const change = before === null || row.score === null ? null : row.score - before;
     return {
       ...row,

@@ -18,7 +18,8 @@ const REMARKS: Partial<Record<Entry["outcome"], [text: string, tone: string]>> =
   best: ["best", "ok"],
   running: ["running …", "running"],
   stopped: ["cut short", "dim"],
-  discarded: ["set aside", "dim"],
+  aside: ["set aside", "dim"],
+  discarded: ["discarded", "dim"],
   failed: ["failed", "bad"],
 };
 
@@ -31,16 +32,23 @@ export function Story({ channel, data, hasReview }: Props) {
   const elapsed = Math.max(0, (head.ended_at ?? now()) - (head.opened_at ?? now()));
   const details = (
     <>
-      <div class="story">
-        <Tried entries={entries} head={head} />
-        <BestOverTime entries={entries} head={head} elapsed={elapsed} />
-      </div>
+      {!isBoardShown && (
+        <div class="story">
+          <Tried entries={entries} head={head} />
+          <BestOverTime entries={entries} head={head} elapsed={elapsed} />
+        </div>
+      )}
+      {!isBoardShown && <LatestNotes head={head} />}
       <p>
         <Link act={() => showBoard(!isBoardShown)}>
           {isBoardShown ? "Hide the details" : "All experiments in detail"}
         </Link>
       </p>
-      {isBoardShown && <Board channel={channel} study={data.study} />}
+      {isBoardShown && (
+        <div class="details">
+          <Board channel={channel} study={data.study} />
+        </div>
+      )}
     </>
   );
   if (hasReview) {
@@ -97,12 +105,36 @@ function statusOf(head: StudyHead, left: number): string {
       return `The search has not started: ${head.why}.`;
     case "open":
       if (head.idle) return `Waiting for experiments. ${head.idle}`;
-      return `Searching for up to ${duration(head.most_seconds)} · ${duration(Math.max(0, left))} left`;
+      return `Searching for up to ${limitsOf(head)} · ${duration(Math.max(0, left))} left`;
     case "proposing":
       return "Measuring the test score of the best experiment …";
     case "ended":
       return `The search has ended: ${head.why}. ${head.best === "baseline" ? "No experiment beat your code." : ""}`;
   }
+}
+
+function limitsOf({ most_seconds: seconds, most_experiments: experiments }: StudyHead): string {
+  return experiments ? `${duration(seconds)} or ${counted(experiments, "experiment")}` : duration(seconds);
+}
+
+/** The last note of each member. The details have them all. */
+function LatestNotes({ head }: { head: StudyHead }) {
+  const lanes = head.team?.lanes.filter(({ notes }) => notes.length > 0) ?? [];
+  return (
+    <>
+      {lanes.map(({ name, notes }) => (
+        <p key={name}>
+          <span class="dim">{name} notes</span> <q>{notes.at(-1)}</q>
+        </p>
+      ))}
+    </>
+  );
+}
+
+function flagsOn(id: string, head: StudyHead): string[] {
+  return (head.team?.lanes ?? []).flatMap(({ name, flags }) =>
+    flags.filter(({ experiment }) => experiment === id).map(({ reason }) => `flagged by ${name}: ${reason}`),
+  );
 }
 
 function Tried({ entries, head }: { entries: Entry[]; head: StudyHead }) {
@@ -115,7 +147,7 @@ function Tried({ entries, head }: { entries: Entry[]; head: StudyHead }) {
       <thead>
         <tr>
           <th>Who</th>
-          <th>Experiment</th>
+          <th colSpan={2}>Experiment</th>
           <th colSpan={2} title={`Measured on parts of the training rows; ${whichIsBetter(head.direction)}`}>
             Validation score
           </th>
@@ -123,7 +155,7 @@ function Tried({ entries, head }: { entries: Entry[]; head: StudyHead }) {
       </thead>
       <tbody>
         {shown.map((entry) => (
-          <Row key={entry.id} entry={entry} />
+          <Row key={entry.id} entry={entry} flags={flagsOn(entry.id, head)} />
         ))}
       </tbody>
       {hidden > 0 && <caption class="dim">and {counted(hidden, "earlier experiment")}</caption>}
@@ -131,16 +163,23 @@ function Tried({ entries, head }: { entries: Entry[]; head: StudyHead }) {
   );
 }
 
-function Row({ entry }: { entry: Entry }) {
+function Row({ entry, flags }: { entry: Entry; flags: string[] }) {
   const isHers = entry.number === 0;
   const [remark, tone] = REMARKS[entry.outcome] ?? [entry.same_as && "a repeat", "dim"];
   return (
     <tr class={entry.outcome === "best" ? "is-best" : ""}>
       <td class="dim">{isHers ? "you" : entry.by}</td>
+      <td class="dim">{!isHers && entry.id}</td>
       <td>
         {isHers ? "Your code as it is" : entry.reason || "No reason given"}
         {entry.state === "running" && entry.workers && <span class="dim"> · on {entry.workers}</span>}
         {entry.state === "failed" && <div class="dim">{entry.error}</div>}
+        {flags.map((text) => (
+          <div key={text} class="warn">
+            {text}
+          </div>
+        ))}
+        {flags.length === 0 && entry.discarded && <div class="dim">{entry.discarded}</div>}
       </td>
       <td class="score">
         <Figure text={entry.figures?.score ?? ""} />

@@ -51,14 +51,10 @@ export function Team(props: Props) {
 function Lane({ lane, head, entries, select, send }: Props & { lane: LaneData }) {
   const own = entries.filter(({ by, number }) => number > 0 && by === lane.name);
   const leads = own.some(({ id }) => id === head.best);
-  const facts = [counted(own.length, "experiment"), leads && "leads", lane.status];
+  const facts = [counted(own.length, "experiment"), leads && "leads", lane.status, `weight ${lane.trust}`];
   return (
     <section tabIndex={0} aria-label={lane.name}>
-      <b>{lane.name}</b>{" "}
-      <span class="dim" title="Trust">
-        {lane.trust}
-      </span>{" "}
-      · <span class="dim">{facts.filter(Boolean).join(" · ")}</span>
+      <b>{lane.name}</b> <span class="dim">{facts.filter(Boolean).join(" · ")}</span>
       {lane.flags.map(({ experiment, reason, is_set_aside, may_unflag }) => (
         <p key={experiment}>
           <span class="warn">Flagged</span> <Link act={() => select(experiment)}>{experiment}</Link>

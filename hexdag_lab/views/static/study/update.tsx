@@ -5,7 +5,7 @@ import type { CellEdit, StudyCellData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Doubts, Link } from "../review/controls.tsx";
 import type { CellBench } from "./cell.tsx";
-import type { NotebookRequest, OpenNotebook } from "./notebook.d.ts";
+import type { NotebookRequest, OpenNotebook, TextEdit } from "./notebook.d.ts";
 
 type Update = ReturnType<typeof useUpdate>;
 type Props = { update: Update; data: StudyCellData };
@@ -39,26 +39,27 @@ function useNotebook(element: HTMLElement, isHere: boolean): () => OpenNotebook 
 export function useUpdate(bench: CellBench, data: StudyCellData) {
   const notebook = useNotebook(bench.box, data.is_here);
   const [approved, setApproved] = useState("");
-  const [pulled, setPulled] = useState({ proposal: "", error: "" });
-  const pull = async (ask: "pull" | "pull_modules") => {
+  const [hasWritten, setHasWritten] = useState(false);
+  const [refused, setRefused] = useState({ proposal: "", error: "" });
+  const writeFiles = async (ask: "pull" | "undo") => {
     const error = await bench.acts({ t: "cell", ask });
-    setPulled({ proposal: data.proposal, error });
+    setRefused({ proposal: data.proposal, error });
     return !error;
   };
-  const write = async () => {
+  const change = async (ask: "pull" | "undo", edits: readonly TextEdit[]) => {
+    setHasWritten(true);
     if (!needsEditor(data)) {
-      await pull("pull");
+      await writeFiles(ask);
       return;
     }
     // All or nothing: the modules are written only if the cells can be, and the cells only after the modules.
     const open = notebook();
-    if (!open || data.edits.some((edit) => open.stateOf(edit) === "edited")) return;
-    if (data.modules.length > 0 && !(await pull("pull_modules"))) return;
-    if (open.replace(data.edits)) await open.save();
+    if (!open || edits.some((edit) => open.stateOf(edit) === "edited")) return;
+    if (data.modules.length > 0 && !(await writeFiles(ask))) return;
+    if (open.replace(edits)) await open.save();
   };
-  const undo = async () => {
-    if (notebook()?.replace(data.edits.map(reversed))) await notebook()?.save();
-  };
+  const write = () => change("pull", data.edits);
+  const undo = () => change("undo", data.edits.map(reversed));
   useEffect(() => data.picture && notebook()?.keepPicture(data.picture), [data.picture, notebook()]);
   useEffect(() => {
     if (!data.is_applied || approved !== data.proposal) return;
@@ -70,7 +71,16 @@ export function useUpdate(bench: CellBench, data: StudyCellData) {
     return bench.acts(action);
   };
   const edited = data.edits.filter((edit) => notebook()?.stateOf(edit) === "edited");
-  return { acts, write, undo, notebook, edited, pulled: pulled.proposal === data.proposal ? pulled : undefined };
+  const needsRun = data.is_here && (hasWritten || !data.is_earlier);
+  return {
+    needsRun,
+    acts,
+    write,
+    undo,
+    notebook,
+    edited,
+    error: refused.proposal === data.proposal ? refused.error : "",
+  };
 }
 
 /** What has become of an approved change. It stands where Approve was. */
@@ -82,14 +92,29 @@ export function UpdateOutcome({ update, data }: Props) {
     </button>
   );
   if (!data.is_applied) return null;
+  const modules = moduleNames(data).join(" and ");
+  const error = update.error && <span class="warn">Nothing was written: {update.error} </span>;
+  const offer = (what: string) => (
+    <>
+      <b class="ok">Approved.</b> {error}
+      {button(`Update ${what}`, update.write, "primary")}
+    </>
+  );
+  // The kernel keeps a module as it was imported.
+  const howToRun = modules ? "Restart the kernel and run all cells" : "Run the notebook";
+  const next = (
+    <>
+      {error || (update.needsRun && `${howToRun} to use the new code. `)}
+      {button("Undo", update.undo)}
+    </>
+  );
   if (!needsEditor(data)) {
     const files = data.edits.length > 0 ? [data.file, ...moduleNames(data)] : moduleNames(data);
     const names = files.join(" and ");
-    const done = `Approved, and ${names} ${files.length > 1 ? "are" : "is"} updated.`;
-    if (update.pulled && !update.pulled.error) return <b class="ok">{done}</b>;
+    if (!data.are_files_written) return offer(names);
     return (
       <>
-        <b class="ok">Approved.</b> {update.pulled?.error} {button(`Update ${names}`, update.write, "primary")}
+        <b class="ok">{`Approved, and ${names} ${files.length > 1 ? "are" : "is"} updated.`}</b> {next}
       </>
     );
   }
@@ -102,15 +127,7 @@ export function UpdateOutcome({ update, data }: Props) {
       </>
     );
   }
-  const modules = moduleNames(data).join(" and ");
-  if (update.pulled ? update.pulled.error : !data.are_modules_written) {
-    const label = `Update my cells and ${modules}`;
-    return (
-      <>
-        <b class="ok">Approved.</b> {update.pulled?.error} {button(label, update.write, "primary")}
-      </>
-    );
-  }
+  if (!data.are_files_written) return offer(`my cells and ${modules}`);
   if (data.edits.some((edit) => notebook.stateOf(edit) === "before")) {
     return (
       <>
@@ -124,8 +141,8 @@ export function UpdateOutcome({ update, data }: Props) {
   });
   return (
     <>
-      <b class="ok">Approved, and your cells are updated:</b> {links}. Run the notebook to use the new code.{" "}
-      {modules ? `Restart the kernel first, since ${modules} changed too.` : button("Undo", update.undo)}
+      <b class="ok">Approved, and your cells are updated:</b> {links}
+      {modules && `, and ${modules}`}. {next}
     </>
   );
 }
@@ -133,7 +150,7 @@ export function UpdateOutcome({ update, data }: Props) {
 /** The approved text of each cell that cannot be written, and the prose that is now out of date. */
 export function NewText({ update, data }: Props) {
   const areCellsWritable = !needsEditor(data) || (update.notebook() && update.edited.length === 0);
-  const isWritable = areCellsWritable && !update.pulled?.error;
+  const isWritable = areCellsWritable && (data.are_files_written || !update.error);
   return (
     <>
       <Doubts texts={data.prose} />
