@@ -310,7 +310,7 @@ def test_a_module_is_updated_and_undone_with_her_cells_unless_she_has_edited_it(
 
     module.write_text(f"{new}# mine\n")
     book.button("Undo").click()
-    book.view.get_by_text("Nothing was written").wait_for()
+    book.view.get_by_text("Nothing was undone").wait_for()
     screenshot(book.page, "10 module edited")
     expect(book.editor(3)).to_contain_text("KNeighborsClassifier()")
     assert module.read_text() == f"{new}# mine\n"

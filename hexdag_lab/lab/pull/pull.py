@@ -138,12 +138,12 @@ def write_version(state: RunState, number: int, file: Path, *, only_modules: boo
     _write(_edits_for(state, number, file, only_modules=only_modules))
 
 
-def has_version(state: RunState, number: int, file: Path, *, only_modules: bool) -> bool:
-    """Return whether `write_version` has nothing left to write."""
+def has_version(state: RunState, number: int, file: Path, *, only_modules: bool) -> bool | None:
+    """Return whether `write_version` has nothing left to write; None if it would be refused."""
     try:
         return not _edits_for(state, number, file, only_modules=only_modules)
     except (Refused, OSError):
-        return False
+        return None
 
 
 def _edits_for(state: RunState, number: int, file: Path, *, only_modules: bool) -> list[FileEdit]:

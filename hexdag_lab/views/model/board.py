@@ -46,7 +46,8 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
     is_person = viewer in own.seats and own.seats[viewer].human
     is_open = study is not None and not study.ended
     refused = opening.terminal and opening.state is not ProposalState.APPLIED
-    evidence = evidence_now(run, proposed) if proposed else None
+    # The verdict of a withdrawn proposal would be read as that of the experiment that is the best now.
+    evidence = evidence_now(run, proposed) if proposed and proposed.state is not ProposalState.WITHDRAWN else None
     return {
         "id": id_,
         "run": run.run,

@@ -201,7 +201,7 @@ class StudyCellData(TypedDict):
 
     `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
     `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
-    `are_files_written`: the modules have the change, and so has the file unless it is this notebook.
+    `are_files_written`: the modules have the change, as has a file that is not here; null if she has edited one.
     `prose` points out text that still names what the `edits` replace."""
 
     study: str
@@ -218,6 +218,6 @@ class StudyCellData(TypedDict):
     is_applied: bool
     edits: Sequence[CellEdit]
     modules: Sequence[CellEdit]
-    are_files_written: bool
+    are_files_written: bool | None
     prose: Sequence[str]
     picture: NotRequired[SavedPicture]

@@ -54,7 +54,7 @@ export function Story({ channel, data, hasReview }: Props) {
   if (hasReview) {
     return (
       <details class="search">
-        <summary>{counted(entries.length - 1, "experiment")} led to this</summary>
+        <summary>{counted(entries.filter((entry) => !entry.same_as).length - 1, "experiment")} led to this</summary>
         {details}
       </details>
     );

@@ -40,10 +40,12 @@ export function useUpdate(bench: CellBench, data: StudyCellData) {
   const notebook = useNotebook(bench.box, data.is_here);
   const [approved, setApproved] = useState("");
   const [hasWritten, setHasWritten] = useState(false);
-  const [refused, setRefused] = useState({ proposal: "", error: "" });
+  const [refused, setRefused] = useState({ proposal: "", error: "", ask: "" });
+  const written = useRef(false);
+  written.current = data.are_files_written ?? written.current; // her later edit does not take the update back
   const writeFiles = async (ask: "pull" | "undo") => {
     const error = await bench.acts({ t: "cell", ask });
-    setRefused({ proposal: data.proposal, error });
+    setRefused({ proposal: data.proposal, error, ask });
     return !error;
   };
   const change = async (ask: "pull" | "undo", edits: readonly TextEdit[]) => {
@@ -73,6 +75,8 @@ export function useUpdate(bench: CellBench, data: StudyCellData) {
   const edited = data.edits.filter((edit) => notebook()?.stateOf(edit) === "edited");
   const needsRun = data.is_here && (hasWritten || !data.is_earlier);
   return {
+    areFilesWritten: written.current,
+    wasUndo: refused.ask === "undo",
     needsRun,
     acts,
     write,
@@ -93,7 +97,7 @@ export function UpdateOutcome({ update, data }: Props) {
   );
   if (!data.is_applied) return null;
   const modules = moduleNames(data).join(" and ");
-  const error = update.error && <span class="warn">Nothing was written: {update.error} </span>;
+  const error = update.error && <span class="warn">Nothing was {update.wasUndo ? "undone" : "written"}: {update.error} </span>;
   const offer = (what: string) => (
     <>
       <b class="ok">Approved.</b> {error}
@@ -111,7 +115,7 @@ export function UpdateOutcome({ update, data }: Props) {
   if (!needsEditor(data)) {
     const files = data.edits.length > 0 ? [data.file, ...moduleNames(data)] : moduleNames(data);
     const names = files.join(" and ");
-    if (!data.are_files_written) return offer(names);
+    if (!update.areFilesWritten) return offer(names);
     return (
       <>
         <b class="ok">{`Approved, and ${names} ${files.length > 1 ? "are" : "is"} updated.`}</b> {next}
@@ -127,7 +131,7 @@ export function UpdateOutcome({ update, data }: Props) {
       </>
     );
   }
-  if (!data.are_files_written) return offer(`my cells and ${modules}`);
+  if (!update.areFilesWritten) return offer(`my cells and ${modules}`);
   if (data.edits.some((edit) => notebook.stateOf(edit) === "before")) {
     return (
       <>
@@ -150,7 +154,7 @@ export function UpdateOutcome({ update, data }: Props) {
 /** The approved text of each cell that cannot be written, and the prose that is now out of date. */
 export function NewText({ update, data }: Props) {
   const areCellsWritable = !needsEditor(data) || (update.notebook() && update.edited.length === 0);
-  const isWritable = areCellsWritable && (data.are_files_written || !update.error);
+  const isWritable = areCellsWritable && (update.areFilesWritten || !update.error);
   return (
     <>
       <Doubts texts={data.prose} />
