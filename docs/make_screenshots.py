@@ -150,14 +150,14 @@ def shoot_waves(browser: Browser) -> None:
     """The tour of the idea, while the node `research` waits for the vote on the node that it has proposed."""
     idea = runpy.run_path(str(THE_IDEA))
     ending = Path("enough").resolve()
-    with hx.Lab(pool="inline", workers=2, owner="dana") as lab, closing(Serving(lab, {"t": "marie"})) as serving:
+    with hx.Lab(pool="inline", workers=2, owner="marie") as lab, closing(Serving(lab, {"t": "marie"})) as serving:
         idea["join"](lab)
         dag = hx.Dag.of(*(idea[name] for name in ("collect", "research", "publish", "index")))
         inputs = {"topic": "voting", "until": str(ending)}
         run = lab.start(dag, inputs=inputs, run_id="the-idea", policy=idea["POLICY"], budget=10)
         try:
             idea["opened"](run, "researcher", ballots=3)
-            page = open_page(browser, f"{serving.address}?token=t&page=Run", width=1180, height=860)
+            page = open_page(browser, f"{serving.address}?token=t&page=Run", height=900)
             page.get_by_role("button", name="Approve").wait_for()
             shoot(page, "waves")
         finally:

@@ -55,6 +55,7 @@ def test_reject_with_a_reason(lab: Process, address: str, pages: Pages) -> None:
     assert "False REJECTED" in lab.line("ended")
     page.get_by_text(re.compile("Rejected by")).click(timeout=15_000)
     page.get_by_text("not worth the time").first.wait_for()
+    page.get_by_text(re.compile("Proposed by .* against: ")).first.wait_for()
 
 
 def test_two_tabs_show_one_state_also_after_a_reload_in_mid_run(lab: Process, address: str, pages: Pages) -> None:

@@ -286,6 +286,7 @@ study.note("it is round", by="ann");"""
     screenshot(book.page, "11 team details")
     book.view.get_by_label("Who joins").select_option("tuner")
     book.button("Review the best now").click()
+    book.view.locator(".doubts", has_text="ann flagged e1, a part of this change").wait_for()
     book.button("Reject this, and review the simpler experiment e2").click()
     book.view.get_by_text("ann proposed this").wait_for()
     screenshot(book.page, "11 simpler")

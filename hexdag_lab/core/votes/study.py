@@ -81,11 +81,13 @@ class StudyNote:
         by: Its author.
         text: Its author's words.
         study: The id of the study in which it was written.
+        is_objection: Whether it is a standing flag on a part of the proposed change.
     """
 
     by: str
     text: str
     study: str
+    is_objection: bool = False
 
     def byline(self, study: str) -> str:
         """Return its author, and its own study if it is shown in a later one, where "e3" is another experiment."""

@@ -7,7 +7,7 @@ from typing import Literal
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import span
 from ...core.machine.explain.checklist import cautions_of, doubts_of, passed_by, score_line
-from ...core.votes.digits import margin_of, rounded, rounded_interval, rounded_pair, rounded_share
+from ...core.votes.digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_share
 from ...core.votes.evidence import Evidence, Gain, uses_text
 from ...core.votes.study import StudyTerms
 from . import wording
@@ -116,7 +116,7 @@ def _step_change(evidence: Evidence, step: Gain) -> str:
     if step.gain is None:
         return "no score"
     change = -step.gain if evidence.best == "min" else step.gain
-    return rounded(change, margin_of(step.noise), signed=True)
+    return rounded_gain(change, step.noise, signed=True)
 
 
 def terms_data(terms: StudyTerms, *, ended: bool = False) -> TermsData:

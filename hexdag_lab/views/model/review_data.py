@@ -238,6 +238,7 @@ class NoteData(TypedDict):
 
     by: str
     text: str
+    is_objection: bool
 
 
 class RemarkData(TypedDict):

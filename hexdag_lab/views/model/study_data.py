@@ -27,12 +27,14 @@ class ControlData(TypedDict):
 
 
 class FlagData(TypedDict):
-    """A member's objection to an experiment."""
+    """A member's objection to an experiment. The viewer `may_unflag` her own, and the owner `may_overrule` all."""
 
     experiment: str
     reason: str
     is_set_aside: bool
+    is_overruled: bool
     may_unflag: bool
+    may_overrule: bool
 
 
 class LaneData(TypedDict):

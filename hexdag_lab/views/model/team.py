@@ -21,6 +21,7 @@ def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
     """Return a lane for each agent of a study, and for everybody else who has spoken in it."""
     study = study_of(state)
     notes = study.notes[len(study.terms.earlier_notes) :]
+    notes += tuple(StudyNote(asked.by, f"Asked for changes: {asked.text}", state.run) for asked in study.requests)
     names = dict.fromkeys([*study.terms.agents, *(note.by for note in notes), *study.flag_counts])
     lanes: list[LaneData] = [
         {
@@ -28,7 +29,7 @@ def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
             "trust": round(float(trust_of(state, name)), 2),
             "status": _status(study, name),
             "notes": [_one_line(note.text) for note in notes if note.by == name],
-            "flags": _flags(study, name, may_unflag=viewer in (name, state.owner)),
+            "flags": _flags(study, name, is_own=viewer == name, is_owner=viewer == state.owner),
         }
         for name in names
     ]
@@ -46,21 +47,26 @@ def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
 
 def notes_data(notes: Iterable[StudyNote], study: str) -> list[NoteData]:
     """Return notes as they are shown in a study, or in its proposal."""
-    return [{"by": safe_line(note.byline(study)), "text": _one_line(note.text)} for note in notes]
+    return [
+        {"by": safe_line(note.byline(study)), "text": _one_line(note.text), "is_objection": note.is_objection}
+        for note in notes
+    ]
 
 
-def _flags(study: StudyState, name: str, *, may_unflag: bool) -> list[FlagData]:
+def _flags(study: StudyState, name: str, *, is_own: bool, is_owner: bool) -> list[FlagData]:
     if name not in study.flag_counts:  # spares a long study the search
         return []
     return [
         {
             "experiment": record.id,
-            "reason": _one_line(record.flags[name]),
+            "reason": _one_line(record.flags.get(name) or record.overruled[name]),
             "is_set_aside": record.is_set_aside,
-            "may_unflag": may_unflag,
+            "is_overruled": name not in record.flags,
+            "may_unflag": is_own,
+            "may_overrule": is_owner,
         }
         for record in study.in_order()
-        if name in record.flags
+        if name in record.flags or name in record.overruled
     ]
 
 

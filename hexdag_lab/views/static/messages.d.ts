@@ -95,12 +95,12 @@ export interface ExperimentRequest {
   against_baseline?: boolean;
 }
 /**
- * A button of the cell of `hx.improve()`: stop a study that is being opened, open the next, or write the file.
+ * A button of the cell of `hx.improve()`: stop a study that is being opened, open the next, or write files.
  */
 export interface CellRequest {
   t: "cell";
   n: number;
-  ask: "stop" | "search_again" | "pull" | "pull_modules";
+  ask: "stop" | "search_again" | "pull" | "undo";
 }
 /**
  * A screen is gone, for example because its cell ran again.
@@ -629,6 +629,7 @@ export interface DraftFailure {
  * The page *Review*. Without a card, `error` says why. `next` is a proposal that has taken its place.
  *
  * `markdown` is the text of a pull request, before and after the lines of the diff.
+ * `colleague` is the viewer's name, unless the run is hers.
  */
 export interface ReviewData {
   card: CardData | null;
@@ -644,6 +645,7 @@ export interface ReviewData {
    */
   markdown: [string, string];
   may_request_review: boolean;
+  colleague: string;
 }
 /**
  * A proposal as one viewer may see it. Times are in unix seconds, and no text is markup.
@@ -858,6 +860,7 @@ export interface StepData {
 export interface NoteData {
   by: string;
   text: string;
+  is_objection: boolean;
 }
 /**
  * An earlier revision, or a request for changes to one.
@@ -881,6 +884,8 @@ export interface StudiesData {
  * A study in a notebook's cell. While it is being opened, it has a `step` and no id.
  *
  * `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
+ * `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
+ * `are_files_written`: the modules have the change, as has a file that is not here; null if she has edited one.
  * `prose` points out text that still names what the `edits` replace.
  */
 export interface StudyCellData {
@@ -892,11 +897,13 @@ export interface StudyCellData {
   warnings: string[];
   is_over: boolean;
   may_search: boolean;
+  is_earlier: boolean;
   proposal: string;
+  simpler: string;
   is_applied: boolean;
   edits: CellEdit[];
   modules: CellEdit[];
-  are_modules_written: boolean;
+  are_files_written: boolean | null;
   prose: string[];
   picture?: SavedPicture;
 }
@@ -943,6 +950,7 @@ export interface BoardMessage {
  * An experiment in the ledger, with shortened texts. The baseline has the number 0.
  *
  * It has `figures` once it has ended. "stopped": it was cut short. `ended_after` is in seconds since the opening.
+ * `discarded` says why it cannot be the best. `is_set_aside`: nobody has discarded this one; it is flagged, say.
  */
 export interface ExperimentRow {
   id: string;
@@ -957,6 +965,7 @@ export interface ExperimentRow {
   error: string;
   same_as: string;
   discarded: string;
+  is_set_aside: boolean;
   lines: number | null;
   figures?: ExperimentFigures;
   workers?: string;
@@ -1044,13 +1053,15 @@ export interface LaneData {
   flags: FlagData[];
 }
 /**
- * A member's objection to an experiment.
+ * A member's objection to an experiment. The viewer `may_unflag` her own, and the owner `may_overrule` all.
  */
 export interface FlagData {
   experiment: string;
   reason: string;
   is_set_aside: boolean;
+  is_overruled: boolean;
   may_unflag: boolean;
+  may_overrule: boolean;
 }
 /**
  * The baseline's score and the best one, as text. `is_clear`: they differ by more than their noise explains.

@@ -184,6 +184,7 @@ def test_a_leak_or_a_check_withholds_the_verdict_and_a_module_is_measured_again(
     evidence = second.propose().evidence
     assert (evidence.verdict, evidence.why) == ("unclear", "The holdout is shorter than a season.")
 
+    assert study_cell(Search.of(second))["modules"] == []  # only approved code can be taken
     second.proposal.vote("dana", "approve")
     second.run.wait()
     cell = study_cell(Search.of(second))

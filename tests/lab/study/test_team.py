@@ -47,6 +47,8 @@ def test_flags_prevail_by_trust_outlive_the_lab_and_yield_to_the_owner(lab, stud
         first = study.experiment("e1")
         assert (study.best, first.flags) == ("baseline", {"bob": "a leak", "cy": "so it is"})
         first.unflag()
+        lanes = team_data(study.feed.state, "dana", may_invite=True)["lanes"]
+        assert [flag["is_overruled"] for lane in lanes for flag in lane["flags"]] == [True, True]
         first.flag("still", by="bob")
         first.flag("still", by="cy")
         assert study.best == "e2"

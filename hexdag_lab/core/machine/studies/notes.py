@@ -36,7 +36,8 @@ def notes_for_proposal(study: StudyState, chosen: ExperimentRecord) -> tuple[Stu
         else:
             continue
         for by, reason in record.flags.items():
-            flags.append(StudyNote(by, f"flagged {record.id}, {role}: {reason}", study.terms.id))
+            text = f"flagged {record.id}, {role}: {reason}"
+            flags.append(StudyNote(by, text, study.terms.id, is_objection=record.id in steps))
         for by, reason in record.overruled.items():
             flags.append(StudyNote(by, f"flagged {record.id}, but the owner overruled that: {reason}", study.terms.id))
     return latest_notes(flags) + latest_notes(study.notes)

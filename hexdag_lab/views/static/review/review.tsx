@@ -43,6 +43,8 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
   const { alternative } = useContext(Host);
   const end = useRef<HTMLDivElement>(null);
   const hasSeenEnd = useSeen(end, !card.source?.length);
+  const objections = data.notes.filter((note) => note.is_objection);
+  const notes = data.notes.filter((note) => !note.is_objection);
   const isOpen = !isDecided(card) || card.renewable;
   const toDecide = to({ page: "Decide" });
   const review = (proposal: string) => to({ page: "Review", proposal });
@@ -53,6 +55,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
         <div class="panels">
           <Scores card={card} />
           <Advice card={card} />
+          <Doubts texts={objections.map(({ by, text }) => `${by} ${text}`)} />
           {alternative}
           {card.terms && <Terms of={card.terms} title="What an approval allows" />}
           <Doubts texts={card.standing} />
@@ -94,10 +97,10 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
                   )}
                 </section>
               )}
-              {data.notes.length > 0 && (
+              {notes.length > 0 && (
                 <section class="panel">
                   <h3>Notes, in their authors' words</h3>
-                  {data.notes.map(({ by, text }) => (
+                  {notes.map(({ by, text }) => (
                     <p key={by + text}>
                       <b>{by}</b> <q>{text}</q>
                     </p>
@@ -228,7 +231,6 @@ function Outcome({ card, mayPull }: { card: CardData; mayPull: boolean }) {
 function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceData; to: To }) {
   const [all, showAll] = useState(false);
   const toStudy = to({ page: "Studies", study: evidence.study });
-  const hasSeveralAuthors = steps.some(({ by }) => by !== steps[0]?.by);
   const largest = steps.reduce((most, { gain }) => Math.max(most, Math.abs(gain ?? 0)), 0) || 1;
   const gainTone = evidence.verdict === "better" ? "ok" : "dim";
   return (
@@ -242,9 +244,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
         {steps.slice(0, all ? undefined : MOST_STEPS).map(({ experiment, by, reason, gain, change, noise }) => (
           <li key={experiment}>
             <span class="dim">{experiment}</span>
-            <span>
-              {reason} {hasSeveralAuthors && <span class="dim">·&nbsp;{by}</span>}
-            </span>
+            <b>{by}</b>
             <span class="gain">
               {gain !== null && (
                 <i class={gain < 0 ? "bad" : gainTone} style={{ width: `${(100 * Math.abs(gain)) / largest}%` }} />
@@ -253,6 +253,7 @@ function Steps({ steps, evidence, to }: { steps: StepData[]; evidence: EvidenceD
             <span class="figure-cell">
               <Figure text={change} /> <Figure text={noise} tone="dim" />
             </span>
+            <span class="idea">{reason}</span>
           </li>
         ))}
       </ol>

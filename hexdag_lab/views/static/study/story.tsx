@@ -133,7 +133,9 @@ function LatestNotes({ head }: { head: StudyHead }) {
 
 function flagsOn(id: string, head: StudyHead): string[] {
   return (head.team?.lanes ?? []).flatMap(({ name, flags }) =>
-    flags.filter(({ experiment }) => experiment === id).map(({ reason }) => `flagged by ${name}: ${reason}`),
+    flags
+      .filter((flag) => flag.experiment === id && !flag.is_overruled)
+      .map(({ reason }) => `flagged by ${name}: ${reason}`),
   );
 }
 

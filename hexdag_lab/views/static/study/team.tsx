@@ -55,11 +55,15 @@ function Lane({ lane, head, entries, select, send }: Props & { lane: LaneData })
   return (
     <section tabIndex={0} aria-label={lane.name}>
       <b>{lane.name}</b> <span class="dim">{facts.filter(Boolean).join(" · ")}</span>
-      {lane.flags.map(({ experiment, reason, is_set_aside, may_unflag }) => (
+      {lane.flags.map(({ experiment, reason, is_set_aside, is_overruled, may_unflag, may_overrule }) => (
         <p key={experiment}>
           <span class="warn">Flagged</span> <Link act={() => select(experiment)}>{experiment}</Link>
-          {is_set_aside && " (set aside)"}: <q>{reason}</q>{" "}
-          {may_unflag && <Link act={() => send({ act: "unflag_experiment", study: head.id, experiment })}>Unflag</Link>}
+          {is_overruled ? " (overruled)" : is_set_aside && " (set aside)"}: <q>{reason}</q>{" "}
+          {!is_overruled && (may_unflag || may_overrule) && (
+            <Link act={() => send({ act: "unflag_experiment", study: head.id, experiment })}>
+              {may_unflag ? "Unflag" : "Overrule all its flags"}
+            </Link>
+          )}
         </p>
       ))}
       {lane.notes.map((text) => (

@@ -97,7 +97,11 @@ export function UpdateOutcome({ update, data }: Props) {
   );
   if (!data.is_applied) return null;
   const modules = moduleNames(data).join(" and ");
-  const error = update.error && <span class="warn">Nothing was {update.wasUndo ? "undone" : "written"}: {update.error} </span>;
+  const error = update.error && (
+    <span class="warn">
+      Nothing was {update.wasUndo ? "undone" : "written"}: {update.error}{" "}
+    </span>
+  );
   const offer = (what: string) => (
     <>
       <b class="ok">Approved.</b> {error}
