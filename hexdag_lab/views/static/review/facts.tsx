@@ -31,9 +31,8 @@ const CHOICES: Record<string, [words: string, tone: string]> = {
 };
 
 /** "✓ Applied by dana". */
-export function outcomeOf({ state, decided_by: by, file }: CardData): string {
-  const shown = file && state === "APPLIED" ? "APPROVED" : state; // whether the file has the change is another matter
-  return (OUTCOMES[shown] ?? "Open") + (by && by !== "checks" && state !== "EXPIRED" ? ` by ${by}` : "");
+export function outcomeOf({ state, decided_by: by }: CardData): string {
+  return (OUTCOMES[state] ?? "Open") + (by && by !== "checks" && state !== "EXPIRED" ? ` by ${by}` : "");
 }
 
 export const Waits = ({ card }: Props) =>

@@ -175,6 +175,8 @@ function readOn(end: Element | null) {
 }
 
 function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">) {
+  // A host that writes the change says itself whether her cells have it.
+  const outcome = useContext(Host).applied && card.state === "APPLIED" ? "✓ Approved" : outcomeOf(card);
   const authors = new Intl.ListFormat("en").format(new Set(data.steps.map(({ by }) => by)));
   const toDecide = to({ page: "Decide" });
   const study = card.evidence?.study ?? (card.state === "APPLIED" ? card.terms?.study : "");
@@ -185,7 +187,7 @@ function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">
         {card.waits ? (
           <Waits card={card} />
         ) : (
-          <Badge tone={card.state === "APPLIED" ? "ok" : ""}>{outcomeOf(card)}</Badge>
+          <Badge tone={card.state === "APPLIED" ? "ok" : ""}>{outcome}</Badge>
         )}
         {!isDecided(card) && card.risk === "high" && !card.evidence && <Badge tone="bad">{card.risk_why}</Badge>}
         {toDecide && <Link act={toDecide}>All decisions</Link>}
@@ -213,7 +215,7 @@ function Outcome({ card, mayPull }: { card: CardData; mayPull: boolean }) {
     <>
       <b class={card.state === "APPLIED" ? "ok" : ""}>
         {outcomeOf(card)}
-        {card.version !== null && !card.file && ` as v${card.version}`}.
+        {card.version !== null && ` as v${card.version}`}.
       </b>{" "}
       <span class="dim">{card.receipt || card.why}</span>
       {card.version !== null && mayPull && (
