@@ -1,4 +1,4 @@
-"""How fast does the tuner experiment, against the same fits in a plain loop, or against another checkout?
+"""How fast does the tuner experiment, against the same fits in a plain loop, and against another checkout?
 
     python -m tests.benchmarks.pace NOTEBOOK [--experiments 40] [--against CHECKOUT]
 
@@ -83,9 +83,8 @@ def report(notebook, experiments, other):
     if other:
         theirs = run_study(other.resolve(), notebook, experiments)["seconds"]
         yield f"{other.name} takes {theirs:.1f} s, so this has {100 * theirs / ours:.0f} % of its pace (at least 90 %)."
-    else:
-        loop = seconds_of_loop(notebook, study)
-        yield f"A plain loop takes {loop:.1f} s, so the study takes {ours / loop:.2f} times as long (at most 1.15)."
+    loop = seconds_of_loop(notebook, study)
+    yield f"A plain loop takes {loop:.1f} s, so the study takes {ours / loop:.2f} times as long (at most 1.15)."
     yield f"{machine(load)}."
 
 
@@ -93,7 +92,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("notebook", type=Path)
     parser.add_argument("--experiments", type=int, default=40, help="default: %(default)s")
-    parser.add_argument("--against", type=Path, metavar="CHECKOUT", help="in place of the plain loop")
+    parser.add_argument("--against", type=Path, metavar="CHECKOUT", help="such as that of a release")
     options = parser.parse_args()
     for line in report(options.notebook.resolve(), options.experiments, options.against):
         print(line, flush=True)

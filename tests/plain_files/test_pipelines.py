@@ -306,3 +306,10 @@ def test_what_fails_only_in_the_sandbox_is_not_blamed_on_the_change(lab, tmp_pat
     evidence = str(approve(study, *WITH_C))
     assert "Not checked: line 17 cannot run in the sandbox (OperationalError)" in evidence
     assert "With this change" not in evidence
+
+
+def test_a_setting_that_ends_her_run_above_the_score_is_blamed_on_the_change(lab, tmp_path):
+    aside = "from sklearn.preprocessing import StandardScaler\nfirst = StandardScaler().fit_transform(X)[:, 0]\n"
+    study = open_study(lab, write_script(tmp_path, READ + XY + aside + SPLIT + MODEL))
+    setting = "import sklearn\nsklearn.set_config(transform_output='pandas')\n"
+    assert "With this change, line 14 fails" in why_unchecked(study, *WITH_C, XY, setting + XY)

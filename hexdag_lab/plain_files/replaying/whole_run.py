@@ -69,7 +69,8 @@ class WholeRun(ProgramReplay):
 
     def excuse(self, unchanged: WholeRun) -> None:
         """Blame the sandbox for the failures that her unchanged code has in it too."""
-        keys = {failure.key for failure in unchanged.failures}
+        # That run inherits any setting that the change has made, so it cannot excuse what would end her own.
+        keys = {failure.key for failure in unchanged.failures if not failure.is_essential}
         self.failures = tuple(
             failure._replace(is_of_sandbox=failure.is_of_sandbox or failure.key in keys) for failure in self.failures
         )
