@@ -17,6 +17,8 @@ from ..runtime.pools import pool_text
 
 WORKER_TIMEOUT = 30.0  #: seconds to wait for a first worker, which may be starting
 POLL_INTERVAL = 0.25
+DASK_BYTES = 120_000_000  #: that a worker needs for itself
+PAUSE_FRACTION = 0.8  #: of its limit, at which Dask pauses a worker
 MAX_NAMES = 3
 STAY_HERE = "leave out --pool (pool=) to use this machine"
 
@@ -29,11 +31,12 @@ def check_cluster(lab: Lab, plan: FilePlan) -> tuple[Caveat, ...]:
     if connection.cluster is None:
         return ()
     address = pool_text(connection.cluster)
-    if not lab.workers():
+    _check_memory(lab.workers(), plan, address)  # first, because that may be why they are paused
+    if not _has_worker(lab):
         _log.warning("waiting for a worker to join %s", address)
         if isinstance(connection.cluster, str):  # a client's cluster may start its workers only when it has tasks
             _wait_for_worker(lab, address)
-    _check_memory(lab.workers(), plan, address)
+            _check_memory(lab.workers(), plan, address)
     return caveats_of("doubt", [connection.other_versions(plan.packages)])
 
 
@@ -46,23 +49,25 @@ def describe_cluster(lab: Lab) -> str:
     return f"{names}, at {pool_text(cluster)}; they get your table and code"
 
 
+def _has_worker(lab: Lab) -> bool:
+    return any(worker.state.works for worker in lab.workers())
+
+
 def _wait_for_worker(lab: Lab, address: str) -> None:
     give_up = time.monotonic() + WORKER_TIMEOUT
-    while not lab.workers():
+    while not _has_worker(lab):
         if time.monotonic() >= give_up:
-            fix = f"start one with `hexdag-lab worker {address}`, or {STAY_HERE}"
-            raise Refused(f"the scheduler at {address} has no workers", rule="no-workers", fix=fix)
+            fix = f"start one with `hexdag-lab worker {address}`, pass an adaptive cluster's Client, or {STAY_HERE}"
+            raise Refused(f"the scheduler at {address} has no workers that take tasks", rule="no-workers", fix=fix)
         time.sleep(POLL_INTERVAL)
 
 
 def _check_memory(workers: list[Worker], plan: FilePlan, address: str) -> None:
     """Dask would kill such a worker again and again, or pause it for good."""
-    small = [
-        f"{worker.id} has {size(worker.limit)}" for worker in workers if worker.limit and worker.limit < plan.memory
-    ]
+    needed = ceil((plan.memory + DASK_BYTES) / PAUSE_FRACTION)
+    small = [f"{worker.id} has {size(worker.limit)}" for worker in workers if worker.limit and worker.limit < needed]
     if not small:
         return
-    text = f"an experiment on this table needs about {size(plan.memory)} of memory"
-    command = f"hexdag-lab worker {address} --memory {ceil(2 * plan.memory / 1e9)}GB"
-    fix = f"replace it with `{command}`, or {STAY_HERE}"
-    raise Refused(f"{text}, and worker {first_few(small, MAX_NAMES)}", rule="worker-memory", fix=fix)
+    text = f"for this table a worker needs about {size(needed)} of memory, and worker {first_few(small, MAX_NAMES)}"
+    command = f"hexdag-lab worker {address} --memory {ceil(needed / 1e9)}GB"
+    raise Refused(text, rule="worker-memory", fix=f"replace it with `{command}`, or {STAY_HERE}")

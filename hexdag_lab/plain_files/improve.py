@@ -6,13 +6,13 @@ import itertools
 import os
 import re
 from collections.abc import Iterable, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
 
 from ..agents import Agent, name_of
-from ..core.base.errors import AlreadyDecided, Refused, RunFailed
+from ..core.base.errors import AlreadyDecided, HexdagError, Refused, RunFailed
 from ..core.base.safe_text import safe_line
 from ..core.dag.cells import CELLS, is_notebook
 from ..core.dag.code.syntax import lines_of
@@ -255,6 +255,10 @@ def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None) -> Run:
     run = lab.start(dag, prepared.inputs, run_id)
     try:
         run.wait()
+    except KeyboardInterrupt:
+        with suppress(HexdagError):  # it has just ended
+            run.cancel()  # the next call starts another run
+        raise
     except RunFailed as error:
         if connection.cluster is not None:  # the preparation has computed the same on this machine
             text = f"the cluster cannot compute {prepared.plan.call}: {error}"

@@ -90,10 +90,10 @@ def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, 
             study.control.wait(120)
             away = project.rename(tmp_path / "away")
             experiment = study.submit(files=gated)
-            until(lambda: experiment.workers == ["0", "1"], "its folds run on both workers")
+            until(lambda: experiment.workers == ["0", "1"], "its folds run on both workers", 120)
             assert changed_rows(study.state, None)[-1]["workers"] == "0, 1"
             theirs.workers[0].process.process.kill()
-            until(lambda: "worker 0 is lost" in caplog.text, "the owner is told")
+            until(lambda: "worker 0 is lost" in caplog.text, "the owner is told", 120)
             (gates / "open").touch()
             assert experiment.wait(120).error is None
             assert study.state.used == 1

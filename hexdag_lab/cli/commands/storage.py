@@ -163,7 +163,9 @@ def _du(options: argparse.Namespace) -> None:
         keep = "" if options.keep == KEEP else f" --keep {options.keep}"
         print(f"`hexdag-lab prune{keep}` frees the {size(replaced)} of replaced results")
     if data := sum(run.study_data for run in found.runs):
-        print(f"`hexdag-lab prune` frees the {size(data)} of data of ended studies, and keeps their evidence")
+        print(
+            f"`hexdag-lab prune` frees the {size(data)} of data of ended studies; evidence stays, but none can reopen"
+        )
     if found.unused:
         print(f"this lab does not use {size(found.unused)} of the blobs; see `hexdag-lab gc --dry-run`")
 

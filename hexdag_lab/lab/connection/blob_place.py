@@ -197,7 +197,8 @@ class BlobPlace:
         with suppress(HexdagError):  # if a journal cannot be read, any blob may be in use
             there &= await names_in(self._store, Journal(self._store, old))
         if there:
-            _log.warning("copying %d blobs from %s to the lab's new location, %r", len(there), old.where, self.blobs)
+            text = "copying %d blobs from %s to the lab's new location, %s; delete the old one if no other lab uses it"
+            _log.warning(text, len(there), old.where, getattr(self.blobs, "where", self.blobs))
             await asyncio.to_thread(_copy, sorted(there), old, self.blobs)
         user = await user_of(self._store)
         if user is not None and user.file == file_id(self._url):  # the entry in a copy is that of its original

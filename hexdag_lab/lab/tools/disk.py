@@ -46,25 +46,26 @@ def mark_pruned(connection: Connection, run: str, keep: int, by: str) -> None:
     _storage(connection)
     _await_writes(connection, run)
     connection.unread.load(lambda id_, version: id_ == run and version <= connection.feed(run).state.version - keep)
-    studies = connection.run(_studies_to_prune(_storage(connection), run))
-    for id_ in (run, *studies):  # the run first: from then on, nobody can reopen a study
-        while _asked(connection, id_, store_schema.PruneRun(by, keep, study_data=bool(studies))):
+    holders = connection.run(_holders_of_data(_storage(connection), run))
+    for id_ in holders or [run]:  # the run first: from then on, nobody can reopen a study
+        while _asked(connection, id_, store_schema.PruneRun(by, keep, study_data=bool(holders))):
             pass
         if connection.feed(id_).state.started:
             connection.read(id_)
 
 
-async def _studies_to_prune(storage: LabStorage, run: str) -> list[str]:
-    """The studies of a file's run, if nothing needs their data any more."""
-    ids = [id_ for id_ in await listed_runs(storage.store) if is_study(id_) and parent_of(id_) == run]
-    if not ids:
+async def _holders_of_data(storage: LabStorage, run: str) -> list[str]:
+    """A file's run and then its studies, if nothing needs their data any more; else none."""
+    ids = await listed_runs(storage.store)
+    if run not in ids:
         return []
     with suppress(Damaged):
         state, _ = await storage.journal.state(run)
         if prunable_data(state).results or has_pruned_inputs(state):
-            studies = [(await storage.journal.state(id_))[0] for id_ in ids]
-            if all(study.resting for study in studies):
-                return ids
+            studies = [id_ for id_ in ids if is_study(id_) and parent_of(id_) == run]
+            states = [(await storage.journal.state(id_))[0] for id_ in studies]
+            if all(study.resting for study in states):
+                return [run, *studies]
     return []
 
 
@@ -220,7 +221,7 @@ async def _names(storage: LabStorage, run: str, ids: list[str], keep: int) -> _N
         other |= await names_in_run(store, journal, id_) - (replaced if id_ == run else set())
         archived = (await journal.archive(id_)).archive.seq
         size += sum(len(row.data) for row in await journal.rows(id_, archived))
-    data = set(prunable_data(state).blobs) if await _studies_to_prune(storage, run) else set()
+    data = set(prunable_data(state).blobs) if await _holders_of_data(storage, run) else set()
     current = blobs_in(rec.result for rec in state.nodes.values())
     return _Names(state.version, current, replaced, other - data, size, data)
 

@@ -150,6 +150,17 @@ def hurry(client: Any) -> None:
         client.scheduler_comm.send(*unsent)
 
 
+def never_reconnect(client: Any) -> None:
+    """The lab opens a new client instead. Dask would log a traceback when its own attempt is cancelled.
+
+    In a release without that method, this has no effect."""
+
+    async def stay_disconnected() -> None:
+        client.scheduler_comm = None
+
+    client._reconnect = stay_disconnected
+
+
 def error_of(future: Any) -> BaseException | None:
     """The error of a future that has failed; None if it is unknown."""
     error: BaseException | None = future._state.exception if has(ERRORS) else None

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from ...dag.cells import CELLS, has_regions
+from ...runs.run import RunStatus
 from ...votes.proposal import Proposal
 from .. import events as ev
 from .. import messages as ms
 from ..execution import pruning
 from ..state import RunState
 from ..step import Step
-from .opening import opened, runs_after_approval, terms_of
+from .opening import opened, openings, runs_after_approval, terms_of
 
 
 def prune(step: Step, m: ms.Prune) -> None:
@@ -28,6 +30,8 @@ def prunable_data(state: RunState, limit: int | None = None) -> pruning.Prunable
     """Return the data that a file's run, or its study, no longer needs. A run does not know if its study has ended."""
     if state.study is not None:
         is_done = state.resting and state.study.terms.plan is not None
+    elif not openings(state):  # its start has failed, or was interrupted
+        is_done = has_regions(state.dag.nodes.get(CELLS)) and state.status in (RunStatus.FAILED, RunStatus.CANCELLED)
     else:
         is_of_file = any(terms_of(state, study).plan is not None for study in opened(state))
         is_waiting = any(_needs_data(state, proposal) for proposal in state.open_proposals())

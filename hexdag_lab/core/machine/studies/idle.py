@@ -13,7 +13,7 @@ def why_idle(state: RunState) -> str:
     """Return why a study's experiments wait, or none of its agents can work; "" if one can, or an experiment runs."""
     study = study_of(state)
     if study.running and state.lookahead and not state.slots:  # only a shared cluster takes tasks without workers
-        return "experiments wait, because no worker of the cluster takes them; start one: hexdag-lab worker ADDRESS"
+        return "experiments wait, because no worker of the cluster takes them; start one with `hexdag-lab worker`"
     for key in study.running.values():
         if key in study.outages:
             return f"experiments wait until this is fixed: {study.outages[key][:LONGEST]}"

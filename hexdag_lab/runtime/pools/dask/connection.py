@@ -139,6 +139,8 @@ class DaskConnection:
                 raise self._unavailable(error) from error
             raise
         internals.hurry(client)
+        if self.shared:
+            internals.never_reconnect(client)
         self._client, self._stream, self._probed = client, client.scheduler_comm, set()
         for topic, heard in self._topics.items():
             client.subscribe_topic(topic, heard)

@@ -392,7 +392,7 @@ class DaskPool:
             worker = self._table.died(address, [node for _, node, _ in had])
             self._attempts.dropped(had, worker)
             if self._connection.shared and self._has_study() and not said.get("expected"):
-                _log.warning("worker %s is lost; its experiments run again, and count once", worker)
+                _log.warning("worker %s is lost, and its work runs again; if this repeats, give it more memory", worker)
         self._news.set()
 
     def _report_missed_starts(self, address: str) -> None:
@@ -474,7 +474,8 @@ class DaskPool:
             await self.submit(tasks, self._read_code)
 
     def _has_study(self) -> bool:
-        return any(is_study(run) for run, _, _ in self._attempts.needed)
+        runs = {run for run, _, _ in self._attempts.needed}
+        return any(is_study(run) or self._versions.is_of_file(run) for run in runs)
 
     async def _look_at_workers(self) -> None:
         async with self._look_lock:
