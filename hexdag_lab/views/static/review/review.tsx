@@ -184,11 +184,7 @@ function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">
     <header class="heading">
       <div class="title-row">
         <h2>{card.heading}</h2>
-        {card.waits ? (
-          <Waits card={card} />
-        ) : (
-          <Badge tone={card.state === "APPLIED" ? "ok" : ""}>{outcome}</Badge>
-        )}
+        {card.waits ? <Waits card={card} /> : <Badge tone={card.state === "APPLIED" ? "ok" : ""}>{outcome}</Badge>}
         {!isDecided(card) && card.risk === "high" && !card.evidence && <Badge tone="bad">{card.risk_why}</Badge>}
         {toDecide && <Link act={toDecide}>All decisions</Link>}
       </div>
