@@ -168,7 +168,9 @@ def _of_dates(rows: pd.DataFrame, dates: dict[str, str], numbers: list[str], dia
         yield Feature(f"{stem}_days", days, (name,))
         spans = sorted(filter(_DAYS_NAME.search, numbers), key=lambda other: -rows[other].nunique())
         for other in spans:  # such as the day of a booking
-            yield Feature(f"{stem}_minus_{other}", f"{days} - {dialect.column(other)}", (name, other))
+            earlier = Feature(f"{stem}_minus_{other}", f"{days} - {dialect.column(other)}", (name, other))
+            if dialect.evaluate(earlier, rows).nunique() > 1:  # else that column counts the same days
+                yield earlier
     for start, end in combinations(dates, 2):
         yield Feature(f"days_{start}_to_{end}", f"({dates[end]} - {dates[start]}).dt.days", (start, end))
 

@@ -118,6 +118,10 @@ class Screening:
                 distinct[feature] = values
         return distinct
 
+    def is_new(self, feature: Feature) -> bool:
+        """Return whether a candidate differs from all that the model has already."""
+        return feature in self._candidates
+
     def select(self, limit: int, can_write: Callable[[Feature], bool]) -> list[Feature]:
         """Return at most `limit` features that help, the first choice first."""
         if not self._folds or not self._candidates:

@@ -116,13 +116,12 @@ class _Search:
             return safe and wiring.connect(safe)
 
         features = self._features(seen, rows, sample.targets)
-        candidates = self._evaluate(features, seen, rows, sample.targets)
-        screening = Screening(sample, candidates)
+        screening = Screening(sample, self._evaluate(features, seen, rows, sample.targets))
         chosen = screening.select(limit, lambda feature: finish(feature) is not None)
         if len(rows) >= MIN_UNSCREENED_ROWS and not (sample.is_linear or sample.is_ordered):
             # Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides.
             clocks = other_clocks(features, rows.columns)[:MAX_UNSCREENED]
-            chosen += [clock for clock in clocks if clock in candidates and clock not in chosen]
+            chosen += [clock for clock in clocks if screening.is_new(clock) and clock not in chosen]
         return tuple(filter(None, map(finish, chosen[:limit])))
 
     def _sample(self, taken: Matrix) -> TrainingSample:

@@ -203,6 +203,7 @@ def test_the_screening_keeps_groups_together_and_never_looks_ahead():
 
 def test_a_date_that_has_paid_offers_its_other_counts_of_days():
     rows = orders(weekend)[["day"]].assign(lead=np.arange(ROWS))
+    rows["day_days"] = rows["day"].rank()
     features = list(make_candidates(rows, ["day"], Dialect()))
     assert other_clocks(features, ["day_weekend"]) == []
     assert [clock.name for clock in other_clocks(features, ["day_days"])] == ["day_day_of_year", "day_minus_lead"]
