@@ -106,9 +106,15 @@ def attempt(statement: CellStatement, names: Names) -> BaseException | None:
     except (Exception, SystemExit) as error:  # the owner's code
         return error
     finally:
-        if statement.is_last and (pyplot := sys.modules.get("matplotlib.pyplot")):
-            pyplot.close("all")
+        if statement.is_last:
+            close_figures()
     return None
+
+
+def close_figures() -> None:
+    """Close the figures that her code has opened."""
+    if pyplot := sys.modules.get("matplotlib.pyplot"):
+        pyplot.close("all")
 
 
 def _opens_lab(node: ast.stmt, names: Names) -> bool:

@@ -221,6 +221,23 @@ def test_each_model_of_her_loop_can_be_chosen_as_the_plan_says(tmp_path):
     assert "--score 14:mean_absolute_error:tree" in str(plan)
 
 
+def test_two_scores_of_one_place_and_metric_have_their_own_options(tmp_path):
+    both = "score, _ = mean_absolute_error(y_test, guess + 1), mean_absolute_error(y_test, guess)\n"
+    text = f"{READ}{XY}{SPLIT}{FIT}guess = model.predict(X_test)\n{both}"
+    [other] = prepare(write_script(tmp_path, text)).plan.others
+    prepare_own(tmp_path, text, cell=other.cell, metric=other.option.partition(":")[2])
+
+
+def test_a_changed_clone_is_traced_to_the_line_that_makes_its_original(tmp_path):
+    models = """from sklearn.base import clone
+first = Ridge(2)
+search = GridSearchCV(Ridge(tol=0.01), {'alpha': [3, 9]}).fit(X_train, y_train)
+model = clone(search.best_estimator_).set_params(max_iter=50).fit(X_train, y_train)
+"""
+    plan, texts, _, _ = prepare_own(tmp_path, READ + XY + SPLIT + models + SCORE)
+    assert "tol=0.01" in texts[plan.model_place.cell].splitlines()[plan.model_place.line - 1]
+
+
 def test_a_script_gets_its_arguments_and_its_settings_without_their_secrets(tmp_path):
     (tmp_path / "job.yaml").write_text("alpha: 300\napi_key: hunter2hunter2\n")
     start = """import argparse, pathlib, yaml

@@ -189,3 +189,16 @@ def test_in_a_notebook_the_saved_cells_above_are_studied(tmp_path, monkeypatch):
     outputs = notebook.cells[7].outputs
     assert "dict_keys([3, 4, 5, 6]) ()" in "".join(output.get("text", "") for output in outputs)
     assert "application/vnd.jupyter.widget-view+json" in outputs[-1].data
+
+
+def test_a_figure_that_is_open_at_the_score_is_not_drawn(lab, tmp_path):
+    report = """import matplotlib.pyplot as plt
+def report(model):
+    figure, axes = plt.subplots()
+    print(accuracy_score(y_test, model.fit(X_train, y_train).predict(X_test)))
+report(Tree(random_state=0))
+report(Tree(max_depth=1))"""
+    study = hx.improve(write_notebook(tmp_path, [*CELLS[:4], TREE + report]), lab=lab, agents=[], folds=1)
+    control = study.control.wait()
+    assert control.score == study.baseline.score
+    assert "image/png" not in str(control.displays())

@@ -55,7 +55,7 @@ class FoundScore:
         metric: The name of scikit-learn's function.
         value: What it gave when the file was run.
         call: Its text.
-        name: In a loop over models, a word for its turn; else "".
+        name: What tells it from others of its cell and metric: its turn in a loop, or a number; else "".
     """
 
     cell: int

@@ -145,12 +145,7 @@ class ScoreChoice:
             matching = self._in_script_cell(cell, metric)
         if not matching:
             raise self._no_score(cell, metric)
-        if cell is None and not metric:
-            chosen = self._default()
-        else:
-            chosen = min(
-                reversed(matching), key=lambda one: (one.splitter.is_cross_validation, one.seen.call.is_implied)
-            )
+        chosen = self._default() if cell is None and not metric else _pick_last(matching)
         if chosen.is_repeated:  # a loop that draws a learning curve ends with the model that was scored before
             same = (candidate for candidate in matching if candidate.scorer.name == chosen.scorer.name)
             chosen = next((candidate for candidate in same if candidate.has_same_predictions(chosen)), chosen)
@@ -175,7 +170,8 @@ class ScoreChoice:
         return next(rival for rival in rivals if rival is best or _have_same_model(rival, best))
 
     def _matches(self, score: SeenScore, number: int | None, metric: str) -> bool:
-        if not names_metric(metric, score.call.label) or metric.partition(":")[2] not in ("", _turn_of(score)):
+        name = metric.partition(":")[2]
+        if not names_metric(metric, score.call.label) or (name and name != self._name_of(score)):
             return False
         statements = [self._run.statements[score.moment.statement]]
         if score.call.source == "search":
@@ -208,6 +204,21 @@ class ScoreChoice:
                 return site.line
         return statement.first
 
+    def _name_of(self, score: SeenScore) -> str:
+        """Its turn in her loop, with a number if that alone would choose another score of its cell and metric."""
+        turn = _turn_of(score)
+        alike = [
+            other
+            for other in self.candidates
+            if other.seen.call.label == score.call.label
+            and turn in ("", _turn_of(other.seen))
+            and self.number_of(other.seen) == self.number_of(score)
+        ]
+        for number, other in enumerate(alike, 1):
+            if other.seen is score and other is not _pick_last(alike):
+                return f"{turn}_{number}".removeprefix("_")
+        return turn
+
     def describe(self, candidate: ScoreCandidate) -> FoundScore:
         """Return a score as a plan lists it."""
         seen = candidate.seen
@@ -216,7 +227,7 @@ class ScoreChoice:
             text = f"{candidate.scorer.name} of {text}"
         if seen.route.names:
             text += f" for {', '.join(seen.route.names)[:60]}"
-        return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text, _turn_of(seen))
+        return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text, self._name_of(seen))
 
     def _no_score(self, cell: int | None, metric: str) -> Exception:
         run = self._run
@@ -233,6 +244,11 @@ class ScoreChoice:
         choices = dict.fromkeys(score.option for score in map(self.describe, self.candidates))
         text = f"{run.file.name} has no {asked} that gets test labels"
         return Refused(text, rule="no-score", fix=f"choose from {', '.join(choices)}")
+
+
+def _pick_last(matching: list[ScoreCandidate]) -> ScoreCandidate:
+    """The last one; if possible of a holdout, and by a call of its metric."""
+    return min(reversed(matching), key=lambda one: (one.splitter.is_cross_validation, one.seen.call.is_implied))
 
 
 def _turn_of(score: SeenScore) -> str:

@@ -98,6 +98,8 @@ class Recorder(CodeFollower):
         """Return the method for a library's function; None if it needs none."""
         if name in _SAVES:
             return self._on_save
+        if (module, name) in (("sklearn.base", "clone"), ("copy", "deepcopy")):
+            return self._on_copy
         if name in ("to_sql", "write_database", "executemany"):
             return self._on_database_write
         if name in ("isin", "in1d"):
@@ -234,6 +236,12 @@ class Recorder(CodeFollower):
         if hasattr(type(created), "predict"):
             self.trace.models.of(created).site = call.site
         return created
+
+    def _on_copy(self, call: OwnerCall) -> Any:
+        copy = call.run()
+        if hasattr(type(copy), "predict"):
+            self.trace.models.note_copy(call.argument(0, "estimator"), copy)
+        return copy
 
     def on_fit(self, call: OwnerCall) -> Any:
         """Note what a model is fitted on."""

@@ -20,7 +20,7 @@ from ...core.dag.code.own_code import is_library_file
 from ..generators import pin_generators, restore_some_generators, watch_seeding
 from ..labels import Array, are_equal, length, take
 from ..private_files import private_files
-from ..running import Names, attempt, enter
+from ..running import Names, attempt, close_figures, enter
 from ..source import CellStatement
 from ..tracing import hooks
 from ..tracing.cross_validation import CrossValidation
@@ -123,6 +123,7 @@ class ProgramReplay(Dealer):
         self.names.clear()
         self.fitted.clear()
         self._predictor = None
+        close_figures()  # the run may have ended within a cell, and its attempt would draw them
 
     def _is_pinned(self) -> bool:
         return self.seed is None or self.dealt_at is None

@@ -61,6 +61,13 @@ class SeenModels:
             if hasattr(type(member), "predict"):
                 self.of(member).is_saved = True
 
+    def note_copy(self, original: Any, copy: Any) -> None:
+        """Let a copy count as made where its original was, whichever arguments she then sets."""
+        source = self.innermost(self.of(original))
+        predictor = _unwrap(copy)
+        if type(predictor) is type(source.estimator):  # a search may have replaced that step
+            self.of(predictor).site = source.site
+
     def behind(self, arrays: tuple[Array, Array], *, is_own_score: bool) -> SeenModel | None:
         """Return the model whose predictions a metric gets; if they were transformed, the last that has predicted."""
         recent = [(model, result) for model, rows, result in list(self._recent)[::-1] if rows == len(arrays[0])]
@@ -85,8 +92,7 @@ class SeenModels:
         for other in self._models.values():
             if getattr(other.estimator, "best_estimator_", None) is estimator:
                 estimator = other.estimator
-        while (inner := wrapped_by(estimator)) is not None:
-            estimator = inner
+        estimator = _unwrap(estimator)
         inner_model = self.of(estimator)
         if inner_model.site is not None:
             return inner_model
@@ -106,6 +112,12 @@ def wrapped_by(estimator: Any) -> Any:
     if hasattr(type(estimator), "named_steps"):
         return estimator.steps[-1][1]
     return getattr(estimator, "regressor", None)
+
+
+def _unwrap(estimator: Any) -> Any:
+    while (inner := wrapped_by(estimator)) is not None:
+        estimator = inner
+    return estimator
 
 
 def describe_input(features: Any, labels: Any, keywords: Collection[str]) -> ModelInput:
