@@ -203,7 +203,7 @@ def _first_reason(space: SearchSpace, start: Candidate, *, is_retry: bool) -> st
     if is_retry:
         return f"{reason} again, now prepared for this data"
     if start.model != space.own:
-        return f"{reason}, in place of {BY_CLASS[space.own][0].title}"
+        return f"{reason}, in place of {_replaced_title(space, title)}"
     return f"{reason}, on scaled features" if space.steps(start.model) else reason
 
 
@@ -211,8 +211,13 @@ def _tuning_reason(space: SearchSpace, candidate: Candidate, attempts: Sequence[
     title = BY_CLASS[candidate.model][0].title if candidate.model else "the parameters"
     how = "Explore" if len(_gains(attempts)) < RANDOM_TRIALS else "Tune"
     if candidate.model != space.own:
-        return f"{how} {title}, in place of {BY_CLASS[space.own][0].title}: {_listed(candidate.values)}"
+        return f"{how} {title}, in place of {_replaced_title(space, title)}: {_listed(candidate.values)}"
     return f"{how} {re.sub('^an? ', 'the ', title)}: {_listed(candidate.values)}"
+
+
+def _replaced_title(space: SearchSpace, new_title: str) -> str:
+    title = BY_CLASS[space.own][0].title
+    return space.own if title == new_title else title  # two classes are "gradient boosting"
 
 
 def _listed(values: Mapping[KnobKey, KnobValue]) -> str:
