@@ -131,6 +131,8 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.sandbox
 	$(BIN)/python -m tests.benchmarks.improve
 	$(BIN)/python -m tests.benchmarks.team
+	$(BIN)/python -m tests.benchmarks.large_table
+	$(BIN)/python -m tests.benchmarks.cluster
 
 screenshots: install ## the pictures in README, from a run of the demo
 	$(BIN)/python -m docs.make_screenshots

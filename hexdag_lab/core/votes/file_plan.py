@@ -173,7 +173,7 @@ class FilePlan:
         model_input: What the model is fitted on.
         gaps: The code between each changeable cell and the next, without secrets.
         options: A digest of `args`, `may_change` and `allow_columns`; empty if none was given.
-        later_attributes: What the code below the score reads of the model and its results, such as "coef_".
+        later_attributes: What the code below the score reads of the model and its results, such as `coef_`.
         memory: The bytes that an experiment needs, estimated from the first run; 0 in a study of 0.3.
     """
 

@@ -51,6 +51,7 @@ def test_the_turns_of_a_built_in_agent_make_one_change():
     assert title(*reasons, by=["tuner", "features"]) == f"{TITLE}, and add features"
     forest = "Try a forest with its usual settings, in place of gradient boosting"
     assert title(BOOSTING, forest, by=["tuner"]) == "Use a forest instead of logistic regression"
+    assert title("Try a random forest with max_depth=3", by=["tuner"]) == "Tune the random forest"
 
 
 @pytest.mark.parametrize("reason", ["x" * 300, "a\x1b[2Jb\u202e\rc", " \n ", ".", ": a=1", "word " * 60])

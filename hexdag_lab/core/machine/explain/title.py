@@ -75,8 +75,8 @@ def _gains_by_headline(steps: Sequence[Gain]) -> dict[str, float]:
 
 def _net_change_of_model(headlines: Sequence[str]) -> str:
     swaps = [swap for headline in headlines if (swap := re.fullmatch("Use (.+) instead of (.+)", headline))]
-    if not swaps:
-        return headlines[-1]
+    if not swaps:  # her model stays
+        return re.sub("^Use ", "Tune ", re.sub("^Use an? ", "Use the ", headlines[-1]))
     hers = swaps[0][2]
     last = swaps[-1][1]
     return f"Tune {last}" if last == hers else f"Use {last} instead of {hers}"
