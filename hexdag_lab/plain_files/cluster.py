@@ -14,6 +14,7 @@ from ..core.votes.file_plan import FilePlan
 from ..lab import Lab
 from ..lab.lab import connection_of
 from ..runtime.pools import pool_text
+from ..runtime.pools.dask.manager import has_manager
 
 WORKER_TIMEOUT = 30.0  #: seconds to wait for a first worker, which may be starting
 POLL_INTERVAL = 0.25
@@ -34,7 +35,8 @@ def check_cluster(lab: Lab, plan: FilePlan) -> tuple[Caveat, ...]:
     _check_memory(lab.workers(), plan, address)  # first, because that may be why they are paused
     if not _has_worker(lab):
         _log.warning("waiting for a worker to join %s", address)
-        if isinstance(connection.cluster, str):  # a client's cluster may start its workers only when it has tasks
+        # A client's or a manager's cluster may start its workers only when it has tasks.
+        if isinstance(connection.cluster, str) and not has_manager(connection.cluster):
             _wait_for_worker(lab, address)
             _check_memory(lab.workers(), plan, address)
     return caveats_of("doubt", [connection.other_versions(plan.packages)])
@@ -57,7 +59,7 @@ def _wait_for_worker(lab: Lab, address: str) -> None:
     give_up = time.monotonic() + WORKER_TIMEOUT
     while not _has_worker(lab):
         if time.monotonic() >= give_up:
-            fix = f"start one with `hexdag-lab worker {address}`, pass an adaptive cluster's Client, or {STAY_HERE}"
+            fix = f"start one with `hexdag-lab worker {address}`, or {STAY_HERE}"
             raise Refused(f"the scheduler at {address} has no workers that take tasks", rule="no-workers", fix=fix)
         time.sleep(POLL_INTERVAL)
 

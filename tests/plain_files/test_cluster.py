@@ -117,6 +117,9 @@ def test_unfit_workers_are_named_before_the_search(monkeypatch):
         LocalCluster(n_workers=0, processes=False, **LOOPBACK) as theirs,
         hx.Lab(pool=theirs.scheduler_address, store="memory://") as lab,
     ):
+        until(lambda: cluster.has_manager(theirs.scheduler_address), "the manager has registered")
+        assert cluster.check_cluster(lab, plan) == ()
+        monkeypatch.setitem(theirs.scheduler.handlers, "get_metadata", lambda keys, default=None: default)
         with pytest.raises(hx.Refused, match=r"has no workers.*hexdag-lab worker tcp://"):
             cluster.check_cluster(lab, plan)
         theirs.scale(1)
