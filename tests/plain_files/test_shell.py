@@ -131,6 +131,7 @@ def test_settings_await_and_colab_need_no_ipython(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.process
+@pytest.mark.timeout(300)
 def test_magics_also_work_in_experiments_and_in_the_last_check(tmp_path):
     write_script(tmp_path, "")
     (tmp_path / "settings.ipynb").write_text(notebook_text(["LIMIT = 3"]))
