@@ -44,7 +44,7 @@ class Tuner(Agent):
 
     Args:
         id: Its name in the study.
-        seed: With the same seed and scores, it makes the same experiments on one worker.
+        seed: With the same seed, scores and run times, it makes the same experiments on one worker.
 
     Raises:
         TypeError: If `seed` is not a whole number.
@@ -139,7 +139,7 @@ def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: S
             experiment.state is NodeState.FAILED or bool(experiment.discarded) or experiment.record.is_set_aside
         )
         is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
-        history.append(Attempted(candidate, gain, has_failed, is_about_data, is_earlier))
+        history.append(Attempted(candidate, gain, has_failed, is_about_data, is_earlier, experiment.seconds))
     return history
 
 

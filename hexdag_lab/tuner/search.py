@@ -20,6 +20,8 @@ RANDOM_TRIALS = 4  #: scores of a model that Optuna needs before it learns from 
 MOST_FAILURES = 6  #: by which a model's failures may outnumber its scores, before it is given up
 MOST_DRAWS = 20  #: that give only what was tried already, after which a model has nothing left
 MAX_LAG = 2.0  #: standard errors behind the best, beyond which a model waits until the others are tuned
+MAX_SLOWDOWN = 2.0
+MIN_COMPARED_SECONDS = 10.0  #: shorter times say more about the machine's load than about the settings
 _STUDY_NAME = "hexdag-lab-tuner"
 
 # Optuna announces each new study. This hides only ours, and leaves the owner's settings of its log alone.
@@ -46,7 +48,7 @@ def next_candidate(
                 return start, _first_reason(space, start, is_retry=is_retry)
     for model in _in_turn(space, by_model, lagging):
         knobs = space.knobs(model)
-        candidate = _refine(knobs, by_model[model]) or _suggested(
+        candidate = _refine(knobs, by_model[model], noise or 0.0) or _suggested(
             model, knobs, by_model[model], f"{seed} {len(history)}"
         )
         if candidate is not None:
@@ -111,13 +113,22 @@ def _is_hopeless(attempts: Sequence[Attempted]) -> bool:
     return 0 < failures == len(attempts) or failures >= len(_gains(attempts)) + MOST_FAILURES
 
 
-def _refine(knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted]) -> Candidate | None:
+def _best_for_its_time(scored: Sequence[Attempted], noise: float) -> Candidate:
+    """Each step from much slower settings is slow too, which a gain within the noise is not worth."""
+    top = max(_gains(scored))
+    close = [past for past in scored if (past.gain or 0.0) >= top - noise]
+    quickest = min(past.seconds for past in close)
+    limit = MAX_SLOWDOWN * max(quickest, MIN_COMPARED_SECONDS)
+    return max((past for past in close if past.seconds <= limit), key=lambda past: past.gain or 0.0).candidate
+
+
+def _refine(knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], noise: float) -> Candidate | None:
     """Take one step from the best settings of boosting. Optuna needs more scores for that than a short search has."""
     current = [past for past in attempts if not past.is_earlier]
     scored = [past for past in current if past.gain is not None]
     if not scored:
         return None
-    best = max(scored, key=lambda past: past.gain or 0.0).candidate
+    best = _best_for_its_time(scored, noise)
     if not best.model or not BY_CLASS[best.model][0].rounds:
         return None
     tried = [past.candidate for past in current]

@@ -71,6 +71,7 @@ class Attempted(NamedTuple):
     has_failed: bool = False
     deserves_retry: bool = False
     is_earlier: bool = False
+    seconds: float = 0.0
 
 
 class SearchSpace:

@@ -206,3 +206,13 @@ def test_boosting_that_leads_clearly_gets_all_turns_and_first_more_trees():
         history.append(Attempted(next_candidate(space, history, 0, noise=0.1)[0], 0.5))
     assert {past.candidate.model for past in history[-8:]} == {BOOSTING}
     assert history[-8].candidate == space.completed(BOOSTING, {(0, "max_iter"): 200, (0, "learning_rate"): 0.07})
+
+
+@pytest.mark.parametrize(("gain", "trees"), [(1.05, 100), (1.5, 200)])
+def test_much_slower_settings_are_refined_only_if_they_are_clearly_better(gain, trees):
+    space = space_of({5: "m = Ridge()"})
+    starts = [start for model in space.models() for start in space.starts(model)]
+    history = [Attempted(start, float(start == starts[0]), seconds=10) for start in starts]
+    history.append(Attempted(next_candidate(space, history, 0, noise=0.1)[0], gain, seconds=45))
+    history.append(Attempted(next_candidate(space, history, 0, noise=0.1)[0], 0.5))
+    assert next_candidate(space, history, 0, noise=0.1)[0].values[0, "max_iter"] == trees
