@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from ..core.dag.code.own_code import is_library_file
 from ..core.dag.code.secrets import masked
-from ..worker.results.memory import copied, interned
+from ..worker.results.memory import copied, intern_buffer
 from .generators import GeneratorStates, restore_generators
 from .running import Names, enter
 
@@ -105,7 +105,7 @@ def _pickled(names: Names, values: Any) -> tuple[bytes, list[NDArray[np.uint8]]]
     pickler = _WritablePickler(file, protocol=5, buffer_callback=buffers.append)
     pickler.globals_ref[id(names)] = new_globals  # so that the cells' functions see the new namespace
     pickler.dump((new_globals, values))
-    return file.getvalue(), [interned(buffer.raw()) for buffer in buffers]
+    return file.getvalue(), [intern_buffer(buffer.raw()) for buffer in buffers]
 
 
 def _unpicklable(names: Names, value: Any) -> str:

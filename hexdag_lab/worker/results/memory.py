@@ -72,7 +72,7 @@ def copied(buffer: Any) -> Bytes:
 _interned: weakref.WeakValueDictionary[int, Bytes] = weakref.WeakValueDictionary()
 
 
-def interned(buffer: Any) -> Bytes:
+def intern_buffer(buffer: Any) -> Bytes:
     """Return a copy of a buffer that must not be changed, because large ones with equal bytes share it."""
     source = bytes_of(buffer)
     if source.nbytes < INTERNED:

@@ -23,7 +23,7 @@ class BlobSender:
         self._reading = asyncio.Lock()
 
     async def answer(self, request: ChunkWanted, blobs: Blobs | None) -> None:
-        """Send a chunk, unless it is on its way."""
+        """Send a chunk, unless it is being sent already."""
         if request.id in self._answering:
             return
         self._answering.add(request.id)
