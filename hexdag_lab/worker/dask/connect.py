@@ -27,6 +27,7 @@ from .lab_worker import LabWorker
 from .resources import offered
 
 SAME = ("dask", "distributed", "cloudpickle")  #: packages that need the same version on both sides
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 START_TIMEOUT = 300.0  #: seconds for the worker's process to start, which is slow if its packages are on a network disk
 
 
@@ -55,7 +56,7 @@ def default_name() -> str:
 
 
 async def join(options: WorkerOptions, say: Callable[[str], None]) -> None:
-    """Run a worker until a signal stops it, or until it is drained. `say` gets a line when it is connected.
+    """Run a worker until a signal stops it, or until it is drained. `say` gets a line when it joins and leaves.
 
     Raises `PoolUnavailable` if the scheduler is unreachable, has other versions, or stops, and `ValueError` for an
     invalid capability or address."""
@@ -72,7 +73,7 @@ async def join(options: WorkerOptions, say: Callable[[str], None]) -> None:
         nodes = f"{options.threads} node{'s' * (options.threads != 1)}"
         role = "on standby" if options.standby else f"runs {nodes} at once"
         say(f"worker {options.name} joined {options.scheduler}: {role}{can}")
-        await _until_stopped(nanny, options)
+        await _until_stopped(nanny, options, say)
 
 
 async def _start(nanny: Nanny, options: WorkerOptions) -> None:
@@ -89,10 +90,10 @@ async def _start(nanny: Nanny, options: WorkerOptions) -> None:
         raise PoolUnavailable(f"worker {options.name} could not start: {error.__cause__ or error}") from error
 
 
-async def _until_stopped(nanny: Any, options: WorkerOptions) -> None:
+async def _until_stopped(nanny: Any, options: WorkerOptions, say: Callable[[str], None]) -> None:
     stop, loop = asyncio.Event(), asyncio.get_running_loop()
     with suppress(NotImplementedError):  # there are no signals on Windows
-        for number in (signal.SIGINT, signal.SIGTERM):
+        for number in STOP_SIGNALS:
             loop.add_signal_handler(number, stop.set)
     ends = {asyncio.ensure_future(nanny.finished()), asyncio.ensure_future(stop.wait())}
     _, pending = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
@@ -103,6 +104,10 @@ async def _until_stopped(nanny: Any, options: WorkerOptions) -> None:
             async with asyncio.timeout(options.timeout), _scheduler(options) as scheduler:
                 await scheduler.retire_workers(workers=[nanny.worker_address], close_workers=True)
         return
+    with suppress(NotImplementedError):  # else they would be ignored while it waits for the scheduler
+        for number in STOP_SIGNALS:
+            loop.remove_signal_handler(number)
+    say(f"worker {options.name} has left the cluster")
     await _ask(options, "identity", n_workers=0)  # raises if the worker ended because the scheduler is gone
 
 

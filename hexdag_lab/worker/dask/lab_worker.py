@@ -5,6 +5,7 @@ A lab also runs on plain `dask worker` processes. Only a `LabWorker` can be on s
 
 from __future__ import annotations
 
+import logging
 import os
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
@@ -38,6 +39,7 @@ class LabWorker(Worker):
         super().__init__(*args, **options)
         if self.nanny:  # it has started this process only for the worker
             internals.ignore_the_clock()
+            logging.getLogger("distributed.nanny").addFilter(self._is_worth_logging)
         self._waits, self.trails = standby, trails
         self.during_attempts = during_attempts or nullcontext()
         self.board = Board(Path(trails)) if trails else None
@@ -54,6 +56,10 @@ class LabWorker(Worker):
         if value is Status.running and self._waits:
             value = Status.paused
         Worker.status.fset(self, value)
+
+    def _is_worth_logging(self, record: logging.LogRecord) -> bool:
+        # After a clean end, Dask closes a queue that it still reads, and logs that as the death of the process.
+        return record.funcName != "watch_stop_q" or self.status is not Status.closed
 
     def pace(self, busy: bool) -> None:
         """Set how long messages are collected. If other tasks wait and one of a lab is running (`busy`), no one waits

@@ -180,3 +180,12 @@ def test_it_ends_with_its_scheduler_and_says_so(tmp_path: Path) -> None:
         assert worker.ended() == 2
         assert f"no Dask scheduler answers at {theirs.address}" in worker.said()
         until(lambda: not alive(pid))
+
+
+def test_a_signal_ends_its_wait_for_a_lost_scheduler(tmp_path: Path) -> None:
+    with cluster(tmp_path) as theirs:
+        worker = theirs.worker("tower", "--wait", "3600").says("joined")
+        theirs.terminals[0].process.kill()
+        worker.says("has left the cluster").process.terminate()
+        until(lambda: worker.ended() is not None)
+        assert "Traceback" not in worker.said()
