@@ -21,6 +21,7 @@ from hexdag_lab.views.model.board import changed_rows
 from hexdag_lab.worker.dask.machine_cache import PREFIX, MachineCache
 from hexdag_lab.worker.sandbox.access import Readable
 from tests.runtime.kit import until
+from tests.runtime.pools import cluster_of_others
 
 LOOPBACK = {"host": "127.0.0.1", "protocol": "tcp", "dashboard_address": "127.0.0.1:0", "threads_per_worker": 1}
 SCRIPT = """\
@@ -43,6 +44,11 @@ def make_model(config):
 DEEPER = {"far_model.py": MODULE.replace('["depth"]', '["depth"] + 4')}
 LABELS = b"0 1 1 0"
 HASH = hashlib.sha256(LABELS).hexdigest()
+
+
+def waiting_for(gates):
+    wait = f"    import os, time\n    while not os.listdir({str(gates)!r}): time.sleep(0.05)\n    return"
+    return {name: text.replace("    return", wait) for name, text in DEEPER.items()}
 
 
 @pytest.fixture
@@ -80,8 +86,7 @@ def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, 
     monkeypatch.setattr(blob_sender.BlobSender, "answer", count)
     monkeypatch.setattr(blob_sender, "CHUNK_BYTES", 50_000)
     (gates := tmp_path / "gates").mkdir()
-    wait = f"    import os, time\n    while not os.listdir({str(gates)!r}): time.sleep(0.05)\n    return"
-    gated = {name: text.replace("    return", wait) for name, text in DEEPER.items()}
+    gated = waiting_for(gates)
     monkeypatch.chdir(tmp_path)
     with LocalCluster(n_workers=2, memory_limit=0, **LOOPBACK) as theirs:
         monkeypatch.chdir(project)
@@ -106,6 +111,29 @@ def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, 
             table = study.run.state.inputs["program"].blobs
     assert Path("far_model.py").read_text() == gated["far_model.py"]
     assert set(Counter(chunk for chunk in requests.values() if chunk[0] in table).values()) == {1}
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+@pytest.mark.timeout(300)
+def test_a_study_comes_to_its_verdict_although_the_scheduler_restarts(project, tmp_path):
+    (gates := tmp_path / "gates").mkdir()
+    with cluster_of_others.cluster(tmp_path) as theirs:
+        theirs.worker("old").says("joined")
+        with hx.Lab(pool=theirs.address, store="memory://", blobs=f"memory://{uuid.uuid4().hex}") as lab:
+            study = hx.improve("train.py", lab=lab, agents=[], folds=1, sandbox=hx.Sandbox(read=gates))
+            study.control.wait(120)
+            experiment = study.submit(files=waiting_for(gates))
+            until(lambda: experiment.workers == ["old"], "the experiment runs", 120)
+            scheduler = theirs.terminals[0].process
+            scheduler.kill()
+            scheduler.wait()
+            theirs.scheduler()
+            theirs.worker("new").says("joined")
+            (gates / "open").touch()
+            assert experiment.wait(120).error is None
+            assert (experiment.workers, study.state.used) == (["new"], 1)
+            assert study.propose(timeout=120).evidence.verdict == "better"
 
 
 @pytest.mark.slow
