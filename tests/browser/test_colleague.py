@@ -46,6 +46,7 @@ def test_a_colleague_gets_an_address_and_each_button_answers_on_his_first_screen
     phone = pages.open(hers.locator(".address").inner_text(), **PHONE)
     expect(phone.get_by_role("heading", name="Steeper")).to_be_in_viewport(ratio=1, timeout=60_000)
     expect(phone.locator(".evidence .pill")).to_be_in_viewport(ratio=1)
+    expect(button(phone, "Approve")).to_have_class("primary")
     for name, reason, answer in (
         ("Ask for changes", "too slow", "You have asked for changes. Waits for dana."),
         ("Reject", "still slow", "You have rejected it. Waits for dana."),
@@ -58,6 +59,7 @@ def test_a_colleague_gets_an_address_and_each_button_answers_on_his_first_screen
         expect(phone.get_by_label("Reason")).to_have_value("")
         assert [ballot.reason for ballot in proposal.tally.ballots] == [reason]
 
+    expect(button(phone, "Approve")).not_to_have_class("primary")
     expect(hers.locator(".votes .vote")).to_contain_text("approves")
     button(hers, "Copy as Markdown").click()
     hers.get_by_text("Copied.").wait_for()

@@ -69,6 +69,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "may_vote": may_vote(state, proposal, viewer),
         "barred": barred(state, viewer),
         "needs_you": viewer in needed.names,
+        "has_voted": any(ballot.voter == viewer for ballot in votes.ballots),
         "needs": tuple(as_seen_by(needed.names, viewer)),
         "decided_at": proposal.decided_at,
         "decided_by": wording.clean(deciders(proposal), 40),

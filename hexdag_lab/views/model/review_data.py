@@ -209,6 +209,7 @@ class CardData(Card):
     may_vote: bool
     barred: str
     needs_you: bool
+    has_voted: bool
     needs: Sequence[str]
     decided_at: float | None
     decided_by: str

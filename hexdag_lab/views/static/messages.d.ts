@@ -705,6 +705,7 @@ export interface CardData {
   may_vote: boolean;
   barred: string;
   needs_you: boolean;
+  has_voted: boolean;
   needs: string[];
   decided_at: number | null;
   decided_by: string;

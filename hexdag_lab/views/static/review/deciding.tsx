@@ -84,10 +84,11 @@ export function useDeciding(card: CardData, acts: Acts) {
 export function Approve({ card, deciding, primary = true }: Props & { primary?: boolean }) {
   const edited = deciding.left.length > 0 || deciding.values.length > 0;
   const { approve } = useContext(Host);
+  const isDone = card.has_voted && !card.needs_you && !edited;
   return (
     <button
       type="button"
-      class={primary ? "primary" : ""}
+      class={primary && !isDone ? "primary" : ""}
       data-act="approve"
       disabled={deciding.busy || !card.source}
       onClick={() => (edited ? deciding.proposeEdit() : deciding.decide("approve"))}
