@@ -27,7 +27,7 @@ from ..core.votes.ballot import Choice
 from ..core.votes.caveat import Caveat, caveats_of
 from ..core.votes.file_plan import FilePlan, format_rows
 from ..core.votes.proposal import ProposalState
-from ..core.votes.study import UNLIMITED
+from ..core.votes.study import UNLIMITED, describe_count
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.study.experimenters import agents_held_back
@@ -151,7 +151,7 @@ def _limits_in_words(options: argparse.Namespace) -> str:
 
 
 def _describe_limits(seconds: float, experiments: int) -> str:
-    return span(seconds) if experiments >= UNLIMITED else f"{span(seconds)} or {experiments:,} experiments"
+    return span(seconds) if experiments >= UNLIMITED else f"{span(seconds)} or {describe_count(experiments)}"
 
 
 def _has_lab(store: str) -> bool:

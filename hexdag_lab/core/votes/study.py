@@ -40,9 +40,14 @@ def experiment_limit(experiments: int | None, seconds: float | None) -> int:
     return DEFAULT_EXPERIMENTS if seconds is None else UNLIMITED
 
 
+def describe_count(experiments: int) -> str:
+    """Return "1 experiment", or "100 experiments"."""
+    return f"{experiments:,} experiment{'s' * (experiments != 1)}"
+
+
 def describe_limit(experiments: int) -> str:
     """Return "100 experiments", or "any number of experiments"."""
-    return "any number of experiments" if experiments >= UNLIMITED else f"{experiments:,} experiments"
+    return "any number of experiments" if experiments >= UNLIMITED else describe_count(experiments)
 
 
 def is_study(run: str) -> bool:
@@ -235,8 +240,8 @@ class StudyTerms:
     def describe_use(self, used: int) -> str:
         """Return "3 of 100 experiments", or "3 experiments" if only the time is limited."""
         if self.max_experiments is None:
-            return f"{used:,} experiment{'s' * (used != 1)}"
-        return f"{used:,} of {self.experiments:,} experiments"
+            return describe_count(used)
+        return f"{used:,} of {describe_count(self.experiments)}"
 
     def gain(self, before: float, after: float) -> float:
         """Return by how much one score is better than an earlier one; negative if it is worse."""

@@ -31,7 +31,7 @@ from ...core.runs.experiment import BASELINE, CONTROL
 from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState, Request
-from ...core.votes.study import StudyExtension, StudyNote, StudyTerms, parent_of
+from ...core.votes.study import StudyExtension, StudyNote, StudyTerms, describe_count, parent_of
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal import store_schema
 from ...runtime.publish.feed import Feed
@@ -519,7 +519,7 @@ class Study:
         if study.ended or study.queue:
             return
         if study.has_all_submissions:
-            why = f"it has made its {study.terms.experiments:,} experiments"
+            why = f"it has made its {describe_count(study.terms.experiments)}"
         elif any(barred(state, name) is None for name in study.terms.agents) and not self.at_work():
             why = "its agents have no more ideas"
         else:
@@ -738,7 +738,7 @@ def _extension(study: StudyState, experiments: object, seconds: object) -> Study
     if not (experiments or seconds):
         raise ValueError("an extension needs more experiments, more seconds or both")
     if study.full and not experiments:
-        raise ValueError(f"the study has used all its {study.terms.experiments:,} experiments, so add some, too")
+        raise ValueError(f"the study has used all its {describe_count(study.terms.experiments)}, so add some, too")
     if study.ended_at is not None and study.ended_at >= study.deadline and not seconds:
         raise ValueError("the study's time is over, so add seconds, too")
     return StudyExtension(study.terms.id, experiments, float(seconds))

@@ -28,7 +28,7 @@ from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Electorate
 from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.question import Question
-from ...core.votes.study import parent_of
+from ...core.votes.study import describe_count, parent_of
 
 WORDS = 500  #: characters of the proposer's reason that go along
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named
@@ -187,7 +187,7 @@ def _study_ended(state: RunState, study: StudyState) -> Notice:
     terms, best = study.terms, study.experiments[study.best]
     before, after = rounded_pair(terms.baseline.mean, best.score or 0.0, margin_of(noise_of(study, best)))
     outcome = f"none beats {before}" if best.id == BASELINE else f"the best, {best.id}, has {before} -> {after}"
-    reason = f"{study.ended}; {terms.label} in {study.used:,} experiments: {outcome}"[:WORDS]
+    reason = f"{study.ended}; {terms.label} in {describe_count(study.used)}: {outcome}"[:WORDS]
     summary = f"study {state.run} has ended without a {'revision' if study.was_asked else 'proposal'}"
     again = "".join(f"/{id_}" for id_ in study.extensions)
     return _of_study(state, study, NoticeKind.RESTS, summary, reason, again)

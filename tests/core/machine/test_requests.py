@@ -13,6 +13,7 @@ from hexdag_lab.core.machine.studies.opening import basis_of
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.policies.presets import policy_of
 from hexdag_lab.core.votes.policies.weights import Majority, Unanimous
+from hexdag_lab.core.votes.study import UNLIMITED
 from hexdag_lab.views.model.card_model import revision_notes
 from hexdag_lab.views.model.decision import decision
 from tests.core.machine.diary import Diary, spec
@@ -234,3 +235,8 @@ def test_the_card_names_the_person_who_proposed_also_in_an_old_journal():
     card = decision(review.deliver().run.state, review[SECOND], 0.0, "dana")
     assert (card["by"], card["title"]) == ("marie", "marie: change model")
     assert replace(review[SECOND], chosen_by="").proposer == "dana"
+
+
+def test_a_study_that_only_time_limits_reopens_without_a_number():
+    review = Review(experiments=UNLIMITED).ask("dana")
+    assert "has reopened, and its next proposal replaces this one" in review.notes(FIRST)

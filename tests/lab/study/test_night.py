@@ -37,7 +37,7 @@ def test_discarding_what_is_proposed_withdraws_the_proposal(study):
 def test_an_extension_wakes_the_agents_and_the_next_proposal_replaces_the_open_one(run):
     study = improved(run, agents=[hx.Agent("up", "executor", experiment=climbing)], experiments=1)
     first = study.wait(30)
-    with pytest.raises(ValueError, match="has used all its 1 experiments"):
+    with pytest.raises(ValueError, match="has used all its 1 experiment,"):
         study.extend(seconds=60)
     with pytest.raises(hx.NotAllowed, match="only a person may extend"):
         study.extend(experiments=1, by="claude")

@@ -11,7 +11,7 @@ from ...dag.changeset import Handling
 from ...runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
 from ...votes.agent import Role
-from ...votes.study import MARK, THE_STUDY, parent_of
+from ...votes.study import MARK, THE_STUDY, describe_count, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
@@ -95,7 +95,7 @@ def watch_limits(step: Step) -> None:
     if study.ended:
         return
     if study.full and not study.queue:
-        _end(step, f"it has made its {study.terms.experiments:,} experiments")
+        _end(step, f"it has made its {describe_count(study.terms.experiments)}")
     elif study.left and not study.queue and (study.finished | study.gone).issuperset(study.terms.agents):
         _end(step, "all its agents have left")
     elif step.at >= study.deadline:

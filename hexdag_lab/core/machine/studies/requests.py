@@ -113,8 +113,9 @@ def answer_of(state: RunState) -> str:
     study = study_of(state)
     name = study.terms.id
     if not study.ended or study.proposing:
-        left = study.terms.experiments - study.used
-        reopened = f"study {name} has reopened for up to {left:,} experiments, and its next proposal replaces this one"
+        limit = study.terms.max_experiments
+        room = "" if limit is None else f" for up to {limit - study.used:,} experiments"
+        reopened = f"study {name} has reopened{room}, and its next proposal replaces this one"
         agents = cannot_read(state, study.terms)
         return f"{agents} cannot read the request, and will get more time: {reopened}" if agents else reopened
     stands = f"study {name} has ended without a revision, so this proposal stands"
