@@ -27,7 +27,7 @@ from ..core.votes.ballot import Choice
 from ..core.votes.caveat import Caveat, caveats_of
 from ..core.votes.file_plan import FilePlan, format_rows
 from ..core.votes.proposal import ProposalState
-from ..core.votes.study import UNLIMITED, describe_count
+from ..core.votes.study import DEFAULT_EXPERIMENTS, UNLIMITED, describe_count
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..lab.study.experimenters import agents_held_back
@@ -145,7 +145,8 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
 
 def _limits_in_words(options: argparse.Namespace) -> str:
     if is_short_search(options):
-        return f"{span(SHORT_SEARCH)}, or more for a slow model; --seconds 3600 searches longer"
+        limits = f"{span(SHORT_SEARCH)} (more for a slow model) or {DEFAULT_EXPERIMENTS} experiments"
+        return f"{limits}; --seconds 3600 searches longer"
     experiments, seconds = limits_of(options)
     return _describe_limits(seconds, experiments)
 
@@ -293,7 +294,7 @@ def _asked_about(proposal: ProposalHandle, file: str, cannot_read: str) -> tuple
     choice = WORDS.get(word.lower().rstrip(".,:;!"))
     if choice is Choice.REQUEST_CHANGES and not proposal.terminal:
         if cannot_read and not wish.strip():
-            question = f"{cannot_read} cannot read. Press Enter to give it more time instead.\nWhat should change? "
+            question = f"{cannot_read} cannot read. Press Enter to search longer instead.\nWhat should change? "
             return choice, typed_answer(question)
         wish = wish.strip() or typed_answer("What should change? ")
         return (choice if wish else None), wish

@@ -448,5 +448,5 @@ def continuing(study: Study, request: FileRequest) -> str:
         return text
     return (
         f"{text} {request.file.name} was edited since, and the study still measures the old code. "
-        f"To start again, end it first: hexdag-lab stop-study {study.run.id}"
+        "To start anew, add --again (again=True)."
     )

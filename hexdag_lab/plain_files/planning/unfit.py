@@ -107,7 +107,8 @@ def _no_metric(run: PlainRun) -> Refused:
     if is_held_out and trace.models.fitted_rows:
         text = f"{name} scores rows that are no whole side of a split that a study can follow"
         fix = (
-            "keep the kind of your split, and take each side with one subscript, train_test_split or reader. "
+            "keep the kind of your split, and make it in one step: with train_test_split if you draw rows at random, "
+            "as `sample` does, and otherwise with one subscript or reader for each side. "
             "Drop, sort and merge rows before that"
         )
     elif trace.divisions:
