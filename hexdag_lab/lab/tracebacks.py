@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import linecache
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from textwrap import dedent
 
-from ..core.base.errors import RunFailed
+from ..core.base.errors import Refused, RunFailed
 from ..core.base.safe_text import safe
+from ..core.dag.cells import with_prompts
 from ..core.runs.run import Failure
 from ..worker.failures import FRAME, frames_in, shortened, user_frames, with_sources
 from .kernel import current_shell
@@ -34,6 +36,17 @@ def caused_by(error: RunFailed, failure: Failure) -> RunFailed:
     error.__cause__ = NodeTraceback(safe("\n".join([f"{with_sources(failure.trace)}{failure}", *failure.notes])))
     vars(error)["_render_traceback_"] = in_ipython
     return error
+
+
+@contextmanager
+def short_refusals(prompts: Iterable[tuple[int, int]] = ()) -> Iterator[None]:
+    """Let IPython show a refusal without our frames, which would look like a crash and push it off the screen."""
+    try:
+        yield
+    except Refused as error:
+        text = as_in_jupyter(type(error).__name__, with_prompts(str(error), prompts), trace="")
+        vars(error)["_render_traceback_"] = lambda: [text]
+        raise
 
 
 def as_in_jupyter(kind: str, message: str, trace: str, notes: Iterable[str] = ()) -> str:

@@ -35,6 +35,7 @@ from ..lab.study.opening import agents_for, open_study
 from ..lab.study.reviewers import check_reviewers
 from ..lab.study.short_search import short_search_seconds
 from ..lab.study.terms import StudyRequest, check_limits
+from ..lab.tracebacks import short_refusals
 from ..tuner.agent import Tuner
 from .cell_names import prompts_of
 from .child import INSIDE
@@ -137,7 +138,8 @@ def improve(
     advisers = check_reviewers(reviewers)
     running = RunningCell.now()
     unsaved = wait_until_saved(running) if file is None else ""
-    request = with_options(file_request(file, score, cells, folds, running), args, may_change, allow_columns)
+    with short_refusals():
+        request = with_options(file_request(file, score, cells, folds, running), args, may_change, allow_columns)
     lab = Lab() if lab is None else lab
     names = None if agents is None else list(map(name_of, agents))
     of_file = (request.cell, request.metric, request.cells, folds, _options_digest(request))
@@ -146,6 +148,7 @@ def improve(
     def open_next(search: Search) -> Study:
         latest = file_request(file and request.path, score, cells, folds, running)
         latest = with_options(latest, request.args, request.may_change, request.allow_columns)
+        search.prompts = latest.prompts
         connection_of(lab).must_be_led("start a study")  # before the file runs
         report = search.report if search.is_shown else None
         first = run_file(latest, terms.sandbox, in_place=in_place, report=report)
@@ -167,6 +170,7 @@ def improve(
         return study
 
     search = Search(Path(request.path), open_next)
+    search.prompts = request.prompts
     search.notes += filter(None, [unsaved])
     earlier = _studies_of(lab, request.path)[-1:] if file is None else []
     is_same = any(is_repeat(last, request.file, arguments) and not outdated_by(last, request) for last in earlier)

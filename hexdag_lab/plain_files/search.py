@@ -14,6 +14,7 @@ from ..core.votes.file_plan import FilePlan, format_rows
 from ..lab import ProposalHandle, Study
 from ..lab.kernel import in_main_thread
 from ..lab.lab import connection_of
+from ..lab.tracebacks import short_refusals
 from .running_cell import RunningCell, find_notebook
 
 P = ParamSpec("P")
@@ -34,6 +35,7 @@ class Search:
         is_earlier: Whether `study` is the result of an earlier call.
         step: What runs now, while a study is being opened; else empty.
         plan: That of the study that is being opened, once it is known.
+        prompts: By cell, the number that Jupyter shows beside it.
         notes: What the owner should know about this call.
         is_shown: Whether a cell shows it. If not, it prints the plan.
     """
@@ -47,6 +49,7 @@ class Search:
         self.is_earlier = False
         self.step = ""
         self.plan: FilePlan | None = None
+        self.prompts: tuple[tuple[int, int], ...] = ()
         self.notes: list[str] = []
         self.is_shown = False
         self.observers: list[Callable[[], None]] = []
@@ -72,7 +75,8 @@ class Search:
         self.step = "Starting"
         outputs = self._show()
         try:
-            self._open_next()
+            with short_refusals(self.prompts):
+                self._open_next()
         except BaseException:
             if outputs is not None:
                 outputs.remove()

@@ -146,7 +146,8 @@ def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: S
 def _warnings(code: TunedCode, plan: FilePlan | None, nodes: Sequence[str]) -> Iterator[str]:
     space = SearchSpace(code, ModelInput())
     if needs := space.restrictions():
-        yield f"The tuner tries only models with {listed(needs)}, because your code uses that."
+        limit = f"The tuner tries only models with {listed(needs)}, because your code uses that."
+        yield f"{limit} Remove that use to let it try the others, which may be much better."
     if space.is_empty:
         yield _nothing_to_tune(space, plan, nodes)
 

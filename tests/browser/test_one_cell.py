@@ -176,8 +176,10 @@ def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(open
     get_a_review(book, pages)
     assert not JARGON.search(view.inner_text())
     assert book.saved_text(3) == MODEL
+    approve.evaluate("button => button.scrollIntoView({block: 'end'})")
     approve.click()
     view.get_by_text("your cells are updated").wait_for()
+    expect(book.button("Undo")).to_be_in_viewport(ratio=1)
     expect(book.editor(3)).not_to_contain_text("LogisticRegression()")
     expect(view).to_contain_text("Your text still says “logistic regression”")
     until(lambda: book.saved_text(3) != MODEL)

@@ -10,10 +10,13 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.dag.cells import with_prompts
 from hexdag_lab.lab.pull.stale_prose import stale_prose
 from hexdag_lab.plain_files import cell_names, running_cell
 from hexdag_lab.plain_files.improve import file_request
 from hexdag_lab.plain_files.running_cell import RunningCell, find_notebook, wait_until_saved
+from hexdag_lab.plain_files.search import Search
+from hexdag_lab.views.model.study_cell import study_cell
 from hexdag_lab.views.session.user_session import Identity, UserSession, outcome_of
 from tests.plain_files.samples import notebook_text
 from tests.runtime.kit import until
@@ -92,11 +95,25 @@ def test_a_cell_has_the_number_of_its_latest_run_or_else_the_saved_one(history, 
         ("# A random forest", "RandomForestRegressor()", "RandomForestRegressor(max_depth=3)", ""),
         ("# Gradient boosting", "GradientBoostingRegressor()", "HistGradientBoostingRegressor()", ""),
         ("# Over the bridge", "Ridge()", "Lasso()", ""),
+        ("# Models", "RandomForestClassifier()", "print('Random Forest:', SVC())", "Random Forest"),
+        ("# Models", "RandomForestClassifier()", "randomforest = SVC(kernel='rbf')", ""),
     ],
 )
 def test_prose_that_names_a_replaced_model_is_pointed_out(tmp_path, prose, old, new, named) -> None:
     notes = stale_prose(write(tmp_path / "a.ipynb", [prose]), [old], [new])
     assert [note.partition("”")[0].partition("“")[2] for note in notes] == ([named] if named else [])
+
+
+@pytest.mark.parametrize(
+    ("message", "shown"),
+    [
+        ("cell 4, line 3 doesn't fit cell 41's rows", "cell [2], line 3 doesn't fit cell [29]'s rows"),
+        ("cell 5 was not run", "cell 5 was not run"),
+        ("`# cell 4`, 'cell 4' and --cell 4=new.py", "`# cell 4`, 'cell 4' and --cell 4=new.py"),
+    ],
+)
+def test_a_message_names_cells_as_jupyter_does(message, shown) -> None:
+    assert with_prompts(message, [(4, 2), (41, 29)]) == shown
 
 
 def slow(test: Any) -> Any:
@@ -181,3 +198,42 @@ def test_the_board_invites_the_tuner_before_it_is_a_member(tmp_path) -> None:
         message = {"t": "do", "n": 1, "act": "invite_agent", "study": study.id, "agent": "tuner"}
         assert outcome_of(UserSession(lab, Identity("dana", "notebook")), None, message) == ""
         assert until(lambda: study.experiments, 60)[0].by == "tuner"
+
+
+PRICES = """import pandas as pd
+from sklearn.linear_model import LinearRegression
+from sklearn.model_selection import train_test_split
+df = pd.read_csv("prices.csv")
+X_train, X_test, y_train, y_test = train_test_split(df[["age"]], df["price"], random_state=0)
+model = LinearRegression().fit(X_train, y_train)"""
+
+
+@pytest.fixture
+def prices(tmp_path, monkeypatch):
+    rows = "".join(f"{row % 17},{row + 7 * (row % 5)},{row + 0.5}\n" for row in range(300))
+    (tmp_path / "prices.csv").write_text(f"age,power,price\n{rows}")
+    monkeypatch.chdir(tmp_path)
+    with hx.Lab(pool="inline") as lab:
+        yield lab
+
+
+@slow
+def test_ipython_shows_a_refusal_as_one_sentence_with_a_metric_that_suits(prices, tmp_path) -> None:
+    with pytest.raises(hx.Refused, match="splits its rows in cell 1,") as refusal:
+        hx.improve(write(tmp_path / "a.ipynb", [PRICES]), lab=prices)
+    [text] = refusal.value._render_traceback_()
+    assert text.startswith("Refused: a.ipynb splits its rows in cell [1],")
+    assert "r2_score(" in text
+    assert "\n" not in text
+
+
+@slow
+def test_the_cell_says_what_holds_the_search_back_until_she_follows_its_advice(prices, tmp_path) -> None:
+    cells = [PRICES, "model.score(X_test, y_test)", "model.coef_"]
+    options = {"lab": prices, "agents": [hx.Tuner()], "folds": 1, "experiments": 1}
+    study = hx.improve(write(tmp_path / "a.ipynb", cells), **options)
+    of_tuner, of_columns = study_cell(Search.of(study))["notes"]
+    assert "only models with coef_" in of_tuner
+    assert "hx.improve(allow_columns=['power'], again=True)" in of_columns
+    study = hx.improve(write(tmp_path / "a.ipynb", cells[:2]), allow_columns=["power"], again=True, **options)
+    assert study_cell(Search.of(study))["notes"] == []

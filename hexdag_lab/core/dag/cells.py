@@ -6,7 +6,8 @@ A cell has a number: its place in a notebook, or its first line in a script.
 from __future__ import annotations
 
 import ast
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeGuard
 
 from ..base.errors import SchemaError
@@ -58,6 +59,13 @@ def place(file: str, first: int, last: int = 0) -> str:
     """Return "cell 7" or "cells 6-7", and for a script "line 40" or "lines 40-52"."""
     unit = "cell" if is_notebook(file) else "line"
     return f"{unit}s {first}-{last}" if last > first else f"{unit} {first}"
+
+
+def with_prompts(message: str, prompts: Iterable[tuple[int, int]]) -> str:
+    """Return a message for Jupyter, which shows no positions: "cell 41" becomes "cell [29]". Quoted text stays."""
+    names = {f"cell {number}": f"cell [{count}]" for number, count in prompts}
+    quoted_or_cell = r"`[^`]*`|\"[^\"]*\"|(?<!\w)'[^']*'|(?<![\w-])cell \d+"
+    return re.sub(quoted_or_cell, lambda match: names.get(match[0], match[0]), message)
 
 
 def cells_text(file: str, texts: Mapping[int, str]) -> str:

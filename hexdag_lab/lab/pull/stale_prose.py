@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from ...core.base.safe_text import safe_line
@@ -12,6 +12,8 @@ from .notebook_json import cells_of
 
 MAX_QUOTE_LENGTH = 90
 _CALLED_CLASS = re.compile(r"\b([A-Z][A-Za-z]+)\(")
+_STRING = re.compile(r"\"[^\"\n]*\"|'[^'\n]*'")
+_HTML_TAG = re.compile(r"</?[a-zA-Z][^<>]*>")
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z][a-z]+")
 _KIND = re.compile(r"(Classifier|Regressor|CV)+$")
 #: what people write for a class whose name does not spell it
@@ -30,18 +32,21 @@ _SPOKEN = {
 }
 
 
-def stale_prose(notebook: Path, old: Iterable[str], new: Iterable[str]) -> list[str]:
-    """Return a sentence for each Markdown cell that names a class which the `old` cells call, and the `new` do not."""
+def stale_prose(notebook: Path, old: Iterable[str], new: Collection[str]) -> list[str]:
+    """Return a sentence for each text that names a class which the `old` cells call, and the `new` do not.
+
+    It looks at the Markdown cells, and at the strings in the new cells, such as the label of a printed score."""
     kept = {phrase for name in _classes(new) for phrase in _phrases(name)}
     gone = {phrase for name in _classes(old) for phrase in _phrases(name)} - kept
     if not gone:
         return []
     named = re.compile(rf"\b({'|'.join(sorted(gone))})(classifier|regressor|s)?\b", re.IGNORECASE)
     notes = []
-    for text in _markdown_of(notebook):
+    strings = dict.fromkeys(string for code in new for string in _STRING.findall(code))
+    for text in (*_markdown_of(notebook), *strings):
         if match := named.search(text):
             line = next(line for line in text.splitlines() if named.search(line))
-            quote = shortened(safe_line(line.strip("# ")), MAX_QUOTE_LENGTH)
+            quote = shortened(safe_line(_HTML_TAG.sub("", line).strip("# ")), MAX_QUOTE_LENGTH)
             notes.append(f"Your text still says “{match[0]}”: {quote}")
     return notes
 

@@ -18,7 +18,6 @@ from .plain_run import PlainRun
 
 AS_NODES = 'write the steps as @hx.node functions, and call run.improve (see "Studies" in the manual)'
 _SPLIT = "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)"
-_METRIC = "accuracy_score(y_test, model.predict(X_test))"
 
 
 def in_objective(score: SeenScore) -> Refused:
@@ -80,7 +79,7 @@ def _not_followed(run: PlainRun) -> Refused | None:
             text = (
                 f"{where} scores with a framework's own evaluation (`{moment.site.text}`), which hides its predictions"
             )
-            fix = f"keep your split, predict its test rows, and add a line such as `{_METRIC}`"
+            fix = f"keep your split, predict its test rows, and add a line such as `{_example_metric(run)}`"
             return Refused(text, rule="no-score", fix=fix)
         if run.trace.scores:
             text = f"{where} takes its rows with query (`{moment.site.text}`), where a study cannot deal other rows"
@@ -97,9 +96,15 @@ def _not_followed(run: PlainRun) -> Refused | None:
     return None
 
 
+def _example_metric(run: PlainRun) -> str:
+    metric = "r2_score" if run.trace.models.has_regressor() else "accuracy_score"
+    return f"{metric}(y_test, model.predict(X_test))"
+
+
 def _no_metric(run: PlainRun) -> Refused:
     name = run.file.name
     trace = run.trace
+    metric = _example_metric(run)
     seen = ""
     for score in trace.scores[-1:]:
         seen = f" (only this: {run.file.place(run.statements[score.moment.statement])} calls {score.call.text})"
@@ -114,11 +119,12 @@ def _no_metric(run: PlainRun) -> Refused:
     elif trace.divisions:
         where = run.file.place(run.statements[trace.divisions[-1].moment.statement])
         text = f"{name} splits its rows in {where}, but calls no metric on the test labels"
-        fix = f"add a line such as `{_METRIC}`, or put your formula into a function of labels and predictions"
+        fix = f"add a line such as `{metric}`, with your own names, "
+        fix += "or put your formula into a function of labels and predictions"
     else:
         text = f"{name} calls no metric on rows that it has held out"
         fix = (
-            f"score your test rows, as in `{_METRIC}`. If you have none, test on the latest rows or on whole groups. "
+            f"score your test rows, as in `{metric}`. If you have none, test on the latest rows or on whole groups. "
             f"Only if no two rows share a customer, a patient or the like and time plays no part, add `{_SPLIT}`"
         )
     return Refused(text + seen, rule="no-score", fix=fix)

@@ -89,7 +89,7 @@ def resampling_leak(first: FirstRun, moment: RunMoment) -> Caveat:
     """Return the caveat for rows that are drawn above the split."""
     text = (
         f"The score is too good: {first.place_of(moment.site)} (`{masked_code(moment.site.text)}`) resamples above the "
-        "split, so the test rows are not like new ones. The verdict will be unchecked"
+        "split, so the test rows are not like new ones. That makes the verdict unchecked"
     )
     return Caveat("leak", text, _FIX)
 
@@ -107,7 +107,7 @@ def name_leak(baseline: Baseline, dependence: LabelDependence, step: LeakingStep
     with suppress(Exception):  # her metric
         value = first.scorers[0].load()(dependence.truth, dependence.hidden.predictions)
         text += f". With the labels hidden, it is roughly {rounded_as_printed(value)}"
-    return Caveat("leak", f"{text}. The verdict will be unchecked", fix)
+    return Caveat("leak", f"{text}. That makes the verdict unchecked", fix)
 
 
 class _AssignmentTrace(BaselineRun):

@@ -47,6 +47,12 @@ class SeenModels:
         """Return the record of a model."""
         return self._models.setdefault(id(estimator), SeenModel(estimator))
 
+    def has_regressor(self) -> bool:
+        """Return whether a model is known to predict numbers, and not classes."""
+        from sklearn.base import RegressorMixin
+
+        return any(isinstance(model.estimator, RegressorMixin) for model in self._models.values())
+
     def note_prediction(self, estimator: Any, rows: int, result: Any = None) -> None:
         """Note that a model predicts. `result` is None while its `score` runs."""
         model = self.of(estimator)

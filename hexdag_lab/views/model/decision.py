@@ -37,6 +37,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
     evidence, open_ = evidence_now(state, proposal), not proposal.terminal
     terms = study_terms_in(state, proposal)
     study = None if evidence is None else terms_of(state, evidence.study)
+    prompts = study.plan.prompts if study and study.plan else ()
     is_narrow = all(len(line) <= LONGEST_ROUTINE for line in shown["source"] or ())
     data: CardData = {
         **shown,  # type: ignore[typeddict-item]  # mypy expects the optional keys here
@@ -47,7 +48,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
         "risk": risk.tier,
         "risk_why": risk.why,
-        "evidence": None if evidence is None else evidence_data(evidence),
+        "evidence": None if evidence is None else evidence_data(evidence, prompts),
         "handover": handover(state, proposal),
         "file": wording.clean(study.plan.file, 80) if study and study.plan else "",
         "cannot_read": wording.clean(cannot_read(state, study), 80) if study else "",

@@ -6,6 +6,7 @@ from typing import Literal
 
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import span
+from ...core.dag.cells import with_prompts
 from ...core.machine.explain.checklist import cautions_of, doubts_of, passed_by, score_line
 from ...core.votes.digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_share
 from ...core.votes.evidence import Evidence, Gain, uses_text
@@ -15,8 +16,8 @@ from .figures import MOST_METRICS, plus_minus
 from .review_data import EvidenceData, ScoreChange, SideEffect, StepData, TermsData
 
 
-def evidence_data(evidence: Evidence) -> EvidenceData:
-    """Return the evidence without its steps."""
+def evidence_data(evidence: Evidence, prompts: tuple[tuple[int, int], ...] = ()) -> EvidenceData:
+    """Return the evidence without its steps. It names cells by their `prompts`, as the diff does."""
     return {
         "study": evidence.study,
         "experiment": evidence.experiment,
@@ -31,14 +32,14 @@ def evidence_data(evidence: Evidence) -> EvidenceData:
         "verdict": evidence.verdict,
         "why": safe_line(evidence.why),
         "isolated": evidence.isolated,
-        "doubts": doubts_of(evidence),
-        "cautions": list(cautions_of(evidence)),
+        "doubts": [with_prompts(text, prompts) for text in doubts_of(evidence)],
+        "cautions": [with_prompts(text, prompts) for text in cautions_of(evidence)],
         "passed": list(passed_by(evidence)),
         "score": f"in this period: {score_line(evidence)}" if evidence.is_ordered else score_line(evidence),
         "confidence": f"{100 * evidence.confidence:.10g} %",
         "interval_text": None if evidence.interval is None else rounded_interval(*evidence.interval),
         "basis": list(evidence.basis()),
-        "setbacks": [wording.clean(text, 300) for text in evidence.setbacks()],
+        "setbacks": [wording.clean(with_prompts(text, prompts), 300) for text in evidence.setbacks()],
         "side_effects": _side_effects(evidence),
     }
 

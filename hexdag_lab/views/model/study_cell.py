@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
 from ...core.base.safe_text import safe_line
-from ...core.dag.cells import CELLS
+from ...core.base.wording import listed
+from ...core.dag.cells import CELLS, with_prompts
 from ...core.dag.regions import changed_regions
 from ...core.machine.explain.checklist import split_warnings
 from ...core.machine.state import RunState
 from ...core.machine.studies.finding import warnings_of
 from ...core.machine.studies.requests import proposals_of
+from ...core.votes.caveat import sentences
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposal import Proposal, ProposalState
+from ...core.votes.study import StudyTerms
 from ...lab import Study
 from ...lab.pull.pull import has_version
 from ...lab.pull.stale_prose import stale_prose
 from ...plain_files.search import Search
 from .study_data import CellEdit, PlanData, StudyCellData
 
+MAX_COLUMNS = 6  #: in one sentence
 _SPOKEN_METRICS = {"r2": "R²", "roc auc": "ROC AUC", "f1": "F1"}
 
 
@@ -34,11 +39,12 @@ def study_cell(search: Search) -> StudyCellData:
     plan = search.plan if study is None else study.plan
     data: StudyCellData = {
         "study": "",
-        "step": safe_line(search.step),
+        "step": safe_line(with_prompts(search.step, search.prompts)),
         "file": search.path.name if search.path else "",
         "is_here": search.is_here,
         "plan": None if plan is None else plan_data(plan),
         "warnings": [*search.notes, *split_warnings(plan)],
+        "notes": [],
         "is_over": False,
         "may_search": search.can_start,
         "is_earlier": search.is_earlier,
@@ -54,9 +60,12 @@ def study_cell(search: Search) -> StudyCellData:
         return data
     data["study"] = study.id
     data["is_over"] = study.feed.state.resting
+    data["notes"] = [safe_line(note) for note in _notes(study.terms)]
     proposal = latest_proposal(study)
     if proposal is None:
-        data["warnings"] = [*data["warnings"], *map(safe_line, warnings_of(study.state) if study.state else ())]
+        prompts = plan.prompts if plan else ()
+        doubts = warnings_of(study.state) if study.state else ()
+        data["warnings"] = [*data["warnings"], *(safe_line(with_prompts(text, prompts)) for text in doubts)]
         return data
     data["proposal"] = proposal.id
     if proposal.evidence and proposal.evidence.simpler and not proposal.terminal:
@@ -66,6 +75,17 @@ def study_cell(search: Search) -> StudyCellData:
     if plan is not None and data["is_applied"]:  # code that is not approved cannot be taken
         _add_edits(data, study.run.feed.state, proposal, plan, Path(search.path or plan.path))
     return data
+
+
+def _notes(terms: StudyTerms) -> Iterator[str]:
+    if terms.plan is None:
+        return
+    yield from sentences(terms.caveats, "note")
+    if hidden := [column.name for column in terms.plan.columns if column.role == "hidden"]:
+        yield (
+            f"Agents cannot use columns that may give the label away: {listed(hidden, most=MAX_COLUMNS)}. "
+            f"If you know one when you predict, allow it: hx.improve(allow_columns=[{hidden[0]!r}], again=True)"
+        )
 
 
 def plan_data(plan: FilePlan) -> PlanData:

@@ -204,7 +204,7 @@ class StudyCellData(TypedDict):
     `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
     `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
     `are_files_written`: the modules have the change, as has a file that is not here; null if she has edited one.
-    `prose` points out text that still names what the `edits` replace."""
+    `prose` points out text that still names what the `edits` replace. `notes` say what holds the search back."""
 
     study: str
     step: str
@@ -212,6 +212,7 @@ class StudyCellData(TypedDict):
     is_here: bool
     plan: PlanData | None
     warnings: Sequence[str]
+    notes: Sequence[str]
     is_over: bool
     may_search: bool
     is_earlier: bool

@@ -887,7 +887,7 @@ export interface StudiesData {
  * `is_here`: its file is this notebook. `is_over`: it has ended, and computes no verdict.
  * `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
  * `are_files_written`: the modules have the change, as has a file that is not here; null if she has edited one.
- * `prose` points out text that still names what the `edits` replace.
+ * `prose` points out text that still names what the `edits` replace. `notes` say what holds the search back.
  */
 export interface StudyCellData {
   study: string;
@@ -896,6 +896,7 @@ export interface StudyCellData {
   is_here: boolean;
   plan: PlanData | null;
   warnings: string[];
+  notes: string[];
   is_over: boolean;
   may_search: boolean;
   is_earlier: boolean;

@@ -107,7 +107,7 @@ def passed_by(evidence: Evidence) -> Iterator[str]:
     is_checked = evidence.confined and evidence.verdict != "unchecked"
     if evidence.isolated and (isolation := evidence.style.describe_isolation(is_checked=is_checked)):
         yield isolation
-    if evidence.holdout and evidence.has_fresh_holdout:
+    if evidence.holdout and evidence.has_fresh_holdout and evidence.verdict != "unchecked":
         yield "The test rows played no part in the search"
     if evidence.control == "faithful":
         yield "Your unchanged code gives the same result again"

@@ -73,6 +73,7 @@ const Method = ({ of }: { of: EvidenceData }) => (
       <Prose text={of.basis.join(" ")} /> No check sees labels that are pasted into the code, so read the diff.
     </p>
     <p class="side-effects">
+      {of.side_effects.length > 0 && "In validation: "}
       {of.side_effects.map(({ name, before, after }) => (
         <span key={name}>
           <span class="dim">{name}</span> <Figure text={before} /> → <Figure text={after} />

@@ -87,6 +87,7 @@ function OfFile({ bench, parts, data }: StudyProps) {
         </Host.Provider>
       )}
       <NewText update={update} data={data} />
+      <Doubts texts={data.notes} />
       {story}
       {again && <p class="again">{again}</p>}
       <Said text={said} />

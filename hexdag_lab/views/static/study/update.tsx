@@ -16,6 +16,12 @@ const reversed = ({ old, new: text }: CellEdit) => ({ old: text, new: old });
 const needsEditor = (data: StudyCellData) => data.is_here && data.edits.length > 0;
 const moduleNames = (data: StudyCellData) => data.modules.map(({ name }) => name);
 
+/** Her vote and the new code push the outcome down. If she has turned to something else, the page stays. */
+function keepOutcomeInSight(view: HTMLElement) {
+  const { top, bottom } = view.getBoundingClientRect();
+  if (bottom > 0 && top < innerHeight / 2) view.querySelector(".review footer")?.scrollIntoView({ block: "nearest" });
+}
+
 /** Returns a function that gives the notebook around an element, if our extension runs there. */
 function useNotebook(element: HTMLElement, isHere: boolean): () => OpenNotebook | undefined {
   const request = useRef<NotebookRequest>({}).current;
@@ -66,7 +72,7 @@ export function useUpdate(bench: CellBench, data: StudyCellData) {
   useEffect(() => {
     if (!data.is_applied || approved !== data.proposal) return;
     setApproved("");
-    void write();
+    void write().then(() => keepOutcomeInSight(bench.box));
   }, [data.is_applied, approved]);
   const acts: Acts = (action) => {
     if (action.act === "vote") setApproved(action.choice === "approve" ? action.proposal : "");
@@ -159,9 +165,10 @@ export function UpdateOutcome({ update, data }: Props) {
 export function NewText({ update, data }: Props) {
   const areCellsWritable = !needsEditor(data) || (update.notebook() && update.edited.length === 0);
   const isWritable = areCellsWritable && (update.areFilesWritten || !update.error);
+  const hasOldCode = data.edits.some((edit) => update.notebook()?.stateOf(edit) === "before");
   return (
     <>
-      <Doubts texts={data.prose} />
+      {!hasOldCode && <Doubts texts={data.prose} />}
       {!isWritable && [...data.edits, ...data.modules].map((edit) => <TextToCopy key={edit.name} edit={edit} />)}
     </>
   );

@@ -154,14 +154,14 @@ const Keys = ({ bench }) => html`<label class="dim keys"><input type="checkbox" 
 const PATIENCE = 3000; // milliseconds
 
 // A saved page cannot tell that it has no Python behind it: its hello just gets no answer.
-function Unanswered() {
+function Unanswered({ isRun }) {
   const [late, setLate] = useState(false);
   useEffect(() => {
     const timer = setTimeout(() => setLate(true), PATIENCE);
     return () => clearTimeout(timer);
   }, []);
   const why = "Waiting for Python. This view needs a running server or kernel, so it stays empty in a saved page; use run.report(path) for that.";
-  return html`<p class="empty">${late ? why : "Loading …"}</p>`;
+  return html`<p class="empty">${!late ? "Loading …" : isRun ? why : "Waiting for Python …"}</p>`;
 }
 
 function App({ bench, View }) {
@@ -173,7 +173,7 @@ function App({ bench, View }) {
     return () => { cancelAnimationFrame(due); bench.changed = () => {}; };
   }, []);
   const { parts } = bench, { me, place, nav, notice } = parts;
-  if (!me || (!me.cell && !place)) return html`<${Unanswered} />`;
+  if (!me || (!me.cell && !place)) return html`<${Unanswered} isRun=${!View} />`;
   bench.box.classList.add(me.cell ? "single" : "pages");
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || notice || me.warning;
   const note = told && html`<p class="notice" role="alert">${told}</p>`;
