@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec, PathFinder
 from importlib.util import spec_from_file_location
 from pathlib import Path
+from traceback import walk_stack
 
 from ...core.dag.code.own_code import is_library_file
 from .access import Readable
@@ -54,8 +55,13 @@ class ProjectFinder:
     def _spec(self, name: str, file: Path, *, advised: Path) -> ModuleSpec | None:
         if self._readable.covers(str(file)):
             return spec_from_file_location(name, file)
-        self._log.add("file", str(advised))
+        self._log.add("file", str(advised), routine=_is_numbas_lookup())
         return None
+
+
+def _is_numbas_lookup() -> bool:
+    """numba tries to import the module of each function that it compiles, and does the same without it."""
+    return any(frame.f_globals.get("__name__") == "numba.core.funcdesc" for frame, _ in walk_stack(sys._getframe()))
 
 
 class SentFinder:
