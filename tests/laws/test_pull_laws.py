@@ -10,7 +10,7 @@ from datetime import date
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 import hexdag_lab as hx
@@ -102,6 +102,16 @@ def typed_values():
     return [Path("a"), Path("b/c"), date(2020, 1, 1), [date(2021, 1, 1)], np.True_, np.float32(0.5), np.int64(3)]
 
 
+def rewrite(run, name, text, by):
+    """Two steps may draw the same text for a node, which is rightly refused."""
+    try:
+        return run.rewrite(name, text, by=by)
+    except hx.DagError as error:
+        if str(error) != "this change has no effect":
+            raise
+        return None
+
+
 def change(run, kind, number, body, step, by="claude"):
     names = sorted(run.dag)
     node = names[number % len(names)]
@@ -110,7 +120,7 @@ def change(run, kind, number, body, step, by="claude"):
         above, expression = (part.format(i=step) for part in body)
         parameters, terms = [*ups, "n=7", "a=0", "b=0"], [*ups, expression, "len(repr((a, b)))"]
         text = f"{above}def {name}({', '.join(parameters)}):\n    return {' + '.join(terms)}\n"
-        return run.rewrite(name, text, by=by)
+        return rewrite(run, name, text, by)
     if kind == "typed":
         values = typed_values()
         given = {"a": values[number % len(values)], "b": values[step % len(values)]}
@@ -148,6 +158,8 @@ def approve(proposal):
 @pytest.mark.timeout(either(120, 3000))
 @settings(examples(300), max_examples=either(6, 300))
 @given(steps(KINDS, BODIES, 9), st.sampled_from(LAYOUTS))
+@example([("rewrite", 1, BODIES[0]), ("rewrite", 2, BODIES[2])], str)  # fit, and one of its sweep that needs an import
+@example([("rewrite", 1, BODIES[0]), ("rewrite", 0, BODIES[4])], str)  # fit, and its variant that needs a helper
 def test_a_pulled_file_gives_the_results_of_the_run(steps, layout):
     with started(layout(PIPELINE)) as (run, file):
         for step, (kind, number, body) in enumerate(steps):

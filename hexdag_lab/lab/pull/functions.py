@@ -75,6 +75,10 @@ class FunctionMerge:
         found = self._space.functions(name, self._space.before)
         return [other for other in self._users.get(found[-1].node, ()) if other != name] if found else []
 
+    def is_replaced(self, name: str) -> bool:
+        """Whether this merge has given a node another function, perhaps while it wrote one that shared the old."""
+        return functions_in_file(self._space, name, self._space.sites) != self._mine(name)
+
     def is_edited(self, history: NodeHistory) -> bool:
         """Whether the file has a function for a node that the run has never had."""
         return self._mine(history.name).isdisjoint(_known_identities(history))

@@ -181,9 +181,8 @@ class _Merge:
         space, name = self._space, history.name
         before, site = space.project, space.before.get(name)
         agrees = self._functions.merge(history)
-        needed = (
-            set(global_names(latest_function(history)[1].text)) if agrees and space.project is not before else set()
-        )
+        is_written = space.project is not before or self._functions.is_replaced(name)
+        needed = set(global_names(latest_function(history)[1].text)) if agrees and is_written else set()
         if site is None:
             if self._has_other_settings(history):
                 raise Unwritable("the file computes its name or its parameters; change them by hand")
