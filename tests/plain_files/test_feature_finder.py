@@ -3,6 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.feature_finder import agent
 from tests.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, write_script
 from tests.worker.sandbox.confined import MARKS
 
@@ -15,7 +16,14 @@ def lab():
         yield lab
 
 
-def test_the_tuner_begins_and_then_builds_on_the_features(lab, tmp_path):
+def test_the_tuner_begins_and_then_builds_on_the_features(lab, tmp_path, monkeypatch):
+    def after_the_tuners_result(study, search, next_trial=agent._next_trial):
+        study.experiments[0].wait(150)
+        return next_trial(study, search)
+
+    # So the tuner looks for its turn while the finder's experiment runs, as it does with a slow model.
+    monkeypatch.setattr(agent, "_next_trial", after_the_tuners_result)
+    monkeypatch.setattr("hexdag_lab.lab.study.experimenters.POLL_INTERVAL", 0.01)
     path = write_script(tmp_path, READ + XY + SPLIT + MODEL)
     study = hx.improve(path, lab=lab, experiments=3)
     proposal = study.wait(150)

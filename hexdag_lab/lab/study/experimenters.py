@@ -190,7 +190,9 @@ class Experimenters:
             ended, slots = _ended(state), max(1, state.slots)
             if len(found.queue) >= slots or idle.get((study.id, name), -1) >= ended:
                 return False
-            starting = [other for other in partners if other in state.seats and (study.id, other) not in self._rested]
+            resting = {other for other in partners if (study.id, other) in self._rested}
+            resting -= {found.experiments[id_].by for id_ in found.queue}  # these only wait for their result
+            starting = [other for other in partners if other in state.seats and other not in resting]
             if gives_way(state, name, starting, goes_second=goes_second):
                 return False
             eager = [a for a in found.terms.agents if (study.id, a) in self._threads and (study.id, a) not in idle]
