@@ -28,7 +28,7 @@ FILE_PREFIX = "surroundings-"
 #: prefixes of variables that IPython, pytest and libraries set for themselves
 _NOT_THE_USERS = (
     "CLICOLOR", "FORCE_COLOR", "GIT_PAGER", "KMP_", "LC_CTYPE", "MPLBACKEND", "PAGER", "PYDEVD_", "PYTEST_", "TERM",
-    "_PYVIZ_", "__DASK_",
+    "_PYVIZ_", "_RJEM_", "__DASK_",
 )  # fmt: skip
 _HOMES = ("joblib.externals.loky.reusable_executor", "loky.reusable_executor")
 
