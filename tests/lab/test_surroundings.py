@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import uniform
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -100,10 +100,13 @@ class TestOwnWorkers:
         found = own.start(hx.Dag.of(hx.node(spoil), hx.node(after))).wait(90)["after"]
         assert found == [str(Path.cwd()), False, False, 60, "default", "agg", ["sans-serif"], []]
 
-    def test_settings_arrive_when_a_node_imports_their_library_and_not_before(self):
+    def test_settings_arrive_when_a_node_imports_their_library_and_not_before(self, monkeypatch):
         import matplotlib.style
         import pandas as pd
         import sklearn
+
+        # Workers preload what `__main__` has imported, and an earlier test's notebook may have left one.
+        monkeypatch.setitem(sys.modules, "__main__", ModuleType("__main__"))
 
         def imported():
             return [name for name in ("pandas", "sklearn", "matplotlib") if name in sys.modules]

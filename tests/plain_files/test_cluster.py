@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import signal
 import tempfile
 import uuid
 from collections import Counter
@@ -97,7 +98,7 @@ def test_a_project_comes_to_a_pull_although_a_worker_is_lost(project, tmp_path, 
             experiment = study.submit(files=gated)
             until(lambda: experiment.workers == ["0", "1"], "its folds run on both workers", 120)
             assert changed_rows(study.state, None)[-1]["workers"] == "0, 1"
-            theirs.workers[0].process.process.kill()
+            os.kill(theirs.workers[0].pid, signal.SIGKILL)
             until(lambda: "worker 0 is lost" in caplog.text, "the owner is told", 120)
             (gates / "open").touch()
             assert experiment.wait(120).error is None
