@@ -1,6 +1,6 @@
 """What do 40 experiments of the tuner gain, what does FLAML gain in the same time, and what is the lab's share of it?
 
-    python -m tests.benchmarks.tuner [TABLES] [--write]
+    python -m tests.benchmarks.tuner [TABLES]
 
 Each table becomes a script with a default tree or linear model, and `hx.improve` studies it on one worker with one
 thread. The search sees half of the rows, and the other half gives the true gain. FLAML gets the same half, one thread,
@@ -219,4 +219,4 @@ def report(count):
 
 
 if __name__ == "__main__":
-    command("tuner", __doc__ or "", report, len(TABLES), what="tables")
+    command(None, __doc__ or "", report, len(TABLES), what="tables")
