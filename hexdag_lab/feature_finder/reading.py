@@ -124,10 +124,20 @@ def predictions_of_new_rows(later: Sequence[ast.stmt]) -> Iterator[tuple[str, se
         for call in _calls_in([statement]):
             if called_name(call) not in _PREDICTIONS or not call.args:
                 continue
-            statements = [*later[:index], ast.Expr(call.args[0])]
-            leading = [statements[number] for number in leading_to(statements, index)]
+            statements = [*later[:index], *_steps_before(call, statement), ast.Expr(call.args[0])]
+            leading = [statements[number] for number in leading_to(statements, len(statements) - 1)]
             if any(_makes_rows(node) for part in leading for node in ast.walk(part)):
                 yield ast.unparse(call), read_by(leading) | set(map(called_name, _calls_in(leading)))
+
+
+def _steps_before(call: ast.Call, block: ast.AST) -> Iterator[ast.stmt]:
+    """The statements above a call within its function, loop or branch."""
+    for child in ast.iter_child_nodes(block):
+        if call in ast.walk(child):
+            yield from _steps_before(call, child)
+            return
+        if isinstance(child, ast.stmt):
+            yield child
 
 
 def _calls_in(statements: Iterable[ast.stmt]) -> Iterator[ast.Call]:

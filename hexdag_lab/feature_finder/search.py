@@ -7,7 +7,7 @@ import io
 import re
 import time
 import warnings
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from functools import cache
 
@@ -28,6 +28,7 @@ MAX_ROWS = 5_000
 MAX_COLUMNS = 60  #: of her model's input, and of the columns that features are made from
 MAX_SPARSE_COLUMNS = 500
 MAX_CORRELATION = 0.9995  #: with the label, beyond which a feature is the label's own formula
+MAX_SEPARATION = 0.9  #: the same for a class: the share of its variance that one threshold explains
 MIN_UNSCREENED_ROWS = 3_000
 MAX_UNSCREENED = 2
 WIRING_SECONDS = 30.0
@@ -157,18 +158,36 @@ class _Search:
                 taken.add(feature.name)
                 with suppress(TypeError, ValueError, AttributeError, SyntaxError):  # such as dates in mixed time zones
                     candidates[feature] = as_matrix(seen.dialect.evaluate(feature, rows))
-        telling = _sources_of_label(candidates.items(), targets).intersection(unused)
+        telling = _sources_of_label(candidates, rows, unused, targets)
         return {feature: values for feature, values in candidates.items() if telling.isdisjoint(feature.sources)}
 
 
-def _sources_of_label(candidates: Iterable[tuple[Feature, Matrix]], targets: Matrix) -> set[str]:
+def _sources_of_label(
+    candidates: Mapping[Feature, Matrix], rows: pd.DataFrame, unused: Sequence[str], targets: Matrix
+) -> set[str]:
     """A price per square meter does not tell the price alone, so it is not hidden. With the area, it does."""
-    ranks = pd.Series(targets[:, 0]).rank()
     sources: set[str] = set()
-    for feature, values in candidates:
-        if len(feature.sources) > 1 and abs(pd.Series(values[:, 0]).rank().corr(ranks)) > MAX_CORRELATION:
-            sources.update(feature.sources)
+    for feature, values in candidates.items():
+        new = set(feature.sources).intersection(unused)
+        if len(feature.sources) < 2 or not new or not _is_label(values, targets):
+            continue
+        # A column that tells it alone is one that she uses or has allowed.
+        if not any(_is_label(as_matrix(rows[name]), targets) for name in feature.sources):
+            sources |= new
     return sources
+
+
+def _is_label(values: Matrix, targets: Matrix) -> bool:
+    """Whether a feature has the label's order, or decides a class, as the minutes of delay decide "late"."""
+    ranks = pd.Series(values[:, 0]).rank()
+    if len(np.unique(targets[:, 0])) > 2:
+        return bool(abs(ranks.corr(pd.Series(targets[:, 0]).rank())) > MAX_CORRELATION)
+    by_rank = pd.DataFrame(targets - targets.mean(axis=0)).groupby(ranks)
+    # For each threshold, the rows below it and the sum of their targets.
+    counts = by_rank.size().to_numpy().cumsum()[:-1, None]
+    sums = by_rank.sum().to_numpy().cumsum(axis=0)[:-1]
+    explained = sums**2 / (counts * (len(targets) - counts))
+    return bool((explained > MAX_SEPARATION * targets.var(axis=0)).any())
 
 
 def _make_safe(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Feature | None:

@@ -125,6 +125,13 @@ def test_rows_that_are_predicted_later_need_a_function_that_prepares_them():
     assert '    rows = rows.copy()\n    rows["day_weekend"] = ' in text
 
 
+@pytest.mark.parametrize("block", ["def guess(a):", "for a in range(3):", "if __name__ == '__main__':"])
+def test_rows_that_are_typed_within_a_block_would_lack_the_columns_too(block):
+    later = f"{block}\n    row = [{{'a': a, 'b': 1}}]\n    print(model.predict(pd.DataFrame(row)))"
+    assert "would lack the new columns" in Script(BY_LIST, orders(weekend), later).search().obstacle
+    assert Script(BY_LIST, orders(weekend), later.replace("pd.DataFrame(row)", "X_test")).search().features
+
+
 def test_a_category_goes_to_her_encoder_if_she_has_one():
     table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
     assert Script(TRANSFORMER + SPLIT, table).improve() == TRANSFORMER.replace('"size"', '"size", "shop"') + SPLIT
@@ -166,6 +173,22 @@ def test_ids_hidden_columns_and_forms_of_the_label_are_left_alone():
     recipe = Script(f'df["twice"] = 2 * df["y"]\n{BY_LIST}', table).search(c="hidden")
     assert recipe.site is not None
     assert recipe.features == ()
+
+
+@pytest.mark.parametrize("limits", [[15], [-15], [-10, 15]])
+@pytest.mark.parametrize("planned", ["used", "unused"])
+def test_two_columns_that_decide_the_class_together_are_left_alone(limits, planned):
+    table = orders(weekend).assign(planned=lambda table: 700 + 200 * table.b)
+    delay = 15 * table.pop("c")
+    table = table.assign(arrived=table.planned + delay, y=np.digitize(delay, limits))
+    recipe = Script(f"model = LogisticRegression()\n{BY_LIST}", table).search(planned=planned)
+    assert not [feature for feature in recipe.features if "arrived" in feature.sources]
+
+
+def test_an_allowed_column_that_decides_the_class_alone_is_used():
+    table = orders(weekend).assign(y=lambda table: table.c > 0, b=lambda table: table.b + 10)
+    recipe = Script(f"model = LogisticRegression()\n{BY_LIST}", table).search()
+    assert "c" in recipe.features[0].sources
 
 
 @pytest.mark.parametrize("seed", range(3))
