@@ -72,7 +72,7 @@ def improve_file(
     if not Path(options.run).suffix and not Path(options.run).exists():
         options.usage_error("name a .ipynb or .py file, or a run with an objective and --may-change")
     request = file_request(options.run, options.score, options.cells, options.folds)
-    request = with_options(request, options.script_args, options.may_change, options.allow_column)
+    request = with_options(request, options.script_args, options.may_change, options.allow_column, options.hide_column)
     options.continues = f"{options.run} is unchanged, and the same command goes on from here"
     with ExitStack() as stack:
 

@@ -53,6 +53,7 @@ from .units import names_metric
 
 CellNumbers = int | str | tuple[int, int] | list[int] | range
 EDITED = "You have edited your code since this search began. To search on the new code, stop or reject this one."
+START_ANEW = "start anew with --again (again=True)"
 NOT_AGAIN = "Your code and data are as they were in this search, so again=True has nothing to measure again."
 
 
@@ -81,6 +82,7 @@ def improve(
     args: Sequence[str | PathLike[str]] = (),
     may_change: Iterable[str | PathLike[str]] | None = None,
     allow_columns: Iterable[str] = (),
+    hide_columns: Iterable[str] = (),
     reviewers: Iterable[Agent | str] | None = None,
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
@@ -115,6 +117,7 @@ def improve(
         args: A script's arguments, as in `["--data", "sales.csv"]`.
         may_change: The files that may change, as paths from the file's folder. Its own name stands for its cells.
         allow_columns: Columns that experiments may use although they tell the label.
+        hide_columns: Unused columns that experiments must not use, because you will not know them when you predict.
         reviewers: Who advises you on the proposal: agents that can vote, such as an `LLMAgent`, or any of
             "statistician", "auditor" and "engineer". Defaults to these three.
 
@@ -139,7 +142,8 @@ def improve(
     running = RunningCell.now()
     unsaved = wait_until_saved(running) if file is None else ""
     with short_refusals():
-        request = with_options(file_request(file, score, cells, folds, running), args, may_change, allow_columns)
+        request = file_request(file, score, cells, folds, running)
+        request = with_options(request, args, may_change, allow_columns, hide_columns)
     lab = Lab() if lab is None else lab
     names = None if agents is None else list(map(name_of, agents))
     of_file = (request.cell, request.metric, request.cells, folds, _options_digest(request))
@@ -147,7 +151,7 @@ def improve(
 
     def open_next(search: Search) -> Study:
         latest = file_request(file and request.path, score, cells, folds, running)
-        latest = with_options(latest, request.args, request.may_change, request.allow_columns)
+        latest = with_options(latest, request.args, request.may_change, request.allow_columns, request.hide_columns)
         search.prompts = latest.prompts
         connection_of(lab).must_be_led("start a study")  # before the file runs
         report = search.report if search.is_shown else None
@@ -178,7 +182,9 @@ def improve(
         return search.begin()
     if again:  # it was left in the cell
         search.notes.append(NOT_AGAIN)
-    if (study := unfinished_study(lab, request, agents)) is not None:
+    with short_refusals(request.prompts):
+        study = unfinished_study(lab, request, agents)
+    if study is not None:
         if is_edited_since(study, request.file):
             search.notes.append(EDITED)
         return search.go_on(study, text=f"{study.plan}\n{continuing(study, request)}")
@@ -225,7 +231,7 @@ def file_request(
 
 
 def _options_digest(request: FileRequest) -> str:
-    options = (request.args, request.may_change, request.allow_columns)
+    options = (request.args, request.may_change, request.allow_columns, *request.hide_columns)
     return digest_of(*options) if any(options) else ""
 
 
@@ -399,11 +405,10 @@ def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | st
     is_other_range = request.cells not in (None, plan.may_change) and is_notebook(plan.file)
     if is_other_cell or is_other_range or not names_metric(request.metric, plan.metric):
         text = f"{plan.file} has the study {study.id}, of {plan.metric} and {plan.changeable}"
-        fix = f"leave out the score and the cells to continue it, or end it: hexdag-lab stop-study {study.run.id}"
-        raise Refused(text, rule="study", fix=fix if study.open else "decide on its proposal first")
+        raise Refused(text, rule="study", fix=f"leave out the score and the cells to continue it, or {START_ANEW}")
     if _options_digest(request) not in ("", plan.options):
-        text = f"{plan.file} has the study {study.id}, with other arguments, changeable files or allowed columns"
-        raise Refused(text, rule="study", fix="leave them out to continue it, or start anew with --again (again=True)")
+        text = f"{plan.file} has the study {study.id}, with other arguments, changeable files or columns"
+        raise Refused(text, rule="study", fix=f"leave them out to continue it, or {START_ANEW}")
     if study.open:
         for caveat in check_cluster(lab, plan):
             if caveat not in plan.caveats:  # the workers are others than at its start

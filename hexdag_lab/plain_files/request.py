@@ -20,6 +20,7 @@ class FileRequest(NamedTuple):
         may_change: The files that may change, as in `FilePlan.files`. The file's own name stands for its cells.
             None if she has named none.
         allow_columns: The columns that are not hidden although they tell the label.
+        hide_columns: The columns that she will not know when she predicts.
     """
 
     file: PlainFile
@@ -33,17 +34,23 @@ class FileRequest(NamedTuple):
     args: tuple[str, ...] = ()
     may_change: tuple[str, ...] | None = None
     allow_columns: tuple[str, ...] = ()
+    hide_columns: tuple[str, ...] = ()
 
 
-def with_options(request: FileRequest, args: object, may_change: object, allow_columns: object) -> FileRequest:
+def with_options(
+    request: FileRequest, args: object, may_change: object, allow_columns: object, hide_columns: object = ()
+) -> FileRequest:
     """Check these arguments of `hx.improve`, and add them. Raises `TypeError`, `ValueError` or `Refused`."""
     if isinstance(args, str):
         raise TypeError(f'args must be a list with one text for each word, as in ["--rows", "100"], not {args!r}')
     words = _texts("args", args)
     if words and is_notebook(request.file.name):
         raise ValueError(f"{request.file.name} is a notebook, and only a script takes arguments; leave them out")
-    columns = tuple(sorted(set(_texts("allow_columns", allow_columns))))
-    request = request._replace(args=words, allow_columns=columns)
+    allowed = set(_texts("allow_columns", allow_columns))
+    hidden = set(_texts("hide_columns", hide_columns))
+    if both := allowed & hidden:
+        raise ValueError(f"the column {min(both)!r} is both allowed and hidden; name it only once")
+    request = request._replace(args=words, allow_columns=tuple(sorted(allowed)), hide_columns=tuple(sorted(hidden)))
     if may_change is None:
         return request
     paths = {_changeable_path(Path(request.path), name) for name in _texts("may_change", may_change)}

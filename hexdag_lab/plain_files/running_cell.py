@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 import time
 from collections.abc import Mapping
@@ -92,7 +93,10 @@ def wait_until_saved(cell: RunningCell) -> str:
     """Give the editor a moment to save what was run last. Return a warning if the file still lacks it."""
     if not cell.id:  # no editor has sent it
         return ""
-    latest = set(_history()[-2:])
+    history = _history()
+    # An earlier call is most often this cell before she changed its arguments, which no save will bring back.
+    earlier = [text for text in history[-2:-1] if not re.search(r"\bimprove\(", text)]
+    latest = {*earlier, *history[-1:]}
     give_up = time.monotonic() + SAVED_WITHIN
     while (path := find_notebook(cell)) is not None and not latest <= set(map(_code_of, cells_of(path))):
         if time.monotonic() > give_up:

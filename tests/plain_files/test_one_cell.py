@@ -75,6 +75,8 @@ def test_a_cell_that_was_run_but_not_saved_gets_a_warning(history, tmp_path, mon
     write(tmp_path / "Untitled.ipynb", [*CELLS, "hx.improve()"])
     history += [MODEL, "hx.improve()"]
     assert wait_until_saved(RunningCell("hx.improve()", "c5")) == ""
+    history += ["hx.improve(score=3)", "hx.improve()"]  # she has changed the call
+    assert wait_until_saved(RunningCell("hx.improve()", "c5")) == ""
     history += [SVC, "hx.improve()"]
     assert "as it was last saved" in wait_until_saved(RunningCell("hx.improve()", "c5"))
 
@@ -237,3 +239,17 @@ def test_the_cell_says_what_holds_the_search_back_until_she_follows_its_advice(p
     assert "hx.improve(allow_columns=['power'], again=True)" in of_columns
     study = hx.improve(write(tmp_path / "a.ipynb", cells[:2]), allow_columns=["power"], again=True, **options)
     assert study_cell(Search.of(study))["notes"] == []
+
+
+@slow
+def test_the_plan_and_the_refusal_lead_her_to_another_score_without_a_terminal(prices, tmp_path) -> None:
+    error = "from sklearn.metrics import max_error\nmax_error(y_test, model.predict(X_test))"
+    path = write(tmp_path / "a.ipynb", [PRICES, "model.score(X_test, y_test)", error])
+    options = {"lab": prices, "agents": [], "folds": 1}
+    rows = dict(study_cell(Search.of(hx.improve(path, **options)))["plan"]["rows"])
+    assert rows["Also found"].endswith('(score="3:max_error", again=True)')
+    assert rows["Note"].endswith("pass allow_columns=['power'], again=True.")
+    with pytest.raises(hx.Refused, match="again=True") as refusal:
+        hx.improve(path, score="3:max_error", **options)
+    assert "Traceback" not in refusal.value._render_traceback_()[0]
+    assert hx.improve(path, score="3:max_error", again=True, **options).plan.metric == "max_error"

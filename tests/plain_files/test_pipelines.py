@@ -110,6 +110,31 @@ def test_a_column_that_tells_the_label_can_be_allowed_and_what_is_stored_has_no_
         assert table.cost.to_numpy().tobytes() not in pickle.dumps([inputs[name] for name in ("program", "folds")])
 
 
+def test_a_column_that_tells_the_label_with_another_is_a_possible_leak_until_she_hides_it(lab, tmp_path):
+    table = visits()
+    table["balance"] = 100 * table.cost.std() * table.b - table.cost
+    path = write_script(tmp_path, READ + XY + SPLIT + MODEL.replace("Ridge()", "Ridge(1e-9)"), table)
+    study = open_study(lab, path)
+    evidence = study.propose(edit(study, "'b']", "'b', 'balance']")).evidence
+    assert "Possible leak: over half of the error is gone with balance" in "".join(evidence.lines())
+    with pytest.raises(hx.Refused, match="again=True"):
+        open_study(lab, path, hide_columns=["balance"])
+    study = open_study(lab, path, hide_columns=["balance"], again=True)
+    assert "hidden with the labels, as you asked: balance" in study.plan.notes
+    repeated = study.experiment("e1").wait(60)
+    assert repeated.gain < 0
+    assert study.propose(repeated).evidence.verdict == "unchecked"
+
+
+def test_only_an_unused_column_of_the_table_can_be_hidden(lab, tmp_path):
+    path = write_script(tmp_path, READ + XY + SPLIT + MODEL)
+    for name, said in (("a", "your own code uses the column a"), ("C", "no column 'C' to hide; choose from")):
+        with pytest.raises(hx.Refused, match=said):
+            open_study(lab, path, hide_columns=name)
+    with pytest.raises(ValueError, match="both allowed and hidden"):
+        open_study(lab, path, hide_columns=["c"], allow_columns=["c"])
+
+
 def test_an_experiment_that_changes_nothing_above_the_split_starts_there(lab, tmp_path):
     slow = "import time\ndf['a'] = print('above') or time.sleep(0.2) or df.a\n"
     path = write_script(tmp_path, READ + slow + XY + SPLIT + MODEL)

@@ -32,7 +32,8 @@ def add(commands: Commands) -> None:
     improve.usage = USAGE
     improve.set_defaults(usage_error=improve.error, script_args=())
     # Each text fits one line of 80 columns, so that the help fits two screens.
-    study = improve.add_argument_group("the study")
+    study = improve.add_argument_group(improve.description)
+    improve.description = None
     _add_file_options(study)
     add_options(study)
     _add_terms(study)
@@ -91,6 +92,8 @@ def _add_file_options(group: argparse._ArgumentGroup) -> None:
     add("--may-change", action="extend", type=_names, metavar="NAME,…", help=text)
     text = "use it although it tells the label; repeatable"
     add("--allow-column", action="append", default=[], metavar="NAME", help=text)
+    text = "one that is not known when you predict; repeatable"
+    add("--hide-column", action="append", default=[], metavar="NAME", help=text)
     add("--folds", type=int, metavar="N", help="for an experiment; default: 4, or 1 for a slow model")
     add("--in-place", action="store_true", help="no private copy: the file's writes and deletes count")
     add("--again", action="store_true", help="end its study, and measure the change on today's data")
@@ -144,7 +147,8 @@ def _improve(options: argparse.Namespace) -> int:
         return _improve_file(options, sandbox)
     if options.objective is None or not options.may_change:
         options.usage_error("the study of a run needs an objective and --may-change")
-    of_file = ("score", "cells", "folds", "yes", "check", "in_place", "again", "allow_column", "reviewer")
+    of_columns = ("allow_column", "hide_column")
+    of_file = ("score", "cells", "folds", "yes", "check", "in_place", "again", *of_columns, "reviewer")
     if flags := [name for name in of_file if getattr(options, name)]:
         options.usage_error(f"--{flags[0].replace('_', '-')} is for a notebook or a script, and not for a run")
     must_exist(options.store)

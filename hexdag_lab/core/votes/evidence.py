@@ -29,6 +29,7 @@ HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
 JITTER = 0.3  #: seconds by which two runs of the same code may differ
 MAX_NEW_COLUMNS = 8  #: that a line names
+PERFECT_SCORES = (0, 1, 100)  #: of a negated error, a share and a percentage
 ONE_FOLD = "one of your folds, so not the mean that your file prints"
 _NO_METRICS: FrozenDict[tuple[float, float]] = FrozenDict()
 _CONTROL = {
@@ -245,6 +246,19 @@ class Evidence:
         :meta private:"""
         return f"newly used: {listed(self.new_columns, most=MAX_NEW_COLUMNS)}" if self.new_columns else ""
 
+    @property
+    def possible_leak(self) -> str:
+        """A warning if the error has halved with new columns, which may be filled in after the label; else empty.
+
+        :meta private:"""
+        if not self.new_columns or self.verdict != "better" or not _halves_error(self.before, self.after, self.best):
+            return ""
+        return (
+            f"Possible leak: over half of the error is gone with {listed(self.new_columns, most=MAX_NEW_COLUMNS)}. "
+            "If you will not know one when you predict, the gain is not real: "
+            'add --hide-column NAME --again, or in Python hide_columns=["NAME"], again=True.'
+        )
+
     def test_scores(self) -> tuple[str, str]:
         """Return the holdout's scores as text.
 
@@ -273,6 +287,8 @@ class Evidence:
         said += [*self._scores(), self.verdict_sentences(), *self.basis()]
         if self.new_columns:
             said.append(f"Columns {self.newly_used}.")
+        if self.possible_leak:
+            said.append(self.possible_leak)
         if self.interval is not None and self.control is not None and self.repeats == 1:
             said.append("Measured with one seed, so the verdict is about this one fit.")
         said += [*self.side_effects(), *self.setbacks()]
@@ -375,6 +391,13 @@ class Evidence:
 def uses_text(evidence: Evidence) -> str:
     """Return how worn a holdout is."""
     return "not used before" if evidence.has_fresh_holdout else f"used {evidence.holdout_uses} times so far"
+
+
+def _halves_error(before: float, after: float, best: Direction) -> bool:
+    if best == "min":
+        return 0 <= after < before / 2
+    perfect = min((score for score in PERFECT_SCORES if score >= after), default=None)
+    return perfect is not None and perfect - after < (perfect - before) / 2
 
 
 def _change(before: float, after: float, margin: float | None) -> str:

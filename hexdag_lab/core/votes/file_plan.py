@@ -77,7 +77,7 @@ class TableColumn:
     Attributes:
         name: Its name.
         dtype: Its type, such as "float64".
-        role: "label", "used" or "unused" by the file's code, or "hidden" because it tells the label.
+        role: "label", "used" or "unused" by the file's code, or "hidden" with the labels.
     """
 
     name: str
@@ -172,7 +172,7 @@ class FilePlan:
         model_class: The name of the model's class.
         model_input: What the model is fitted on.
         gaps: The code between each changeable cell and the next, without secrets.
-        options: A digest of `args`, `may_change` and `allow_columns`; empty if none was given.
+        options: A digest of `args`, `may_change`, `allow_columns` and `hide_columns`; empty if none was given.
         later_attributes: What the code below the score reads of the model and its results, such as `coef_`.
         memory: The bytes that an experiment needs, estimated from the first run; 0 in a study of 0.3.
     """

@@ -25,14 +25,13 @@ def statistician(evidence: Evidence, change: CodeChange) -> Ballot:
 def auditor(evidence: Evidence, change: CodeChange) -> Ballot:
     """Reject a measurement that cannot be trusted, and code that will not work as it was measured."""
     flaws = [flaw for flaw in (_flaw_of_code(evidence, change), _flaw_of_measurement(evidence)) if flaw]
-    if flaws:
-        return Ballot("reject", ". ".join(flaws))
-    findings = ["No check found a leak"]
-    if evidence.holds_without_duplicates:
+    no_flaw = "Only you can rule out a leak" if evidence.possible_leak else "No check found a leak"
+    findings = list(flaws or [no_flaw])
+    if evidence.holds_without_duplicates and not flaws:
         findings.append("The gain holds without your duplicate rows")
     if evidence.new_columns:  # only the owner knows when a column is filled in
         findings.append(f"Make sure that you know {listed(evidence.new_columns, most=MAX_NAMED)} when you predict")
-    return Ballot("approve", ". ".join(findings))
+    return Ballot("reject" if flaws else "approve", ". ".join(findings))
 
 
 def _flaw_of_measurement(evidence: Evidence) -> str:

@@ -52,7 +52,7 @@ class ColumnSurvey:
     """The columns of the tables of an opening. Only training rows are looked at.
 
     Attributes:
-        hidden: The unused columns that tell the label, unless she allows them.
+        hidden: The unused columns that tell the label, unless she allows them, and those that she hides.
         unused: The other columns that do not reach the model.
         model_input: What the last step of her model is fitted on; None if that was not seen.
     """
@@ -61,6 +61,7 @@ class ColumnSurvey:
         self._baseline = baseline
         self._survey = survey
         self._splitter = baseline.splitter
+        self._request = baseline.first.request
         self._labels = {hidden.name for hidden in survey.opening.layout.columns}
         self._columns = self._read_columns()
         self._targets = _as_targets(self._splitter.labels[self._splitter.holdout.train])
@@ -69,6 +70,7 @@ class ColumnSurvey:
         self.model_input: ModelInput | None = None
         self._check_allowed()
         self._sort()
+        self._check_hidden()
 
     def _read_columns(self) -> dict[str, _SampledColumn]:
         opening = self._survey.opening
@@ -90,13 +92,25 @@ class ColumnSurvey:
         return columns
 
     def _check_allowed(self) -> None:
-        for name in self._baseline.first.request.allow_columns:
+        for name in self._request.allow_columns:
             if name in self._labels:
                 text = f"the column {name} has the labels themselves, so it stays hidden"
                 raise Refused(text, rule="may-change", fix="leave it out of the allowed columns")
             if name not in self._columns and self._survey.opening.table is not None:
-                fix = f"choose from {', '.join(list(self._columns)[:30])}"
-                raise Refused(f"the table has no column {name!r} to allow", rule="may-change", fix=fix)
+                raise self._no_column(name, "allow")
+
+    def _check_hidden(self) -> None:
+        for name in self._request.hide_columns:
+            if name in self.hidden or name in self._labels:
+                continue
+            if name not in self._columns:
+                raise self._no_column(name, "hide")
+            text = f"your own code uses the column {name}, so it cannot be hidden"
+            raise Refused(text, rule="may-change", fix="take it out of your features first")
+
+    def _no_column(self, name: str, action: str) -> Refused:
+        fix = f"choose from {', '.join(list(self._columns)[:30])}" if self._columns else "leave it out"
+        return Refused(f"the table has no column {name!r} to {action}", rule="may-change", fix=fix)
 
     def _sort(self) -> None:
         baseline, survey = self._baseline, self._survey
@@ -109,7 +123,7 @@ class ColumnSurvey:
         plainly_used = self._plainly_used(probe.unshuffled.features) if names else set()
         probe.unshuffled.release()
         names = [name for name in names if name not in plainly_used]
-        telling = [name for name in names if name not in baseline.first.request.allow_columns and self._tells(name)]
+        telling = [name for name in names if self._must_hide(name)]
         # These get all the time that they need: one that is missed would be a leak.
         self.hidden = probe.unused_among(telling)
         if survey.opening.table is not None:
@@ -133,6 +147,11 @@ class ColumnSurvey:
             name: column.values[:200] for name, column in self._columns.items() if column.values.dtype.kind in "biuf"
         }
         return {name for name, values in numeric.items() if codes_of(values.to_numpy()).tobytes() in ranks}
+
+    def _must_hide(self, name: str) -> bool:
+        if name in self._request.allow_columns:
+            return False
+        return name in self._request.hide_columns or self._tells(name)
 
     def _tells(self, name: str) -> bool:
         column = self._columns[name]
@@ -166,9 +185,11 @@ class ColumnSurvey:
 
     def caveats(self) -> Iterator[Caveat]:
         """Yield what she should know of the columns."""
-        if self.hidden:
-            text = f"hidden with the labels, since each alone tells them: {listed(self.hidden[:20])}"
-            yield Caveat("note", text, f"if one is known before the label is, pass --allow-column {self.hidden[0]}")
+        if asked := self._request.hide_columns:
+            yield Caveat("note", f"hidden with the labels, as you asked: {listed(asked, most=20)}")
+        if telling := [name for name in self.hidden if name not in asked]:
+            text = f"hidden with the labels, since each alone tells them: {listed(telling[:20])}"
+            yield Caveat("note", text, f"if one is known before the label is, pass --allow-column {telling[0]}")
         if len(copies := sorted(self._labels & self._columns.keys())) > np.size(self._splitter.labels[0]):
             yield Caveat("note", f"{listed(copies)} are the label in different forms, and are hidden together")
         if self._splitter.arrangement.qualifier:

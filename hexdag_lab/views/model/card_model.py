@@ -8,7 +8,7 @@ from typing import Any
 
 from ...core.base.field_types import full_repr
 from ...core.base.wording import duration, first_few, first_lines, listed, shortened, span
-from ...core.dag.cells import CELLS, has_regions
+from ...core.dag.cells import CELLS, has_regions, with_prompts
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
@@ -393,7 +393,7 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
     }
 
 
-def advice_data(proposal: Proposal) -> list[BallotData]:
+def advice_data(proposal: Proposal, prompts: tuple[tuple[int, int], ...]) -> list[BallotData]:
     """The advice on a study's proposal, and the reviewers that have yet to give theirs."""
     rows = [(adviser_name(advice), advice.choice.value, advice.trust, advice.reason) for advice in proposal.advice]
     rows += [(reviewer.name, "reviewing", reviewer.trust, "") for reviewer in proposal.awaited_reviewers.values()]
@@ -403,7 +403,7 @@ def advice_data(proposal: Proposal) -> list[BallotData]:
             "person": False,
             "choice": choice,
             "trust": trust,
-            "reason": wording.clean(reason, LONGEST_REASON),
+            "reason": wording.clean(with_prompts(reason, prompts), LONGEST_REASON),
             "limits": "",
         }
         for name, choice, trust, reason in rows

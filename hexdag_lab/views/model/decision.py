@@ -59,7 +59,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "renewable": False,
         "added": added(proposal) if open_ and evidence is None else None,
         "ballots": [card_model.ballot_data(ballot, proposal, state.policy) for ballot in votes.ballots],
-        "advice": card_model.advice_data(proposal),
+        "advice": card_model.advice_data(proposal, prompts),
         "progress": progress(votes.opinion) if needed.names else shown["tally"],
         "waits": f"Waits for {needed.words(viewer)}" if needed.names else "",
         "share": None if share is None else {"yes": share.yes, "no": share.no, "needed": share.needed},

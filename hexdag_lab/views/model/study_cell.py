@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -97,8 +98,15 @@ def plan_data(plan: FilePlan) -> PlanData:
         "may_change": f"{plan.changeable_on_screen} may change",
         "first_line": dict(plan.first_lines).get(plan.may_change[0], ""),
         "cells": [plan.cell_name(number) for number, _ in plan.first_lines if number in changeable],
-        "rows": [(heading, safe_line(text)) for heading, text in plan.rows()],
+        "rows": [(heading, safe_line(_in_python(text))) for heading, text in plan.rows()],
     }
+
+
+def _in_python(advice: str) -> str:
+    """A plan names the options of the command line, and a cell takes arguments."""
+    advice = re.sub(r"\(--score (\S+)\)$", r'(score="\1", again=True)', advice)
+    advice = re.sub(r"--(seconds|folds) (\d+)", r"\1=\2, again=True", advice)
+    return re.sub(r"--allow-column (.+)\.$", lambda option: f"allow_columns=[{option[1]!r}], again=True.", advice)
 
 
 def metric_name(metric: str) -> str:

@@ -11,6 +11,7 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code_review import CodeChange
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import unasked
+from hexdag_lab.core.machine.explain.checklist import doubts_of
 from hexdag_lab.core.votes.advice import Reviewer
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
@@ -94,6 +95,26 @@ def test_the_auditor_allows_lags_in_a_forecast_and_names_new_columns():
     ballot = auditor(forecast, CodeChange((), ("df['wet'] = df.rain.shift()",)))
     assert ballot.choice == "approve"
     assert "rain" in ballot.reason
+
+
+@pytest.mark.parametrize(
+    ("best", "before", "modest", "suspect"),
+    [("max", 0.68, 0.8, 0.9), ("max", 68, 80, 100), ("max", -14, -9, -2), ("max", -0.2, 0.3, 0.9), ("min", 14, 9, 0)],
+)
+def test_new_columns_that_halve_the_error_are_a_possible_leak(best, before, modest, suspect):
+    evidence = replace(GOOD, best=best, before=before, after=suspect, new_columns=("arrived",))
+    assert doubts_of(evidence)[0].startswith("Possible leak: over half of the error is gone with arrived.")
+    assert auditor(evidence, CodeChange()).reason.startswith("Only you can rule out a leak")
+    assert not replace(evidence, after=modest).possible_leak
+    assert not replace(evidence, new_columns=()).possible_leak
+
+
+def test_the_auditor_names_new_columns_also_beside_an_objection():
+    ballot = auditor(replace(GOOD, cuts=("Cell 9 fails",), new_columns=("arrived",)), CodeChange())
+    assert (ballot.choice, ballot.reason) == (
+        "reject",
+        "Cell 9 fails. Make sure that you know arrived when you predict",
+    )
 
 
 def test_the_auditor_objects_to_duplicate_rows_only_if_they_could_explain_the_gain():

@@ -77,6 +77,7 @@ def checks_of(evidence: Evidence) -> list[CheckLine]:
 def doubts_of(evidence: Evidence) -> list[str]:
     """Return what weakens all of the evidence."""
     doubts = [f"Outdated: {evidence.outdated}."] if evidence.outdated else []
+    doubts += filter(None, [evidence.possible_leak])
     doubts += [] if evidence.confined else [UNCONFINED]
     return [safe_line(text) for text in (*doubts, *evidence.cuts)]
 
