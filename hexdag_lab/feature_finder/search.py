@@ -13,8 +13,10 @@ from functools import cache
 
 import numpy as np
 import pandas as pd
+from sklearn.tree import DecisionTreeRegressor
 from threadpoolctl import threadpool_limits
 
+from ..core.base.wording import shortened
 from .candidates import ID_NAME, fill_gaps, is_id, make_candidates, other_clocks
 from .pipeline import FitInput, OwnerPipeline
 from .reading import predictions_of_new_rows
@@ -28,7 +30,7 @@ MAX_ROWS = 5_000
 MAX_COLUMNS = 60  #: of her model's input, and of the columns that features are made from
 MAX_SPARSE_COLUMNS = 500
 MAX_CORRELATION = 0.9995  #: with the label, beyond which a feature is the label's own formula
-MAX_SEPARATION = 0.9  #: the same for a class: the share of its variance that one threshold explains
+MAX_SEPARATION = 0.9  #: the same for classes: the share of their variance that a few thresholds explain
 MIN_UNSCREENED_ROWS = 3_000
 MAX_UNSCREENED = 2
 WIRING_SECONDS = 30.0
@@ -74,7 +76,8 @@ class _Search:
             sites = [seen for seen in sites if seen.callers & functions]
             if not sites:
                 fix = "Prepare those rows and the table with one function"
-                return FeatureRecipe(obstacle=f"`{call[:60]}` below the score would lack the new columns. {fix}")
+                text = f"`{shortened(call, 60)}` below the score would lack the new columns"
+                return FeatureRecipe(obstacle=f"{text}. {fix}")
         deadline = time.monotonic() + WIRING_SECONDS
         for seen in sorted(sites, key=self._merit)[::-1]:
             wiring = Wiring(self._pipeline, seen, self._unchanged)
@@ -152,18 +155,20 @@ class _Search:
     ) -> dict[Feature, Matrix]:
         unused = self._columns(seen, "unused")
         taken = {*rows.columns, *self._roles}
+        columns = {}
         candidates = {}
         for feature in features:
             if not feature.expression or feature.name not in taken:
                 taken.add(feature.name)
                 with suppress(TypeError, ValueError, AttributeError, SyntaxError):  # such as dates in mixed time zones
-                    candidates[feature] = as_matrix(seen.dialect.evaluate(feature, rows))
-        telling = _sources_of_label(candidates, rows, unused, targets)
+                    columns[feature] = pd.Series(seen.dialect.evaluate(feature, rows))
+                    candidates[feature] = as_matrix(columns[feature])
+        telling = _sources_of_label(columns, rows, unused, targets)
         return {feature: values for feature, values in candidates.items() if telling.isdisjoint(feature.sources)}
 
 
 def _sources_of_label(
-    candidates: Mapping[Feature, Matrix], rows: pd.DataFrame, unused: Sequence[str], targets: Matrix
+    candidates: Mapping[Feature, pd.Series], rows: pd.DataFrame, unused: Sequence[str], targets: Matrix
 ) -> set[str]:
     """A price per square meter does not tell the price alone, so it is not hidden. With the area, it does."""
     sources: set[str] = set()
@@ -172,22 +177,23 @@ def _sources_of_label(
         if len(feature.sources) < 2 or not new or not _is_label(values, targets):
             continue
         # A column that tells it alone is one that she uses or has allowed.
-        if not any(_is_label(as_matrix(rows[name]), targets) for name in feature.sources):
+        if not any(_is_label(rows[name], targets) for name in feature.sources):
             sources |= new
     return sources
 
 
-def _is_label(values: Matrix, targets: Matrix) -> bool:
-    """Whether a feature has the label's order, or decides a class, as the minutes of delay decide "late"."""
-    ranks = pd.Series(values[:, 0]).rank()
+def _is_label(values: pd.Series, targets: Matrix) -> bool:
+    """Whether a feature has the label's order, or decides the class, as the minutes of delay decide "late"."""
+    if values.dtype.kind not in "biuf":
+        return False
+    ranks = pd.Series(values.to_numpy(float, na_value=np.nan)).rank()
     if len(np.unique(targets[:, 0])) > 2:
-        return bool(abs(ranks.corr(pd.Series(targets[:, 0]).rank())) > MAX_CORRELATION)
-    by_rank = pd.DataFrame(targets - targets.mean(axis=0)).groupby(ranks)
-    # For each threshold, the rows below it and the sum of their targets.
-    counts = by_rank.size().to_numpy().cumsum()[:-1, None]
-    sums = by_rank.sum().to_numpy().cumsum(axis=0)[:-1]
-    explained = sums**2 / (counts * (len(targets) - counts))
-    return bool((explained > MAX_SEPARATION * targets.var(axis=0)).any())
+        correlation = ranks.corr(pd.Series(targets[:, 0]), method="spearman", min_periods=len(ranks) // 2)
+        return bool(abs(correlation) > MAX_CORRELATION)
+    # One threshold is not enough: gaps may have a class of their own, and a clock starts again at midnight.
+    tree = DecisionTreeRegressor(max_leaf_nodes=8, min_samples_leaf=5, random_state=0)
+    column = ranks.fillna(0).to_numpy()[:, None]
+    return bool(tree.fit(column, targets).score(column, targets) > MAX_SEPARATION)
 
 
 def _make_safe(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Feature | None:

@@ -181,6 +181,8 @@ def test_two_columns_that_decide_the_class_together_are_left_alone(limits, plann
     table = orders(weekend).assign(planned=lambda table: 700 + 200 * table.b)
     delay = 15 * table.pop("c")
     table = table.assign(arrived=table.planned + delay, y=np.digitize(delay, limits))
+    table.loc[::25, ["arrived", "y"]] = None, len(limits)  # cancelled
+    table.loc[delay > 25, "arrived"] -= 1440  # after midnight
     recipe = Script(f"model = LogisticRegression()\n{BY_LIST}", table).search(planned=planned)
     assert not [feature for feature in recipe.features if "arrived" in feature.sources]
 

@@ -322,7 +322,7 @@ def test_an_id_that_tells_the_label_on_both_sides_gets_only_a_warning(tmp_path):
     table = visits()
     table["cost"] += 5 * np.random.default_rng(1).normal(size=150)[table.patient]
     [caveat] = prepare(write_script(tmp_path, READ + XY + SPLIT + MODEL, table), folds=1).plan.caveats
-    assert (caveat.kind, "The column patient tells the label" in caveat.text) == ("doubt", True)
+    assert (caveat.kind, "The column 'patient' tells the label" in caveat.text) == ("doubt", True)
 
 
 def test_what_fails_only_in_the_sandbox_is_not_blamed_on_the_change(lab, tmp_path):

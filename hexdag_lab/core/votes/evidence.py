@@ -247,11 +247,23 @@ class Evidence:
         return f"newly used: {listed(self.new_columns, most=MAX_NEW_COLUMNS)}" if self.new_columns else ""
 
     @property
+    def error_left(self) -> float:
+        """The share of the way to a perfect validation score that remains; 1 if that score is not known.
+
+        :meta private:"""
+        if self.best == "min":
+            return self.after / self.before if 0 <= self.after < self.before else 1.0
+        for perfect in PERFECT_SCORES:
+            if self.before < self.after <= perfect:
+                return (perfect - self.after) / (perfect - self.before)
+        return 1.0
+
+    @property
     def possible_leak(self) -> str:
         """A warning if the error has halved with new columns, which may be filled in after the label; else empty.
 
         :meta private:"""
-        if not self.new_columns or self.verdict != "better" or not _halves_error(self.before, self.after, self.best):
+        if not self.new_columns or self.verdict != "better" or self.error_left >= 0.5:
             return ""
         return (
             f"Possible leak: over half of the error is gone with {listed(self.new_columns, most=MAX_NEW_COLUMNS)}. "
@@ -391,13 +403,6 @@ class Evidence:
 def uses_text(evidence: Evidence) -> str:
     """Return how worn a holdout is."""
     return "not used before" if evidence.has_fresh_holdout else f"used {evidence.holdout_uses} times so far"
-
-
-def _halves_error(before: float, after: float, best: Direction) -> bool:
-    if best == "min":
-        return 0 <= after < before / 2
-    perfect = min((score for score in PERFECT_SCORES if score >= after), default=None)
-    return perfect is not None and perfect - after < (perfect - before) / 2
 
 
 def _change(before: float, after: float, margin: float | None) -> str:

@@ -12,6 +12,7 @@ from .digits import rounded_interval
 from .evidence import Evidence
 
 MAX_NAMED = 3  #: columns or options in one reason
+MIN_ERROR_LEFT = 0.02  #: of the baseline's; new columns that leave less have most likely rebuilt the label
 
 
 def statistician(evidence: Evidence, change: CodeChange) -> Ballot:
@@ -41,6 +42,8 @@ def _flaw_of_measurement(evidence: Evidence) -> str:
         return "The unchanged code did not give its results again"
     if not evidence.isolated:
         return "The new code could reach the score or its labels"
+    if evidence.possible_leak and evidence.error_left < MIN_ERROR_LEFT:
+        return "The new columns make the score nearly perfect, which is the usual sign of a leak"
     if evidence.open_caveats:
         return str(evidence.open_caveats[0]).removesuffix(".")
     if evidence.outdated:

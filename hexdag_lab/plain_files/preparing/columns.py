@@ -196,7 +196,7 @@ class ColumnSurvey:
             return
         for name in [name for name in self._columns if name not in self._labels and self._is_telling_id(name)][:1]:
             text = (
-                f"The column {name} tells the label, and has the same values on both sides of the split, so a model "
+                f"The column {name!r} tells the label, and has the same values on both sides of the split, so a model "
                 "that recognises them, even by other columns, looks better than it is on new ones"
             )
             yield Caveat("doubt", text, f"if new ones matter, split by {name} with GroupShuffleSplit")

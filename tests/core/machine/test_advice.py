@@ -99,7 +99,7 @@ def test_the_auditor_allows_lags_in_a_forecast_and_names_new_columns():
 
 @pytest.mark.parametrize(
     ("best", "before", "modest", "suspect"),
-    [("max", 0.68, 0.8, 0.9), ("max", 68, 80, 100), ("max", -14, -9, -2), ("max", -0.2, 0.3, 0.9), ("min", 14, 9, 0)],
+    [("max", 0.68, 0.8, 0.9), ("max", 68, 80, 90), ("max", -14, -9, -2), ("max", -0.2, 0.3, 0.9), ("min", 14, 9, 2)],
 )
 def test_new_columns_that_halve_the_error_are_a_possible_leak(best, before, modest, suspect):
     evidence = replace(GOOD, best=best, before=before, after=suspect, new_columns=("arrived",))
@@ -107,6 +107,12 @@ def test_new_columns_that_halve_the_error_are_a_possible_leak(best, before, mode
     assert auditor(evidence, CodeChange()).reason.startswith("Only you can rule out a leak")
     assert not replace(evidence, after=modest).possible_leak
     assert not replace(evidence, new_columns=()).possible_leak
+
+
+def test_the_auditor_rejects_a_nearly_perfect_score_only_if_it_needs_new_columns():
+    perfect = replace(GOOD, before=0.677, after=0.997)
+    assert rejecting(perfect) == set()
+    assert rejecting(replace(perfect, new_columns=("departed", "flown"))) == {"auditor"}
 
 
 def test_the_auditor_names_new_columns_also_beside_an_objection():
