@@ -53,7 +53,7 @@ from .units import names_metric
 
 CellNumbers = int | str | tuple[int, int] | list[int] | range
 EDITED = "You have edited your code since this search began. To search on the new code, stop or reject this one."
-START_ANEW = "start anew with --again (again=True)"
+NEW_STUDY = "pass --again (again=True in Python) to start a new study"
 NOT_AGAIN = "Your code and data are as they were in this search, so again=True has nothing to measure again."
 
 
@@ -405,10 +405,10 @@ def unfinished_study(lab: Lab, request: FileRequest, agents: Iterable[Agent | st
     is_other_range = request.cells not in (None, plan.may_change) and is_notebook(plan.file)
     if is_other_cell or is_other_range or not names_metric(request.metric, plan.metric):
         text = f"{plan.file} has the study {study.id}, of {plan.metric} and {plan.changeable}"
-        raise Refused(text, rule="study", fix=f"leave out the score and the cells to continue it, or {START_ANEW}")
+        raise Refused(text, rule="study", fix=f"leave out the score and the cells to continue it, or {NEW_STUDY}")
     if _options_digest(request) not in ("", plan.options):
         text = f"{plan.file} has the study {study.id}, with other arguments, changeable files or columns"
-        raise Refused(text, rule="study", fix=f"leave them out to continue it, or {START_ANEW}")
+        raise Refused(text, rule="study", fix=f"leave them out to continue it, or {NEW_STUDY}")
     if study.open:
         for caveat in check_cluster(lab, plan):
             if caveat not in plan.caveats:  # the workers are others than at its start
