@@ -395,7 +395,11 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
 
 def advice_data(proposal: Proposal, prompts: tuple[tuple[int, int], ...]) -> list[BallotData]:
     """The advice on a study's proposal, and the reviewers that have yet to give theirs."""
-    rows = [(adviser_name(advice), advice.choice.value, advice.trust, advice.reason) for advice in proposal.advice]
+    rows = []
+    for advice in proposal.advice:
+        is_our_text = advice.by == "auditor" and not advice.is_member  # what others write stays as it is
+        reason = with_prompts(advice.reason, prompts) if is_our_text else advice.reason
+        rows.append((adviser_name(advice), advice.choice.value, advice.trust, reason))
     rows += [(reviewer.name, "reviewing", reviewer.trust, "") for reviewer in proposal.awaited_reviewers.values()]
     return [
         {
@@ -403,7 +407,7 @@ def advice_data(proposal: Proposal, prompts: tuple[tuple[int, int], ...]) -> lis
             "person": False,
             "choice": choice,
             "trust": trust,
-            "reason": wording.clean(with_prompts(reason, prompts), LONGEST_REASON),
+            "reason": wording.clean(reason, LONGEST_REASON),
             "limits": "",
         }
         for name, choice, trust, reason in rows

@@ -20,7 +20,7 @@ from hexdag_lab.core.votes.evidence import Evidence, SimplerExperiment
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.reviewers import BUILT_IN, auditor, engineer, statistician
 from hexdag_lab.demo.reviewers import POLICY, reviewers
-from hexdag_lab.views.model.card_model import standing
+from hexdag_lab.views.model.card_model import advice_data, standing
 from tests.core.machine.diary import Diary, spec
 from tests.core.machine.study_diary import DAG
 from tests.core.machine.test_requests import FIRST, Review
@@ -141,6 +141,9 @@ def test_a_reviewer_is_asked_again_after_a_crash_answers_once_and_is_in_no_tally
     for agent, reason in (("critic", "a member"), ("outsider", "first"), ("outsider", "second")):
         review.run.send(ms.Reviewed(0.0, FIRST, agent, Choice.REJECT, reason))
     assert [advice.reason for advice in review[FIRST].advice[3:]] == ["first"]
+    of_cell = tuple(replace(advice, reason="cell 7 fails") for advice in review[FIRST].advice)
+    shown = advice_data(replace(review[FIRST], advice=of_cell), prompts=((7, 2),))
+    assert (shown[1]["reason"], shown[3]["reason"]) == ("cell [2] fails", "cell 7 fails")
     assert (review[FIRST].ballots, unasked(review.run.state)) == ((), [])
     assert review.vote("critic", "approve").vote("marie", "approve")[FIRST].state == "APPLIED"
 
