@@ -16,6 +16,8 @@ from hexdag_lab.lab.tidying.whole_file import read_whole_file
 TIDIED, EDITED = re.compile(r"«(.*?)→(.*?)»", re.DOTALL), re.compile(r"‹(.*?)→(.*?)›", re.DOTALL)
 FOREST = "‹RandomForestClassifier()→LGBMClassifier()›"
 LOGISTIC = "‹LogisticRegression()→SVC()›"
+COUNTS = "‹CountVectorizer()→TfidfVectorizer()›"
+WRAP = "make_pipeline(make_column_transformer((TfidfVectorizer(), 'text'), remainder='passthrough'), "
 
 
 def side(text, *, edited, tidied):
@@ -92,7 +94,42 @@ RENAMES = {
     "a real forest": (
         f"m = {FOREST}\nT = read('Random Forest.csv')\nforest_fire = m.score(T)\nprint('Forest area', forest_fire)",
     ),
-    "a list that is read by position": (f"models = [{FOREST}, SVC()]\n[m.score(T) for m in models]\nmodels[0]",),
+    "a list that is only read by position": (f"models = [{FOREST}, SVC()]\nmodels[0].score(T), models[1].score(T)",),
+    "a list that is sliced": (f"models = [{FOREST}, SVC()]\n[m.score(T) for m in models]\nmodels[:1]",),
+    "scores that are sorted": (f"models = [{FOREST}, SVC()]\nall = [m.score(T) for m in models]\nall.sort()\nall[0]",),
+    "an alias": (
+        "import numpy as np«\nfrom sklearn.ensemble import RandomForestClassifier as RFC→»",
+        "«rf→lgbm» = ‹RFC()→LGBMClassifier()›\nprint('«Random Forest→LightGBM»', «rf→lgbm».score(T))",
+    ),
+    "a namesake under an alias": (
+        "from sklearn.ensemble import RandomForestClassifier as RFC",
+        "rf = RFC(9)\nprint('Random Forest', rf.predict(T))",
+        f"«rf2→lgbm2» = {FOREST}\n«rf2→lgbm2».score(T)",
+    ),
+    "an attribute": (
+        f"class Churn:\n    def fit(self):\n        self.«rf→lgbm» = {FOREST}\n"
+        "    def score(self):\n        «rf_score→lgbm_score» = self.«rf→lgbm».score(T)",
+        "churn = Churn()\nprint(f'{churn.«rf→lgbm».n_features_in_}')",
+    ),
+    "her way to write a label": (
+        "print('«Decision tree→Gradient boosting»:', ‹DecisionTree→HistGradientBoosting›Regressor())",
+    ),
+    "a second boosting": (
+        "a = ‹Ridge→HistGradientBoostingRegressor›()\nprint('«Ridge Regression→Hist Gradient Boosting»', a.score(T))",
+        "b = GradientBoostingRegressor()",
+    ),
+    "a wrapped model": (f"rf = ‹→{WRAP}›RandomForestClassifier()‹→)›\nprint('Random Forest', rf.score(T))",),
+    "a new model in a wrap": (f"«rf→lgbm» = ‹→{WRAP}›{FOREST}‹→)›\nprint('«RF→LightGBM»', «rf→lgbm».score(T))",),
+    "a vectorizer": (
+        f"# «Bag of words→TF-IDF»\n«cv→tfidf» = {COUNTS}\n«X_bow→X_tfidf» = «cv→tfidf».fit_transform(texts)",
+        f"«rf→lgbm» = {FOREST}\ncv_scores = cross_val_score(«rf→lgbm», «X_bow→X_tfidf», cv=5)",
+        "cv = cv_scores.mean()\nprint('CV', {'cv': cv})",
+    ),
+    "a vectorizer's step": (
+        f"«count_vect→tfidf_vect» = {COUNTS}",
+        "pipe = Pipeline([('«bow→tfidf»', «count_vect→tfidf_vect»), ('nb', NB())])\n"
+        "pipe.score(T), pipe.named_steps['«bow→tfidf»']",
+    ),
     "a dict of scores": (f"all = {{'«RF→LGBM»': score({FOREST}), 'SVM': score(SVC())}}\nprint(all)",),
     "other strings": (f"if __name__ == '__main__':\n    show('', {FOREST}.score(T))",),
     "a kernel": ("print('«SVM (RBF)→Ridge»:', ‹SVR(kernel='linear')→Ridge()›.score(T))",),
@@ -127,6 +164,22 @@ COMPARISONS = {
         "models = {'Random Forest': rf, 'SVM': svm«→, 'LightGBM': lgbm»}",
         LOOP,
     ),
+    "a table with as many columns as models": (
+        "models = {'RF': «" + FOREST + "→RandomForestClassifier()», 'SVM': SVC()«→, 'LGBM': LGBMClassifier()»}",
+        LOOP,
+        "table = {'name': ['RF', 'SVM'«→, 'LGBM'»], 'more': [model.score(N) for model in models.values()]}",
+    ),
+    "positions": (
+        "models = [«" + FOREST + "→RandomForestClassifier()», SVC()«→, LGBMClassifier()»]\nscores = []\n"
+        "for model in models:\n    scores.append(model.score(T))",
+        "best = models[«0→2»]\nprint(f'{scores[«0→2»]} {scores[1]}', scores[«-1→-2»], scores[«-2→-1»])",
+        "pd.DataFrame({'model': ['RF', 'SVM'«→, 'LGBM'»], 'value': [scores[0], scores[1]«→, scores[2]»]})",
+    ),
+    "a wrap, which would make a long line": (
+        f"models = {{'RF': «‹→{WRAP}›{FOREST}‹→)›→RandomForestClassifier()», 'SVM': SVC()"
+        f"«→,\n          'LGBM': {WRAP}LGBMClassifier())»}}",
+        LOOP,
+    ),
 }
 IMPORT = "«‹→from lightgbm import LGBMClassifier\n\n›→»"
 
@@ -145,6 +198,34 @@ def test_the_import_joins_hers_and_the_unused_one_goes(tmp_path):
     top = "import pandas as pd\n«→from lightgbm import LGBMClassifier\n»"
     top += "from sklearn.ensemble import «RandomForestClassifier, →»VotingClassifier"
     tidied(tmp_path, top, "df = pd.read_csv('a.csv')", f"{IMPORT}{FOREST}.score(T)")
+
+
+def test_the_imports_of_a_wrap_join_those_of_their_package_and_leave_no_gap(tmp_path):
+    top = "import numpy as np\nmatplotlib.use('Agg')\n«import xgboost as xgb\n→»from sklearn.metrics import r2_score"
+    top += "«→\nfrom sklearn.pipeline import make_pipeline»"
+    added = "«‹→from sklearn.pipeline import make_pipeline\n\n›→»"
+    tidied(tmp_path, top, f"n = 3\n{added}m = ‹xgb.XGBRegressor()→make_pipeline(Ridge())›\nm.score(T)")
+
+
+@pytest.mark.parametrize("later", ["getattr(job, 'rf')", "load().rf"])
+def test_an_attribute_stays_if_we_cannot_follow_each_use(tmp_path, later):
+    model = f"class Job:\n    def score(self):\n        self.rf = {FOREST}"
+    assert ("stale_text", 1) in listed(tidied(tmp_path, model, later))
+
+
+def test_a_change_on_top_of_an_undone_tidying_keeps_her_names_and_lists_them(tmp_path):
+    earlier = Tidying(model="LGBMClassifier", is_undone=True)
+    assert listed(tidied(tmp_path, f"rf = {FOREST}\nrf.score(T)", earlier=earlier)) == [("stale_text", 1)]
+
+
+def test_a_comment_just_above_the_lines_that_may_change_is_rewritten(tmp_path):
+    old, new = "m = RandomForestClassifier()\n", "from lightgbm import LGBMClassifier\n\nm = LGBMClassifier()\n"
+    script = f"import numpy as np\n\n# Fit a random forest\n{old}"
+    (tmp_path / "a.py").write_text(script)
+    whole = read_whole_file(tmp_path / "a.py", {1: script}, {}, is_limited=False)
+    plan = SimpleNamespace(file="a.py", context=CodeContext(whole=whole), columns=[], metric="accuracy_score")
+    edits = tidy(plan, {4: old}, {4: old}, {4: new}, Tidying(), is_built_in=True).edits
+    assert (edits[3][1], edits[4][1]) == ("# Fit a LightGBM\n", "m = LGBMClassifier()\n")
 
 
 def test_nothing_changes_outside_the_cells_that_she_has_named(tmp_path):

@@ -109,9 +109,20 @@ def test_the_further_entry_of_her_comparison_gives_the_test_score(lab):
     study.run.pull("a.ipynb")
     names = {}
     exec("\n".join(cell.source for cell in nbformat.read("a.ipynb", 4).cells[:3]), names)
-    assert list(names["scores"]) == ["Decision Tree", "Linear", "Hist Gradient Boosting"]
+    assert list(names["scores"]) == ["Decision Tree", "Linear", "Gradient Boosting"]
     assert names["scores"]["Decision Tree"] == pytest.approx(proposal.evidence.holdout_before)
-    assert names["scores"]["Hist Gradient Boosting"] == pytest.approx(proposal.evidence.holdout_after)
+    assert names["scores"]["Gradient Boosting"] == pytest.approx(proposal.evidence.holdout_after)
+
+
+@pytest.mark.parametrize("above", ['print("Decision', "score = "], ids=["below the score", "above it"])
+def test_a_rename_that_breaks_her_file_is_undone_and_the_name_is_listed(lab, above):
+    lookup = 'name = "eertd"[::-1]\ndtree = globals()[name]\n'
+    Path("job.py").write_text(SCRIPT.replace(above, lookup + above))
+    study, proposal = approve(lab, "job.py")
+    assert any("dtree" in one.text for one in proposal.evidence.findings if one.check == "stale_text")
+    assert (proposal.evidence.tried, study.state.unproposed_best) == (1, "")
+    study.run.pull("job.py")
+    assert runpy.run_path("job.py")["score"] == pytest.approx(proposal.evidence.holdout_after)
 
 
 def test_another_agent_builds_on_her_names_and_is_told_what_its_own_model_leaves_stale(lab):

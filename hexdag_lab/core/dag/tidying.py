@@ -21,6 +21,9 @@ class Tidying(NamedTuple):
         replaced: The classes whose names that model must not have.
         imports: The imports that built-in agents have added.
         findings: What is still stale, as JSON.
+        vectorizer: Like `model`, for her vectorizer.
+        findings_if_undone: What is stale without the edits.
+        is_undone: Whether the edits have broken her file, so that this change and those on top of it get none.
     """
 
     edits: Mapping[int | str, Sequence[str]] = {}
@@ -31,6 +34,14 @@ class Tidying(NamedTuple):
     replaced: Sequence[str] = ()
     imports: Sequence[str] = ()
     findings: str = ""
+    vectorizer: str = ""
+    findings_if_undone: str = ""
+    is_undone: bool = False
+
+    def undo(self) -> Tidying:
+        """Return it without its edits."""
+        unedited = self._replace(edits={}, names={}, keys={}, moved=())
+        return unedited._replace(findings=self.findings_if_undone, findings_if_undone="", is_undone=True)
 
     def as_param(self) -> dict[str, Any]:
         """Return it as plain data, without what is empty."""

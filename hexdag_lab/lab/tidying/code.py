@@ -16,10 +16,18 @@ from ...core.dag.text_edits import TextEdit, edited, span
 from ...core.votes.plan_parts import WholeFile
 
 PieceAccess = Literal["all", "imports", "none"]
-"""What tidying may change in a region."""
+"""What tidying may change in a region. "imports" includes comments, which do not run."""
 
 #: A field of an f-string, or a doubled brace.
 _FIELD = re.compile(r"\{\{|\{(?:[^{}]|\{[^{}]*\})*\}")
+
+
+def called_name(call: ast.Call) -> str:
+    """Return the last name of what is called: "fit" for `model.fit(…)`."""
+    match call.func:
+        case ast.Name(id=name) | ast.Attribute(attr=name):
+            return name
+    return ""
 
 
 class CodePiece(NamedTuple):
@@ -86,10 +94,10 @@ class ParsedCode:
             start = end
         return None
 
-    def allows(self, edit: TextEdit, *, is_import: bool = False) -> bool:
-        """Return whether an edit lies within a region that may have it."""
+    def allows(self, edit: TextEdit, *, is_inert: bool = False) -> bool:
+        """Return whether an edit lies within a region that may have it. `is_inert`: it is of an import or a comment."""
         found = self._piece_at(edit)
-        return found is not None and (is_import or found[1].access == "all")
+        return found is not None and (is_inert or found[1].access == "all")
 
     def with_edits(self, edits: Iterable[TextEdit]) -> ParsedCode:
         """Return it with some edits that it allows."""
@@ -120,9 +128,9 @@ class ParsedCode:
 PlacedEdits = list[tuple[ParsedCode, TextEdit]]
 
 
-def are_allowed(edits: PlacedEdits) -> bool:
+def are_allowed(edits: PlacedEdits, *, is_inert: bool = False) -> bool:
     """Return whether all of some edits may be made."""
-    return all(text.allows(edit) for text, edit in edits)
+    return all(text.allows(edit, is_inert=is_inert) for text, edit in edits)
 
 
 def apply_edits(code: Iterable[ParsedCode], edits: PlacedEdits) -> list[ParsedCode]:

@@ -47,7 +47,7 @@ def rename_comments(
         own += edits_at(model, comment.value, comment.start, found)
         of_comment = [(comment.text, edit) for edit in own]
         is_label = len(comment.value.split()) <= MAX_WORDS and not _CLAIM.search(comment.value)
-        if is_about_new and is_label and are_allowed(of_comment):
+        if is_about_new and is_label and are_allowed(of_comment, is_inert=True):
             edits += of_comment
         elif found and (is_about_new or not model.namesakes):
             kept.append(comment)

@@ -11,10 +11,12 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ...core.dag.text_edits import TextEdit, edited, margin_at, span
-from .code import ParsedCode, PlacedEdits, are_allowed
-from .flow import ModelFlow, called_name, model_calls
+from .code import ParsedCode, PlacedEdits, are_allowed, called_name
+from .flow import ModelFlow
+from .positions import shift_positions
 from .replacement import ModelSite, ReplacedModel
 
+MAX_LINE_LENGTH = 100
 _ENSEMBLE = re.compile(r"Pipeline|Voting|Stacking|FeatureUnion|ColumnTransformer|SearchCV")
 _WRAPS_MODEL = re.compile(r"[A-Z]\w+|make_pipeline|fit|append|items|dict|zip|enumerate")
 ListEntry = tuple[ast.expr | ast.stmt, ...]
@@ -121,8 +123,6 @@ def _is_comparison(flow: ModelFlow, found: EntryList) -> bool:
         for node in found.text.around(found.entries[0][0])
     ):
         return False
-    if _is_taken_by_position(flow, found):
-        return False
     names = [node for node in ast.walk(statement) if isinstance(node, ast.Name)]
     if isinstance(statement, ast.Assign) and not _adds_to(statement):
         if not isinstance(statement.targets[0], ast.Name):
@@ -138,25 +138,13 @@ def _is_comparison(flow: ModelFlow, found: EntryList) -> bool:
         match text.parents[node]:
             case ast.Assign([ast.Tuple()]):
                 return False
-            case ast.Subscript(slice=ast.Constant()) | ast.Attribute(attr="append"):
+            case ast.Subscript(slice=ast.Constant() | ast.UnaryOp()) | ast.Attribute(attr="append"):
                 continue
         calls = [called_name(outer) for outer in text.around(node) if isinstance(outer, ast.Call)]
         if any(map(_ENSEMBLE.search, calls)) or _fills_fixed_plots(user):
             return False
         is_taken_in_turn |= user is not statement
     return is_taken_in_turn
-
-
-def _is_taken_by_position(flow: ModelFlow, found: EntryList) -> bool:
-    """`models[1]` and `scores[-1]` would mean another model after the move."""
-    compared = flow.models_of(*(entry[-1] for entry in found.entries))
-    for variable in flow.variables:
-        if compared <= variable.models and any(isinstance(value, ast.List | ast.ListComp) for value in variable.values):
-            for text, node in variable.uses:
-                match text.parents.get(node):
-                    case ast.Subscript(slice=ast.Constant(int()) | ast.UnaryOp() | ast.Slice()):
-                        return True
-    return False
 
 
 def _fills_fixed_plots(statement: ast.stmt) -> bool:
@@ -168,7 +156,13 @@ def add_entry(
     model: ReplacedModel, found: EntryList, hers: ModelSite, her_list: EntryList, edits: PlacedEdits
 ) -> PlacedEdits | None:
     """Return the `edits` of the other passes with the entry moved; None if some list may not change."""
-    moved = list(edits)
+    parallel = list(_parallel_lists(model, found, edits))
+    shifted = _shifted_positions(model, [found, *parallel])
+    if shifted is None:
+        return None
+    # A table such as `[scores[0], scores[1]]` needs a further entry too.
+    parallel += [one for one in _lists_like(model, found) if _edits_within(one, shifted) and one not in parallel]
+    moved = [*edits, *shifted]
     if model.new.call in ast.walk(found.entries[found.position][-1]):
         moved = _move(found, her_list.written, moved)
     else:
@@ -177,9 +171,46 @@ def add_entry(
             return None
         moved = _move(definition, hers.text.source(hers.text.statement_of(hers.call)), moved)
         moved = _move(found, found.written, moved)
-    for other in _parallel_lists(model, found, edits):
-        moved = _move(other, other.written, moved)
-    return moved if are_allowed(moved) else None
+    for other in parallel:
+        if not any(_is_inside(other, outer) for outer in (found, *parallel)):
+            moved = _move(other, other.written, moved)
+    # The comments among them were allowed before.
+    return moved if are_allowed([edit for edit in moved if edit not in edits]) else None
+
+
+def _shifted_positions(model: ReplacedModel, lists: Sequence[EntryList]) -> PlacedEdits | None:
+    found = lists[0]
+    nodes: list[ast.AST] = []
+    for one in lists:
+        for first, *_ in one.entries:
+            match first:
+                case ast.Expr(ast.Call(args=appended)):
+                    nodes += appended
+                case ast.expr():
+                    nodes.append(one.text.parents[first])
+    compared = model.flow.models_of(*(entry[-1] for entry in found.entries))
+    return shift_positions(model.flow, nodes, compared, found.position, len(found.entries))
+
+
+def _lists_like(model: ReplacedModel, found: EntryList) -> Iterator[EntryList]:
+    """Yield the lists of the same length that take each of their items from another list."""
+    for text in model.code:
+        for node in text.nodes:
+            entries = _entries_of(text, node) if isinstance(node, ast.expr) else []
+            if len(entries) == len(found.entries) and all(_is_one_item(entry[-1]) for entry in entries):
+                yield EntryList(text, entries, found.position)
+
+
+def _is_one_item(value: ast.AST) -> bool:
+    kinds = {type(node) for node in ast.walk(value)}
+    return ast.Subscript in kinds and ast.List not in kinds
+
+
+def _is_inside(inner: EntryList, outer: EntryList) -> bool:
+    """Such a list moves with the entry that has it, as the settings in a dict of grids do."""
+    start, end = outer.span_of(outer.position)
+    first, last = inner.span_of(0)[0], inner.span_of(-1)[1]
+    return inner.text is outer.text and start <= first and last <= end
 
 
 def _edits_within(found: EntryList, edits: PlacedEdits) -> PlacedEdits:
@@ -204,7 +235,14 @@ def _appended(found: EntryList, new: str) -> Iterator[TextEdit]:
     if isinstance(found.entries[-1][0], ast.stmt):
         yield TextEdit(line_end, line_end, f"\n{margin}{new}")
     elif not text[:start].endswith(f"\n{margin}"):
-        yield TextEdit(end, end, f", {new}")
+        line_start = text.rfind("\n", 0, end) + 1
+        if "\n" not in new and line_end - line_start + len(f", {new}") <= MAX_LINE_LENGTH:
+            yield TextEdit(end, end, f", {new}")
+        else:  # it goes below her first entry
+            first, _ = found.span_of(0)
+            below_first = " " * (first - text.rfind("\n", 0, first) - 1)
+            lines = new.replace(f"\n{margin_at(text, first)}", f"\n{below_first}")
+            yield TextEdit(end, end, f",\n{below_first}{lines}")
     elif ending := re.fullmatch(r"\s*(,?)\s*(#.*)?", rest):  # her comment stays on her line
         if ending[1]:
             yield TextEdit(line_end, line_end, f"\n{margin}{new},")
@@ -220,10 +258,15 @@ def _parallel_lists(model: ReplacedModel, found: EntryList, edits: PlacedEdits) 
     for text in model.code:
         for node in text.nodes:
             entries = _entries_of(text, node) if isinstance(node, ast.expr) else []
-            if len(entries) != len(found.entries) or entries == found.entries or model_calls(ast.walk(node)):
+            if (
+                len(entries) != len(found.entries)
+                or entries == found.entries
+                or model.flow.classes.calls(ast.walk(node))
+            ):
                 continue
             lists = [EntryList(text, entries, index) for index in range(len(entries))]
-            labelled = [one for one in lists if one.label and _edits_within(one, edits)]
+            named = (one for one in lists if one.label == found.label or model.renaming.mentions(one.label))
+            labelled = [one for one in named if one.label and _edits_within(one, edits)]
             if labelled and all(one.label for one in lists):
                 yield labelled[0]
             elif node in zipped:

@@ -8,30 +8,17 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from ...core.dag.code.syntax import Function, has_no_effect, root_of
-from .code import ParsedCode
-from .kinds import kind_of
+from .classes import ModelClasses
+from .code import ParsedCode, called_name
+from .kinds import KINDS, ModelKind
 
 Models = frozenset[ast.Call]
 """Some models, each as the call that constructs it."""
 
-NameUse = ast.Name | ast.arg | ast.keyword | Function
+NameUse = ast.Name | ast.Attribute | ast.arg | ast.keyword | Function
 _COMPREHENSIONS = (ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
 _BRANCHES = (ast.If, ast.For, ast.While, ast.Try, ast.Match)
 _ADDS = ("append", "extend", "insert", "add", "update")
-
-
-def called_name(call: ast.Call) -> str:
-    """Return the last name of what is called: "fit" for `model.fit(…)`."""
-    match call.func:
-        case ast.Name(id=name) | ast.Attribute(attr=name):
-            return name
-    return ""
-
-
-def model_calls(nodes: Iterable[ast.AST]) -> list[ast.Call]:
-    """Return the calls among some nodes that construct a model, from the top."""
-    calls = [node for node in nodes if isinstance(node, ast.Call) and kind_of(called_name(node))]
-    return sorted(calls, key=lambda call: (call.lineno, call.col_offset))
 
 
 @dataclass(eq=False)
@@ -55,7 +42,7 @@ class FlowVariable:
     @property
     def is_read(self) -> bool:
         """Whether any code takes its value."""
-        return any(isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load) for _, node in self.uses)
+        return any(isinstance(getattr(node, "ctx", None), ast.Load) for _, node in self.uses)
 
 
 class _NameScope:
@@ -82,8 +69,9 @@ class _NameScope:
 class ModelFlow:
     """The variables of her code, and the models from which each expression comes."""
 
-    def __init__(self, code: Sequence[ParsedCode]) -> None:
+    def __init__(self, code: Sequence[ParsedCode], kinds: Sequence[ModelKind] = KINDS) -> None:
         self.code = code
+        self.classes = ModelClasses(code, kinds)
         self.variable_of: dict[ast.AST, FlowVariable] = {}
         self._modules: dict[str, _NameScope] = {}
         self._imported: list[tuple[FlowVariable, str]] = []
@@ -94,6 +82,7 @@ class ModelFlow:
                 scope = self._modules[PurePosixPath(self._text.key).stem] = _NameScope()
             for statement in self._text.statements:
                 self._visit(statement, scope, is_certain=True)
+        self._follow_attributes()
         self.variables = list(dict.fromkeys(self.variable_of.values()))
         unbound = [(one, one.name) for one in self.variables if one.is_global and not one.values]  # as by `import *`
         for variable, name in (*self._imported, *unbound):
@@ -146,7 +135,7 @@ class ModelFlow:
     def _use(self, node: NameUse, variable: FlowVariable) -> FlowVariable:
         self.variable_of[node] = variable
         variable.uses.append((self._text, node))
-        # `obj.name` reaches what a class defines, and we do not follow attributes.
+        # `obj.name` reaches what a class defines, and we follow only the attributes that are set on `self`.
         statement = self._text.statement_of(node)
         if isinstance(self._text.parents.get(statement), ast.ClassDef) and not isinstance(node, ast.arg):
             variable.is_fixed = True
@@ -197,6 +186,42 @@ class ModelFlow:
         for part in (node.key, node.value) if isinstance(node, ast.DictComp) else (node.elt,):
             self._visit(part, scope, is_certain=False)
 
+    def _follow_attributes(self) -> None:
+        """Treat each `self.name` as one variable, in whichever class and method it stands."""
+        attributes: dict[str, FlowVariable] = {}
+        for node in (node for text in self.code for node in text.nodes):
+            for target in node.targets if isinstance(node, ast.Assign) else [getattr(node, "target", None)]:
+                match target, node:
+                    case ast.Attribute(ast.Name("self"), name), ast.Assign(value=value) | ast.AnnAssign(value=value):
+                        variable = attributes.setdefault(name, FlowVariable(name, is_global=False))
+                        variable.values += filter(None, [value])
+        for text in self.code:
+            for node in text.nodes:
+                if isinstance(node, ast.Attribute) and node.attr in attributes:
+                    variable = attributes[node.attr]
+                    if self._is_her_object(node.value):
+                        self.variable_of[node] = variable
+                        variable.uses.append((text, node))
+                    else:  # it may be a column, or her object under a name that we cannot follow
+                        variable.is_fixed = True
+                elif isinstance(node, ast.ClassDef):
+                    for name in _bound_in(node.body) & attributes.keys():
+                        attributes[name].is_fixed = True
+
+    def _is_her_object(self, node: ast.AST) -> bool:
+        match node:
+            case ast.Name("self"):
+                return True
+            case ast.Name() if node in self.variable_of:
+                values = self.variable_of[node].values
+                return bool(values) and all(isinstance(one, ast.Call) and self._is_her_object(one) for one in values)
+            case ast.Call(ast.Attribute(ast.Call() as owner, "fit")):
+                return self._is_her_object(owner)
+            case ast.Call(function):
+                values = self.variable_of[function].values if function in self.variable_of else []
+                return any(isinstance(one, ast.ClassDef) for one in values or self._in_modules(called_name(node)))
+        return False
+
     def _in_modules(self, name: str) -> list[ast.AST]:
         found = (scope.variables[name][-1] for scope in self._modules.values() if name in scope.variables)
         return [value for variable in found for value in variable.values]
@@ -244,12 +269,14 @@ class ModelFlow:
         match node:
             case ast.Name(ctx=ast.Load()) if node in self.variable_of:
                 yield from self.variable_of[node].models
+            case ast.Attribute() if node in self.variable_of:
+                yield from self.variable_of[node].models
             case ast.FunctionDef() | ast.ClassDef():  # what it is given counts at each call
-                yield from model_calls(ast.walk(node))
+                yield from self.classes.calls(ast.walk(node))
                 used = (self.variable_of.get(part) for part in ast.walk(node) if isinstance(part, ast.Name))
                 yield from (model for variable in used if variable and variable.is_global for model in variable.models)
-            case ast.Call() if kind_of(called_name(node)):
-                yield from model_calls(ast.walk(node))
+            case ast.Call() if self.classes.kind_of(node):
+                yield from self.classes.calls(ast.walk(node))
             case ast.Call(ast.Attribute(owner, method)) if method.startswith(("fit", "predict", "score")):
                 yield from self._models_in(owner)  # another model may have chosen its columns
             case ast.Attribute(ast.Name(module), name) if module in self._modules and self._is_import(node.value):

@@ -7,8 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ...core.dag.regions import RegionKey
-from .code import ParsedCode
-from .flow import called_name
+from .code import ParsedCode, called_name
 
 #: They draw something for each column, or for each pair.
 _PLOTS = ("pairplot", "scatter_matrix", "PairGrid", "heatmap", "clustermap", "hist", "boxplot", "violinplot", "plot")

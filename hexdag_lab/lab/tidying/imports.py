@@ -5,12 +5,15 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Collection, Iterator, Sequence
+from itertools import accumulate
 from pathlib import PurePosixPath
 
 from ...core.dag.code.source import import_block
 from ...core.dag.code.syntax import ImportStatement, lines_of, single_imports
 from ...core.dag.text_edits import TextEdit, margin_at, span
 from .code import ParsedCode
+
+_MODEL_LIBRARY = re.compile(r"import (xgboost|lightgbm|catboost)\b")
 
 
 def imports_in(code: Sequence[ParsedCode]) -> set[tuple[str, str]]:
@@ -45,7 +48,9 @@ def tidy_imports(
         name = line.split()[-1].partition(".")[0]
         is_added = line in added and (file, line) not in imports_in(before)
         if not _is_used(code, file, name) and (is_added or not _is_passed_on(code, file, name)):
-            if is_added or (_is_used(before, file, name) and name not in kept and line.startswith("from ")):
+            # Another plain `import` may be there for its side effect.
+            is_removable = line.startswith("from ") or _MODEL_LIBRARY.match(line)
+            if is_added or (_is_used(before, file, name) and name not in kept and is_removable):
                 code = [_without(text, line, last) if _file_of(text) == file else text for text in code]
         elif is_added:
             code = _moved(code, before, file, line, last)
@@ -89,13 +94,23 @@ def _moved(code: list[ParsedCode], before: Sequence[ParsedCode], file: str, line
             break
     # Her very first imports may only set up the notebook or the path.
     places.sort(key=lambda place: not _has_package(place[1], "numpy", "pandas", "polars", "sklearn"))
+    # A line such as `matplotlib.use("Agg")` may part her imports at the top.
+    package = line.split()[1].partition(".")[0]
+    if places:
+        top = [place for place in places if place[0] == places[0][0] and _is_at_top(rest[place[0]], place[1])]
+        places = [place for place in top if _has_package(place[1], package)] + places
     for index, block in places:
         text = rest[index]
         edit = _difference(text.text, import_block.with_import(text.text, block, line))
-        if text.allows(edit, is_import=True) and _is_above(text, edit, last):
+        if text.allows(edit, is_inert=True) and _is_above(text, edit, last):
             rest[index] = text.with_edits([edit])
             return rest
     return code
+
+
+def _is_at_top(text: ParsedCode, block: Sequence[ImportStatement]) -> bool:
+    above = text.statements[: text.statements.index(block[0])]
+    return all(isinstance(statement, ImportStatement | ast.Expr) for statement in above)
 
 
 def _has_package(block: Sequence[ImportStatement], *packages: str) -> bool:
@@ -121,7 +136,7 @@ def _is_above(text: ParsedCode, edit: TextEdit, last: int) -> bool:
 
 def _without(text: ParsedCode, line: str, last: int, old: ParsedCode | None = None) -> ParsedCode:
     """With `old`, the blank lines that came with the import go too."""
-    edits = [edit for edit in _removals(text, line, old) if text.allows(edit, is_import=True)]
+    edits = [edit for edit in _removals(text, line, old) if text.allows(edit, is_inert=True)]
     return text.with_edits(edit for edit in edits if _is_above(text, edit, last))
 
 
@@ -153,5 +168,14 @@ def _removals(text: ParsedCode, line: str, old: ParsedCode | None) -> Iterator[T
             continue
         blank = len(below) - len(below.lstrip("\n"))
         is_first = not above.strip() or above.endswith("\n\n")
-        came_with_it = old is not None and above[-40:] + below[blank:][:10] in old.text
+        came_with_it = old is not None and _had_no_gap(text, start, old)
         yield TextEdit(start, end + blank * (is_first or came_with_it), "")
+
+
+def _had_no_gap(text: ParsedCode, offset: int, old: ParsedCode) -> bool:
+    """Whether her code went on without a blank line where an agent has put an import."""
+    starts = accumulate((len(piece.text) for piece in text.pieces), initial=0)
+    for start, hers in zip(starts, old.pieces, strict=False):
+        if start == offset:
+            return not hers.text.startswith("\n")
+    return re.search(re.escape(text.text[:offset][-40:]) + r"[^\n]", old.text) is not None

@@ -11,6 +11,7 @@ _ROLE = re.compile(r"(Classifier|Regressor)?(CV)?$")
 #: What may stand beside a name without a separator, as in `rfmodel` and `bestrf`.
 _GLUED_AFTER = re.compile(r"(model|clf|reg|classifier|regressor|pred|predictions?|score|acc|pipe|fit)?(?![a-z])")
 _GLUED_BEFORE = re.compile(r"(?<![A-Za-z])(model|best|my|clf|pred|ypred|acc|pipe)?$")
+_VECTORIZER_ENDING = re.compile(r"(?i)[ _]?vect?(?:ori[sz]er)?$")
 #: What only the old model had, as in "SVM (RBF)".
 VARIANT = r" \((rbf|linear|poly|l1|l2|gini|entropy|k ?= ?\d+)( kernel)?\)"
 _PLAIN_WORDS = ("tree", "forest", "linear", "lin", "log", "lm", "lg", "net", "nn", "ridge", "cat", "boosting", "bayes")
@@ -56,7 +57,8 @@ KINDS = (
     ModelKind("AdaBoost", "AdaBoost", "ada boost", "ada adb abc"),
     ModelKind("Logistic Regression", "LogisticRegression", "logistic regression|log reg(ression)?|logistic reg",
               "logreg lr lrc logistic logit logr log lg lm"),
-    ModelKind("Linear Regression", "LinearRegression", "(multiple )?linear regression|lin(ear)? reg",
+    ModelKind("Linear Regression", "LinearRegression",
+              "(multiple )?linear regression|lin(ear)? reg|poly(nomial)? reg(ression)?",
               "linreg lr lm mlr ols linear lin"),
     ModelKind("Ridge", "Ridge", "ridge regression", "ridge"),
     ModelKind("Lasso", "Lasso", "lasso( regression)?", "lasso"),
@@ -71,11 +73,17 @@ KINDS = (
     ModelKind("LDA", "LinearDiscriminantAnalysis", "(linear )?discriminant analysis", "lda"),
     ModelKind("Neural Network", "MLP", "neural net(work)?s?|multi layer perceptron|mlp", "mlp nn ann net"),
 )  # fmt: skip
-_BY_STEM = {stem: kind for kind in KINDS for stem in kind.classes.split()}
+#: They are renamed like models, in a pass of their own.
+VECTORIZERS = (
+    ModelKind("Bag of Words", "CountVectorizer", "count vect?(ori[sz]er)?|bag of words|bow|^cv$", "bow"),
+    ModelKind("TF-IDF", "TfidfVectorizer", "tf idf", "tfidf"),
+)
+ALL_KINDS = (*KINDS, *VECTORIZERS)
+_BY_STEM = {stem: kind for kind in ALL_KINDS for stem in kind.classes.split()}
 
 
 def kind_of(class_name: str) -> ModelKind | None:
-    """Return the kind of a class; None if it is no model that we know."""
+    """Return the kind of a class; None if it is no model or vectorizer that we know."""
     return _BY_STEM.get(_ROLE.sub("", class_name, count=1))
 
 
@@ -88,6 +96,12 @@ class Mention(NamedTuple):
     is_certain: bool
 
     @property
+    def ending(self) -> str:
+        """What a new name keeps of it, such as "_vect" of "count_vect"."""
+        found = _VECTORIZER_ENDING.search(self.text)
+        return found[0] if found else ""
+
+    @property
     def is_clear_in_prose(self) -> bool:
         """Whether it also names the model in a sentence, as "RF" does and "tree" does not."""
         return self.is_certain or (self.text.isupper() and self.text.lower() not in _PLAIN_WORDS)
@@ -96,8 +110,8 @@ class Mention(NamedTuple):
 @lru_cache(maxsize=1)
 def _pattern() -> re.Pattern[str]:
     """One pattern for all kinds, so that "linear SVM" and "Hist Gradient Boosting" are each one name."""
-    groups = [f"(?P<phrase{index}>{kind.phrases.replace(' ', '[ _-]?')})" for index, kind in enumerate(KINDS)]
-    words = sorted({word for kind in KINDS for word in kind.short.split()}, key=lambda word: (-len(word), word))
+    groups = [f"(?P<phrase{index}>{kind.phrases.replace(' ', '[ _-]?')})" for index, kind in enumerate(ALL_KINDS)]
+    words = sorted({word for kind in ALL_KINDS for word in kind.short.split()}, key=lambda word: (-len(word), word))
     return re.compile(f"(?=(?P<all>{'|'.join([*groups, *words])}))", re.IGNORECASE)
 
 
@@ -110,7 +124,7 @@ def mentions(text: str, kinds: Sequence[ModelKind]) -> Iterator[Mention]:
             continue
         done = end
         word = match["all"]
-        if any(match[f"phrase{KINDS.index(kind)}"] for kind in kinds):
+        if any(match[f"phrase{ALL_KINDS.index(kind)}"] for kind in kinds):
             yield Mention(start, end, word, is_certain=True)
         elif any(word.lower() in kind.short.split() for kind in kinds) and not _has_other_meaning(word, text[end:]):
             yield Mention(start, end, word, is_certain=False)
@@ -143,10 +157,11 @@ class Renaming(NamedTuple):
 
     def names_for(self, name: str) -> Iterator[str]:
         """Yield what a variable or a key could be called now, the best first."""
-        spelled_out = self.new.label.lower().replace(" ", "_")
+        label = self.new.label.replace("-", "")
+        spelled_out = label.lower().replace(" ", "_")
         is_spelled_out = any(len(mention.text) > len("logistic") for mention in self.mentions(name))
         if is_spelled_out and not name.islower():
-            yield self._replaced(name, self.new.label.replace(" ", "_" if "_" in name else ""))
+            yield self._replaced(name, label.replace(" ", "_" if "_" in name else ""))
         short = self.new.abbreviation
         words = [spelled_out, short] if is_spelled_out else [short, spelled_out]
         for word in (*words, f"{short}_model", *(f"{short}{number}" for number in range(2, 100))):
@@ -155,6 +170,7 @@ class Renaming(NamedTuple):
     def _replaced(self, name: str, word: str) -> str:
         for mention in reversed(self.mentions(name)):
             written = word.upper() if mention.text.isupper() else word
+            written += mention.ending
             if mention.text[0].isupper():
                 written = written[0].upper() + written[1:]
             name = name[: mention.start] + written + name[mention.end :]
@@ -166,6 +182,8 @@ class Renaming(NamedTuple):
             rest = text[mention.end :]
             if role := re.match(r"Classifier|Regressor", rest):
                 written, rest = self.new_class, rest[role.end() :]
+            elif mention.text == "CountVectorizer":
+                written = self.new_class
             else:
                 written = self._label_like(mention, text)
             if written.lower().endswith("regression"):
@@ -177,8 +195,11 @@ class Renaming(NamedTuple):
         label = self.new.label
         if "_" in (text[: mention.start][-1:], text[mention.end :][:1]):  # it quotes a variable
             return self._replaced(mention.text, self.new.abbreviation)
+        label += mention.ending
         if mention.text.isupper() and len(mention.text) > len("LGBM"):
             return label.upper()
         if mention.text.islower() and label.istitle():
             return label.lower()
+        if " " in mention.text and mention.text == mention.text.capitalize() and label.istitle():
+            return label.capitalize()
         return label

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from ...core.dag.code.syntax import root_of
 from ...core.dag.text_edits import TextEdit, span
-from .code import ParsedCode, PlacedEdits, are_allowed
-from .flow import Models, called_name
+from .code import ParsedCode, PlacedEdits, are_allowed, called_name
+from .flow import Models
 from .kinds import VARIANT, Mention, kind_of
 from .replacement import ReplacedModel
 
@@ -52,7 +52,7 @@ def rename_labels(model: ReplacedModel, columns: Collection[str], entry: str | N
     strings = [string for text in model.code for string in _strings_in(text)]
     by_key: dict[str, list[CodeString]] = {}
     for string in strings:
-        if not (string.key == entry or model.renaming.mentions(string.value)) or _is_setting(string):
+        if not (string.key == entry or model.renaming.mentions(string.value)) or _is_setting(model, string):
             continue
         if _is_shown(string):
             _reword(model, string, result)
@@ -85,12 +85,14 @@ def _strings_in(text: ParsedCode) -> Iterator[CodeString]:
                 yield CodeString(text, node, name)
 
 
-def _is_setting(string: CodeString) -> bool:
+def _is_setting(model: ReplacedModel, string: CodeString) -> bool:
     """A library reads it, as in `kernel="linear"`."""
     parent = string.text.parents.get(string.node)
     if isinstance(parent, ast.keyword) and parent.arg in _SETTING_KEYWORDS:
         return True
-    calls = [called_name(node) for node in string.text.around(string.node) if isinstance(node, ast.Call)]
+    if string.value.lower() == "cv" and model.new.call not in ast.walk(string.text.statement_of(string.node)):
+        return not re.search(r"steps|^pipe", ast.unparse(parent or string.node))  # it is her cross-validation
+    calls = [model.flow.classes.name_of(node) for node in string.text.around(string.node) if isinstance(node, ast.Call)]
     return bool(calls) and bool(kind_of(calls[0]) or re.search(r"scale$|_magic$|^system$", calls[0]))
 
 

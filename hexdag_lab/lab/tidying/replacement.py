@@ -11,30 +11,33 @@ from typing import NamedTuple
 
 from ...core.dag.code.syntax import ImportStatement
 from ...core.votes.plan_parts import WholeFile
+from .classes import ModelClasses
 from .code import ParsedCode
-from .flow import ModelFlow, Models, called_name, model_calls
-from .kinds import Renaming, kind_of
+from .flow import ModelFlow, Models
+from .kinds import KINDS, VECTORIZERS, ModelKind, Renaming, kind_of, mentions
 
 MAX_DISTANCE = 6  #: statements between a label or a comment and the model that it is about
 
 
 class ModelSite(NamedTuple):
-    """The call that constructs a model, and the text that has it."""
+    """The call that constructs a model, the text that has it, and the true name of its class."""
 
     text: ParsedCode
     call: ast.Call
-
-    @property
-    def class_name(self) -> str:
-        """The name of its class."""
-        return called_name(self.call)
+    class_name: str
 
 
-def find_replacement(before: Sequence[ParsedCode], after: Sequence[ParsedCode]) -> tuple[ModelSite, ModelSite] | None:
+def _sites_in(code: Sequence[ParsedCode], kinds: Sequence[ModelKind]) -> list[ModelSite]:
+    classes = ModelClasses(code, kinds)
+    return [ModelSite(text, call, classes.name_of(call)) for text in code for call in classes.calls(text.nodes)]
+
+
+def find_replacement(
+    before: Sequence[ParsedCode], after: Sequence[ParsedCode], kinds: Sequence[ModelKind] = KINDS
+) -> tuple[ModelSite, ModelSite] | None:
     """Return her model and the one of another class that stands in its place; None if there is none."""
-    old, new = (
-        [ModelSite(text, call) for text in code for call in model_calls(text.nodes)] for code in (before, after)
-    )
+    old = _sites_in(before, kinds)
+    new = _sites_in(after, kinds)
     if len(old) == len(new):
         pairs = list(zip(old, new, strict=True))
     else:
@@ -44,6 +47,16 @@ def find_replacement(before: Sequence[ParsedCode], after: Sequence[ParsedCode]) 
     return next(((hers, other) for hers, other in reversed(pairs) if hers.class_name != other.class_name), None)
 
 
+def _as_she_would_say(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[ParsedCode]) -> ModelKind:
+    """A label needs "Hist" only to tell the new model from another gradient boosting of hers."""
+    classic = kind_of("GradientBoosting")
+    assert classic is not None
+    if kind != kind_of("HistGradientBoosting") or classic in old:
+        return kind
+    is_taken = any(found.is_certain for text in code for found in mentions(text.text, [classic]))
+    return kind if is_taken else kind._replace(label=classic.label)
+
+
 class ReplacedModel:
     """The new model in her code. `classes` are those that it has had, whose names the code may still use."""
 
@@ -51,14 +64,14 @@ class ReplacedModel:
         self.code = code
         self.new = new
         self.whole = whole
-        self.flow = ModelFlow(code)
         kind = kind_of(new.class_name)
         assert kind is not None
+        self.flow = ModelFlow(code, VECTORIZERS if kind in VECTORIZERS else KINDS)
         old = tuple(other for other in map(kind_of, classes) if other not in (None, kind) and other is not None)
-        self.renaming = Renaming(old, kind, new.class_name)
-        calls = (call for text in code for call in model_calls(text.nodes))
+        self.renaming = Renaming(old, _as_she_would_say(kind, old, code), new.class_name)
+        calls = (call for text in code for call in self.flow.classes.calls(text.nodes))
         #: her other models of the old kind, which have a right to its name
-        self.namesakes = frozenset(call for call in calls if kind_of(called_name(call)) in old)
+        self.namesakes = frozenset(call for call in calls if self.flow.classes.kind_of(call) in old)
 
     def is_about_new(self, models: Models) -> bool:
         """Return whether the old name can only mean the new model, in code that uses some models."""
@@ -84,4 +97,4 @@ class ReplacedModel:
             for node in text.nodes:
                 names = (getattr(node, field, None) for field in ("id", "arg", "name", "asname"))
                 words.update(name.partition(".")[0] for name in names if isinstance(name, str))
-        return words
+        return words | {variable.name for variable in self.flow.variables}

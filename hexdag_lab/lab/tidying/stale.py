@@ -11,10 +11,10 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import shortened
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.regions import RegionKey
-from .code import ParsedCode, PlacedEdits
+from .code import ParsedCode, PlacedEdits, called_name
 from .comments import CodeComment
-from .flow import FlowVariable, ModelFlow, called_name
-from .kinds import KINDS, mentions
+from .flow import FlowVariable, ModelFlow
+from .kinds import ALL_KINDS, mentions
 from .labels import CodeString
 from .replacement import ReplacedModel
 
@@ -36,7 +36,7 @@ def lines_about_models(markdown: str) -> Iterator[str]:
     """Yield the lines of a Markdown cell that name any model, without their markup."""
     for line in markdown.splitlines():
         plain = " ".join(_MARKUP.sub("", line[: 20 * MAX_LINE_LENGTH]).split())
-        if any(mention.is_clear_in_prose for mention in mentions(plain, KINDS)):
+        if any(mention.is_clear_in_prose for mention in mentions(plain, ALL_KINDS)):
             yield masked_code(plain[:MAX_LINE_LENGTH])
 
 
@@ -83,12 +83,12 @@ def stale_edits(edits: PlacedEdits) -> Iterator[StaleSpot]:
 
 
 def stale_attributes(model: ReplacedModel) -> Iterator[StaleSpot]:
-    """Yield the attributes that get the new model under the old name. Anything may read them, so they stay."""
+    """Yield the attributes that get the new model, except those of `self`. Anything may read them, so they stay."""
     for text in model.code:
         for node in text.nodes:
             match node:
-                case ast.Assign([ast.Attribute(attr=name)], value) if model.renaming.mentions(name):
-                    if model.is_about_new(model.flow.models_of(value)):
+                case ast.Assign([ast.Attribute(attr=name) as target], value) if model.renaming.mentions(name):
+                    if target not in model.flow.variable_of and model.is_about_new(model.flow.models_of(value)):
                         yield StaleSpot(text.key, node.lineno, f"the name `{shortened(name, MAX_QUOTE_LENGTH)}`")
 
 
@@ -102,7 +102,7 @@ def pointless_searches(model: ReplacedModel, before: Sequence[ParsedCode]) -> It
                 if model.new.call in models and any(ast.unparse(value) == "{}" for value in arguments):
                     yield StaleSpot(text.key, node.lineno, f"{name} has nothing left to search", is_search=True)
                 elif models and models <= model.namesakes:
-                    tuned = min(map(called_name, models))
+                    tuned = min(map(model.flow.classes.name_of, models))
                     what = f"{name} still tunes {tuned}, which is no longer the scored model"
                     yield StaleSpot(text.key, node.lineno, what, is_search=True)
     were_unread = {variable.name for variable in ModelFlow(before).variables if not variable.is_read}

@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice
+from typing import NamedTuple
 
 from ...core.base.codec import encode
 from ...core.dag.cells import Place, is_notebook
@@ -20,6 +21,7 @@ from .comparison import add_entry, compared_in, label_in_parallel
 from .flow import ModelFlow
 from .grown_plots import GrownPlot, grown_plots
 from .imports import imports_in, tidy_imports
+from .kinds import VECTORIZERS
 from .labels import rename_labels
 from .replacement import ModelSite, ReplacedModel, find_replacement
 from .variables import rename_variables
@@ -50,8 +52,19 @@ def tidy(
         imports |= {line for _, line in imports_in(code) - imports_in(between)}
     result = Tidying(imports=tuple(sorted(imports)))
     tidied = code
-    found = [_grown_finding(plan, plot, code, before) for plot in islice(grown_plots(before, code), MAX_LISTED)]
-    if pair := find_replacement(before, code):
+    plots = [_grown_finding(plan, plot, code, before) for plot in islice(grown_plots(before, code), MAX_LISTED)]
+    found = list(plots)
+    found_untidied = list(plots)
+    if pair := find_replacement(before, code, VECTORIZERS):
+        hers, site = pair
+        if (is_built_in and find_replacement(between, code, VECTORIZERS)) or site.class_name == earlier.vectorizer:
+            result = result._replace(vectorizer=site.class_name)
+        vectorizer = ReplacedModel(code, site, [hers.class_name], whole)
+        renamed = _rename(plan, vectorizer, hers, before, result, is_allowed=bool(result.vectorizer))
+        tidied, result = renamed.code, renamed.tidying
+        found += _findings(plan, renamed.spots, code, before, hers.class_name)
+        found_untidied += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
+    if pair := find_replacement(before, tidied):
         hers, site = pair
         step = find_replacement(between, code) if is_built_in else None
         replaced = {hers.class_name, *earlier.replaced}
@@ -59,10 +72,12 @@ def tidy(
             replaced.add(step[0].class_name)
         if step is not None or site.class_name == earlier.model:
             result = result._replace(model=site.class_name, replaced=tuple(sorted(replaced)))
-        model = ReplacedModel(code, site, sorted(replaced), whole)
-        tidied, result, spots = _rename(plan, model, hers, before, result)
-        found += _findings(plan, spots, code, before, hers.class_name)
-    result = result._replace(findings=json.dumps(encode(tuple(found))) if found else "")
+        model = ReplacedModel(tidied, site, sorted(replaced), whole)
+        renamed = _rename(plan, model, hers, before, result, is_allowed=bool(result.model))
+        tidied, result = renamed.code, renamed.tidying
+        found += _findings(plan, renamed.spots, code, before, hers.class_name)
+        found_untidied += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
+    result = result._replace(findings=_as_json(found))
     if result.model or result.imports:
         last = max((key for key in old if isinstance(key, int)), default=0)
         kept = set(whole.shared_names)
@@ -71,15 +86,35 @@ def tidy(
         tidied = tidy_imports(tidied, before, result.imports, kept, last)
     pieces = (zip(one.pieces, other.pieces, strict=True) for one, other in zip(code, tidied, strict=True))
     edits = {one.key: (one.text, other.text) for pairs in pieces for one, other in pairs if one.text != other.text}
-    return result._replace(edits=edits)
+    result = result._replace(edits=edits, findings_if_undone=_as_json(found_untidied) if edits else "")
+    return result.undo() if earlier.is_undone and edits else result
+
+
+def _as_json(findings: Sequence[Finding]) -> str:
+    return json.dumps(encode(tuple(findings))) if findings else ""
+
+
+class _RenamedCode(NamedTuple):
+    """The code after one pass, and what is stale in it."""
+
+    code: list[ParsedCode]
+    tidying: Tidying
+    spots: list[stale.StaleSpot]
+    untidied_spots: list[stale.StaleSpot]
 
 
 def _rename(
-    plan: FilePlan, model: ReplacedModel, hers: ModelSite, before: Sequence[ParsedCode], result: Tidying
-) -> tuple[list[ParsedCode], Tidying, list[stale.StaleSpot]]:
+    plan: FilePlan,
+    model: ReplacedModel,
+    hers: ModelSite,
+    before: Sequence[ParsedCode],
+    result: Tidying,
+    *,
+    is_allowed: bool,
+) -> _RenamedCode:
     columns = [column.name for column in plan.columns]
-    compared = compared_in(model.flow, model.new) if result.model else None
-    her_list = compared_in(ModelFlow(before), hers) if compared else None
+    compared = compared_in(model.flow, model.new) if is_allowed else None
+    her_list = compared_in(ModelFlow(before, model.flow.classes.kinds), hers) if compared else None
     entry = (compared.label or label_in_parallel(model, compared)) if compared and her_list else ""
     variables = rename_variables(model, frozen=[plan.metric])
     labels = rename_labels(model, columns, entry or None)
@@ -89,15 +124,15 @@ def _rename(
     spots += stale.stale_code(variables.kept, (), comments)
     # If her model stays in the comparison, a search for it and a string that names it are still true.
     without_hers = [*stale.stale_code((), labels.kept, ()), *stale.pointless_searches(model, before)]
-    if not result.model:  # nothing of another agent's is rewritten, so what we would rewrite is stale too
-        spots += stale.stale_edits(edits)
-        return list(model.code), result, [*spots, *without_hers]
-    result = result._replace(names=variables.names, keys=labels.keys)
+    untidied = [*spots, *stale.stale_edits(edits), *without_hers]
+    if not is_allowed:  # nothing of another agent's is rewritten
+        return _RenamedCode(list(model.code), result, untidied, untidied)
+    result = result._replace(names={**result.names, **variables.names}, keys={**result.keys, **labels.keys})
     has_own_label = not entry or entry in labels.keys
     if compared and her_list and has_own_label and (moved := add_entry(model, compared, hers, her_list, edits)):
         result = result._replace(moved=(compared.position, len(compared.entries)))
-        return apply_edits(model.code, moved), result, spots
-    return apply_edits(model.code, edits), result, [*spots, *without_hers]
+        return _RenamedCode(apply_edits(model.code, moved), result, spots, untidied)
+    return _RenamedCode(apply_edits(model.code, edits), result, [*spots, *without_hers], untidied)
 
 
 def _place_before(

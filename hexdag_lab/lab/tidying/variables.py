@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 from ...core.dag.code.syntax import Function
 from ...core.dag.text_edits import TextEdit
-from .code import PlacedEdits, are_allowed
-from .flow import FlowVariable, called_name
+from .code import PlacedEdits, are_allowed, called_name
+from .flow import FlowVariable
 from .replacement import ReplacedModel
 
-_READS_NAMES_FROM_TEXT = re.compile(r"run_\w+_magic|system|getoutput|eval|exec|query|globals|locals|vars")
+_READS_NAMES_FROM_TEXT = re.compile(r"run_\w+_magic|system|getoutput|eval|exec|query|globals|locals|vars|\w+attr")
 
 
 class RenamedVariables(NamedTuple):
@@ -47,7 +47,7 @@ def misnamed_variables(model: ReplacedModel) -> Iterator[FlowVariable]:
     """Yield the variables that come from the new model, and have the old one's name."""
     for variable in model.flow.variables:
         found = model.renaming.mentions(variable.name) if variable.uses else []
-        if not found or _is_member(variable):
+        if not found or _is_member(variable) or _is_validation(model, variable):
             continue
         if model.is_about_new(variable.models | model.flow.models_of(*variable.contents)):
             yield variable
@@ -56,6 +56,11 @@ def misnamed_variables(model: ReplacedModel) -> Iterator[FlowVariable]:
 def _is_member(variable: FlowVariable) -> bool:
     """In `for tree in model.estimators_`, it is a tree."""
     return any(isinstance(node, ast.Attribute) and node.attr == "estimators_" for node in variable.values)
+
+
+def _is_validation(model: ReplacedModel, variable: FlowVariable) -> bool:
+    """`cv` is a `CountVectorizer` only if it is assigned one."""
+    return variable.name.lower() == "cv" and not any(model.new.call in ast.walk(value) for value in variable.values)
 
 
 def _has_two_models(model: ReplacedModel, variable: FlowVariable) -> bool:
@@ -68,6 +73,8 @@ def _is_shared(model: ReplacedModel, variable: FlowVariable) -> bool:
     is_parameter = any(isinstance(node, ast.arg) for _, node in variable.uses)
     if (variable.is_global or is_parameter) and variable.name in model.whole.shared_names:
         return True
+    if isinstance(variable.uses[0][1], ast.Attribute):  # it is saved with her object
+        return variable.name in (*model.whole.shared_names, *model.whole.shared_keys)
     home = variable.uses[0][0]
     others = (text for text in model.code if text is not home and str in (type(text.key), type(home.key)))
     is_of_module = variable.is_global and isinstance(home.key, str)
@@ -104,6 +111,8 @@ def _edits(variable: FlowVariable, name: str) -> PlacedEdits:
     edits: PlacedEdits = []
     for text, node in variable.uses:
         before = r"(?<=def )" if isinstance(node, Function) else r"(?<![\w.'\"])"
+        if isinstance(node, ast.Attribute):
+            before = r"(?<=\.)"
         places = text.find(node, rf"{before}{variable.name}(?!\w)")
         if not places:
             return []

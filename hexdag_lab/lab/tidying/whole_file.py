@@ -16,14 +16,14 @@ from ...core.dag.code.syntax import lines_of
 from ...core.votes.plan_parts import WholeFile
 from ..pull.changed_cells import read_cells
 from ..pull.notebook_json import cells_of
-from .kinds import KINDS, mentions
+from .kinds import ALL_KINDS, mentions
 from .stale import lines_about_models
 
 MAX_FILES = 2_000  #: of her project that are read
 MAX_PROSE_LINES = 200
 _ROOT_MARKS = (".git", "pyproject.toml", "setup.py", "requirements.txt")
 _SAVED_FILE = re.compile(r"[\w-]+\.(?:pkl|pickle|joblib|sav|skops|bin|model|dill|p)\b(?=['\"])")
-_KEY = re.compile(r"""['"]([^'"\n]+?)(?:__\w+)?['"]|named_steps\.(\w+)|(\w+?)__\w+=""")
+_KEY = re.compile(r"""['"]([^'"\n]+?)(?:__\w+)?['"]|named_steps\.(\w+)|(\w+?)__\w+=|\.(\w+)\.\w""")
 
 
 def read_whole_file(path: Path, cells: Mapping[int, str], modules: Mapping[str, str], *, is_limited: bool) -> WholeFile:
@@ -79,7 +79,7 @@ def _below_her_call(path: Path, cells: Mapping[int, str]) -> list[str]:
 
 
 def _of_models(words: Iterable[str]) -> tuple[str, ...]:
-    return tuple(sorted(word for word in words if len(word) < 100 and any(mentions(word, KINDS))))
+    return tuple(sorted(word for word in words if len(word) < 100 and any(mentions(word, ALL_KINDS))))
 
 
 def _code_of(path: Path) -> dict[int, str]:

@@ -128,6 +128,7 @@ def checks(cells: Result, test_predictions: Any, reshuffled: Any, whole_file: An
         "new_columns": [str(name)[:60] for name in reshuffled.get("new", ())[:MAX_NEW_COLUMNS]],
         "changed_inputs": str(whole_file.get("changed_inputs", ""))[:MAX_REASON_LENGTH],
         "holds_without_duplicates": holds_without_duplicates(runs),
+        "is_broken_by_tidying": bool(whole_file.get("is_broken_by_tidying")),
     }
 
 

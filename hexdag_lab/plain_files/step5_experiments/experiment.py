@@ -58,7 +58,9 @@ class FileExperiment:
         self._given = given
         self._program = given.program
         self._dumps: dict[str, str] = {}
+        self._untidied: EditedProgram | None = None
         if tidying is not None and tidying.edits:
+            self._untidied = given.program.edit(texts, files)
             self._program, texts, files, self._dumps = tidy_program(given.program, texts, files, tidying)
         self._seed = seed
         self._root = prepare_process(given.program.packages, given.program.directory)
@@ -134,6 +136,7 @@ class FileExperiment:
                 with suppress(Exception):  # her code does not run twice in one folder
                     hers = self._given.program
                     run.excuse(self._run_all(hers, hers.edit({}, {}), start, rows), self._dumps)
+            is_broken_by_tidying = self._is_broken_by_tidying(run, start, rows)
         if predicted is None or run.dealt_at is None:
             blocker = "When the changed file runs as it is, its split gives other rows or labels. Leave both alone."
             return {"predictions": [], "blocker": blocker}
@@ -146,7 +149,18 @@ class FileExperiment:
             "why_not_saved": run.why_not_saved if is_saved else None,
             "changed_inputs": run.changed_inputs if is_saved else "",
             "dropped": [list(argument) for argument in run.dropped],
+            "is_broken_by_tidying": is_broken_by_tidying,
         }
+
+    def _is_broken_by_tidying(self, tidied: WholeRun, start: Start, rows: FitsInput) -> bool:
+        """What fails with her names too, such as a cell that needs the old model, is not the fault of the new ones."""
+        faults = sum(not failure.is_of_sandbox for failure in tidied.failures) + bool(tidied.why_not_saved)
+        if self._untidied is None or not faults:
+            return False
+        with suppress(Exception):  # her code does not run twice in one folder
+            run = self._run_all(self._given.program, self._untidied, start, rows)
+            return len(run.failures) + bool(run.why_not_saved) < len(tidied.failures) + bool(tidied.why_not_saved)
+        return False
 
     def _run_all(self, program: FileProgram, code: EditedProgram, start: Start, rows: FitsInput) -> WholeRun:
         run = WholeRun(program, code, start, rows.fits[0], self._root, self._seed)

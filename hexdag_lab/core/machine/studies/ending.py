@@ -19,13 +19,14 @@ from ..execution.pruning import has_pruned_inputs
 from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
-from .experiments import barred, end_finished, take_back
+from .experiments import advance, barred, end_finished, take_back
 from .finding import evidence_of
 from .fits import Fits, complete_fits
 from .opening import DATA_PRUNED, START_ANEW
 from .progress import progress
 from .requests import answer_of, room_to_answer
 from .smaller import refuse_rebuilt, submit_rebuilt
+from .untidied import choose_untidied, is_broken_by_tidying
 
 
 def end_study(step: Step, m: ms.EndStudy) -> None:
@@ -178,6 +179,11 @@ def conclude(step: Step) -> None:
     elif study.proposing:
         chosen = study.experiments[study.proposing]
         if (fits := complete_fits(step, chosen)) is None:
+            return
+        if is_broken_by_tidying(step.state, chosen):
+            choose_untidied(step, chosen)
+            advance(step)
+            conclude(step)
             return
         message = finding_for(step.state, chosen, fits, step.at)
         step.emit(ev.ExperimentProposed, experiment=chosen.id, id=message.id)

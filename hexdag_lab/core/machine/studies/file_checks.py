@@ -29,6 +29,7 @@ class FileChecks(NamedTuple):
         new_columns: The columns of the table that it newly uses.
         unclear: Why a gain on the holdout would not show that it is better.
         holds_without_duplicates: See `Evidence`.
+        is_broken_by_tidying: Whether less of her file fails if the change is not tidied.
     """
 
     findings: tuple[Finding, ...] = ()
@@ -36,6 +37,7 @@ class FileChecks(NamedTuple):
     new_columns: tuple[str, ...] = ()
     unclear: str = ""
     holds_without_duplicates: bool = False
+    is_broken_by_tidying: bool = False
 
     @property
     def remarks(self) -> list[Finding]:
@@ -71,6 +73,7 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
         new_columns=tuple(map(str, answer.get("new_columns", ()))),
         unclear=answer.get("unclear", ""),
         holds_without_duplicates=answer.get("holds_without_duplicates", False),
+        is_broken_by_tidying=answer.get("is_broken_by_tidying", False),
     )
 
 

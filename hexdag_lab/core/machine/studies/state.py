@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
+from ...dag.cells import CELLS
+from ...dag.regions import tidying_in
 from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
 from ...votes.study import RevisionRequest, StudyNote, StudyTerms
 
@@ -116,7 +118,9 @@ class StudyState(NamedTuple):
     @property
     def unproposed_best(self) -> str:
         """The experiment that it proposes at its limits; "" if none beats the baseline, or it was proposed before."""
-        if self.best == BASELINE or any(id_ == self.best for id_, _ in self.proposed):
+        proposed = [self.experiments[id_] for id_, _ in self.proposed]
+        untidied = [one.origin for one in proposed if tidying_in(one.change.new_specs.get(CELLS)).is_undone]
+        if self.best in (BASELINE, *(one.id for one in proposed), *untidied):
             return ""
         return self.best
 
