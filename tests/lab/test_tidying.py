@@ -118,6 +118,10 @@ RENAMES = {
         "a = ‹Ridge→HistGradientBoostingRegressor›()\nprint('«Ridge Regression→Hist Gradient Boosting»', a.score(T))",
         "b = GradientBoostingRegressor()",
     ),
+    "the start of a name": (
+        "«dec_reg→ridge_reg» = ‹DecisionTreeRegressor→Ridge›()\n«dec_rmse→ridge_rmse» = score(«dec_reg→ridge_reg»)",
+        "decision = «dec_reg→ridge_reg».predict(T) > 0\nprint('Decision:', decision)\ndec_sales = decision.sum()",
+    ),
     "a wrapped model": (f"rf = ‹→{WRAP}›RandomForestClassifier()‹→)›\nprint('Random Forest', rf.score(T))",),
     "a new model in a wrap": (f"«rf→lgbm» = ‹→{WRAP}›{FOREST}‹→)›\nprint('«RF→LightGBM»', «rf→lgbm».score(T))",),
     "a vectorizer": (

@@ -14,11 +14,14 @@ _GLUED_BEFORE = re.compile(r"(?<![A-Za-z])(model|best|my|clf|pred|ypred|acc|pipe
 _VECTORIZER_ENDING = re.compile(r"(?i)[ _]?vect?(?:ori[sz]er)?$")
 #: What only the old model had, as in "SVM (RBF)".
 VARIANT = r" \((rbf|linear|poly|l1|l2|gini|entropy|k ?= ?\d+)( kernel)?\)"
-_PLAIN_WORDS = ("tree", "forest", "linear", "lin", "log", "lm", "lg", "net", "nn", "ridge", "cat", "boosting", "bayes")
+_PLAIN_WORDS = (
+    "tree", "forest", "linear", "lin", "log", "lm", "lg", "net", "nn", "ridge", "cat", "boosting", "bayes", "dec",
+    "rand", "grad",
+)  # fmt: skip
 #: After a plain word, any other word gives it another meaning, as in `forest_fire`, `tree_height` and `log_loss`.
 _ABOUT_MODEL = re.compile(
     r"(?i)model|clf|class|reg|pred|proba\b|score|acc|auc|roc|f1|r2|mse|rmse|mae|err|cm|conf|report|result|metric|prec|recall"
-    r"|pipe|fit|train|test|val|cv|grid|search|param|best|final|tuned|base|feat|imp|est|[xy]$|[ft]pr"
+    r"|pipe|fit|train|test|val|cv|grid|search|param|best|final|tuned|base|feat|imp|poly|est|[xy]$|[ft]pr"
 )
 
 
@@ -45,11 +48,11 @@ class ModelKind(NamedTuple):
 
 KINDS = (
     ModelKind("Random Forest", "RandomForest", "random forests?|rand forest|rnd forest",
-              "rf rfc rfr rfm forest rforest ranfor rnd"),
+              "rf rfc rfr rfm forest rforest ranfor rnd rand"),
     ModelKind("Extra Trees", "ExtraTrees", "extra trees?", "et etc etr"),
-    ModelKind("Decision Tree", "DecisionTree", "decision trees?|dec tree|d tree", "dt dtc dtr tree cart"),
+    ModelKind("Decision Tree", "DecisionTree", "decision trees?|dec tree|d tree", "dt dtc dtr tree cart dec"),
     ModelKind("Gradient Boosting", "GradientBoosting", "gradient boost(ing|ed)?|grad boost",
-              "gb gbc gbr gbm gbt gbdt gboost"),
+              "gb gbc gbr gbm gbt gbdt gboost grad"),
     ModelKind("Hist Gradient Boosting", "HistGradientBoosting", "hist(ogram)? gradient boosting", "hgb hgbc hgbr"),
     ModelKind("LightGBM", "LGBM", "light gbm|lgbm", "lgbm lgb"),
     ModelKind("XGBoost", "XGB", "xg boost|xgb", "xgb xgbc xgbr xg"),
