@@ -22,6 +22,7 @@ class Feature(NamedTuple):
         setup: The lines that run once before it, and whose result also serves new rows.
         comment: Says where a number in its code comes from.
         group: If it makes several columns, as an encoder does, the variable that has their names; else "".
+        weight: By how much it has lowered the loss of the screening; None if it was not screened.
     """
 
     name: str
@@ -31,6 +32,7 @@ class Feature(NamedTuple):
     setup: str = ""
     comment: str = ""
     group: str = ""
+    weight: float | None = None
 
     def as_target(self, mark: str) -> str:
         """Return what names its column in an assignment."""
@@ -62,7 +64,7 @@ class FeatureRecipe(NamedTuple):
 
     def summary(self) -> FeatureChange:
         """Return what its experiment changes."""
-        return FeatureChange(tuple(AddedFeature(feature.name, feature.sources) for feature in self.features))
+        return FeatureChange(tuple(AddedFeature(one.name, one.sources, one.weight) for one in self.features))
 
     def to_json(self) -> str:
         """Return it as one line."""

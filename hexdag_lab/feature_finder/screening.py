@@ -101,6 +101,7 @@ class Screening:
         self._folds = sample.folds()
         self._candidates = self._distinct(candidates)
         self._scored = np.flatnonzero(np.any([scored for _, scored in self._folds], axis=0))
+        self._known_residuals: dict[tuple[Feature, ...], Matrix] = {}
 
     def _distinct(self, candidates: Mapping[Feature, Matrix]) -> dict[Feature, Matrix]:
         """Leave out what the model has already. To a tree, columns with the same order are the same."""
@@ -145,6 +146,13 @@ class Screening:
                 misses += 1
         return self._prune(chosen, residuals)
 
+    def weigh(self, chosen: Sequence[Feature]) -> dict[Feature, float]:
+        """Return by how much each feature lowers the loss, on top of those before it."""
+        if len(chosen) < 2:
+            return {}
+        losses = [self._losses(self._residuals(chosen[:count])).sum() for count in range(len(chosen) + 1)]
+        return {feature: float(losses[index] - losses[index + 1]) for index, feature in enumerate(chosen)}
+
     def _prune(self, chosen: list[Feature], residuals: Matrix) -> list[Feature]:
         for feature in chosen[:-1]:
             others = [other for other in chosen if other != feature]
@@ -177,6 +185,12 @@ class Screening:
         return sorted(promising, key=lambda feature: -promise[feature])
 
     def _residuals(self, features: Sequence[Feature]) -> Matrix:
+        key = tuple(features)
+        if key not in self._known_residuals:
+            self._known_residuals[key] = self._fit_residuals(features)
+        return self._known_residuals[key]
+
+    def _fit_residuals(self, features: Sequence[Feature]) -> Matrix:
         matrix = self._matrix(features)
         residuals = self._sample.targets.copy()
         model = Ridge()
@@ -190,11 +204,14 @@ class Screening:
                 residuals[scored, number] -= model.fit(matrix[train], target[train]).predict(matrix[scored])
         return residuals[self._scored]
 
-    def _helps(self, before: Matrix, after: Matrix, standard_errors: float = MIN_STANDARD_ERRORS) -> bool:
+    def _losses(self, residuals: Matrix) -> Matrix:
         # Squared errors of a quantity would let a few outliers decide.
         power = 2 if len(np.unique(self._sample.targets)) == 2 else 1
-        losses = (np.abs(before) ** power).sum(axis=1)
-        gains = losses - (np.abs(after) ** power).sum(axis=1)
+        return np.asarray((np.abs(residuals) ** power).sum(axis=1))
+
+    def _helps(self, before: Matrix, after: Matrix, standard_errors: float = MIN_STANDARD_ERRORS) -> bool:
+        losses = self._losses(before)
+        gains = losses - self._losses(after)
         if not self._sample.is_ordered:
             gains = np.bincount(pd.factorize(self._sample.groups[self._scored])[0], gains)
         noise = gains.std() * np.sqrt(len(gains))

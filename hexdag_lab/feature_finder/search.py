@@ -133,11 +133,12 @@ class _Search:
         features = self._features(seen, rows, sample.targets)
         screening = Screening(sample, self._evaluate(features, seen, rows, sample.targets))
         chosen = screening.select(limit, lambda feature: finish(feature) is not None)
+        weights = screening.weigh(chosen)
         if len(rows) >= MIN_UNSCREENED_ROWS and not (sample.is_linear or sample.is_ordered):
             # Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides.
             clocks = other_clocks(features, rows.columns)[:MAX_UNSCREENED]
             chosen += [clock for clock in clocks if screening.is_new(clock) and clock not in chosen]
-        finished = list(filter(None, map(finish, chosen[:limit])))
+        finished = [done._replace(weight=weights.get(one)) for one in chosen[:limit] if (done := finish(one))]
         too_many = [feature for feature in finished if feature.group][MAX_ENCODERS:]
         return tuple(feature for feature in finished if feature not in too_many)
 

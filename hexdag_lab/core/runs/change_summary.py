@@ -6,7 +6,7 @@ Like a reason, a summary is its author's word. Nothing but the wording of a prop
 from __future__ import annotations
 
 import re
-from dataclasses import replace
+from dataclasses import field, replace
 
 from ..base.codec import record, signable
 from ..base.errors import Refused
@@ -110,12 +110,19 @@ class ModelChange(ChangeSummary):
 
 @record
 class AddedFeature:
-    """A column that the model now gets, and the columns that it is made from."""
+    """A column that the model now gets, and the columns that it is made from.
+
+    Attributes:
+        weight: How much it has helped the finder's quick model, on top of the features before it; None if that is
+            not known. It only compares the features of one experiment.
+    """
 
     name: str
     columns: tuple[str, ...] = ()
+    weight: float | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
+        _check_all(float, () if self.weight is None else (self.weight,))
         _check_all(str, (self.name,))
         _check_all(str, self.columns)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from math import inf
 
 from ..base.errors import Refused
 from ..base.safe_text import safe_line
@@ -23,7 +24,8 @@ class ProposedPart:
         title: What it does.
         columns: The columns of your table that a feature is made from, or that an experiment newly uses.
         gain: What it gained on the folds, on top of the parts before it. None if it has no score.
-        measured_with: The number of other features with which it shares that gain.
+        measured_with: The number of other features with which it was measured in one experiment.
+        joint_gain: The gain of that experiment, if `gain` is its share as the finder estimates it; else None.
         proposal: The id of its proposal.
         experiments: The ids of the experiments that have made it.
         feature: The name of its feature; empty for any other part.
@@ -35,6 +37,7 @@ class ProposedPart:
     columns: tuple[str, ...]
     gain: float | None
     measured_with: int = 0
+    joint_gain: float | None = field(default=None, repr=False)
     proposal: str = field(default="", repr=False)
     experiments: tuple[str, ...] = field(default=(), repr=False)
     feature: str = field(default="", repr=False)
@@ -47,7 +50,10 @@ class ProposedPart:
         if self.gain is None:
             return "has no score of its own"
         way = "gains" if self.gain >= 0 else "loses"
-        text = f"{way} {rounded_gain(abs(self.gain), self.noise)} on the folds"
+        amount = rounded_gain(abs(self.gain), self.noise)
+        if self.joint_gain is not None:
+            return f"{way} about {amount} on the folds (its share of {rounded_gain(self.joint_gain, self.noise)})"
+        text = f"{way} {amount} on the folds"
         if not self.measured_with:
             return text
         others = "1 other feature" if self.measured_with == 1 else f"{self.measured_with} other features"
@@ -75,6 +81,7 @@ def proposed_parts(proposal: str, evidence: EvidenceFigures | None) -> list[Prop
 
 def _features(step: Gain, change: FeatureChange, earlier: Sequence[ProposedPart]) -> Iterator[ProposedPart]:
     made_from = {part.feature: part.columns for part in earlier if part.feature}
+    shares = _shares(step.gain, change)
     for feature in change.features:
         columns = [column for name in feature.columns for column in made_from.get(name, (name,))]
         # A column of her table is there also without the part that gives it to the model.
@@ -82,13 +89,22 @@ def _features(step: Gain, change: FeatureChange, earlier: Sequence[ProposedPart]
         yield ProposedPart(
             f"Add {feature.name}",
             tuple(dict.fromkeys(columns)),
-            step.gain,
+            shares.get(feature.name, step.gain),
             measured_with=len(change.features) - 1,
+            joint_gain=step.gain if shares else None,
             experiments=(step.experiment,),
             feature=feature.name,
             needs=needs,
             noise=step.noise,
         )
+
+
+def _shares(gain: float | None, change: FeatureChange) -> dict[str, float]:
+    """Divide the gain of several features by their weights. One fit for each would double the time of a search."""
+    weights = {one.name: one.weight for one in change.features if one.weight is not None and 0 < one.weight < inf}
+    if gain is None or gain <= 0 or len(weights) < max(2, len(change.features)):
+        return {}
+    return {name: gain * weight / sum(weights.values()) for name, weight in weights.items()}
 
 
 def _experiment(step: Gain) -> ProposedPart:
