@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe_line
-from ..core.votes.evidence_text import column_question
+from ..core.votes.evidence_text import column_question, hidden_column_question
 from ..lab import ProposalHandle, Study
+from ..views.model.parts import hidden_columns
 from .parser import screen
 from .questions import typed_answer
 
@@ -18,20 +19,30 @@ def other_answers(proposal: ProposalHandle) -> str:
     hint = "To ask for changes, answer c."
     if evidence is not None and evidence.asked_columns:
         hint += " Columns you do not know: k."
+    elif evidence is not None and hidden_columns(evidence):
+        hint += " Hidden columns: k."
     if len(proposal.parts) > 1:
         hint += " Fewer parts: p."
     return hint
 
 
 def ask_about_columns(study: Study, proposal: ProposalHandle, person: str) -> None:
-    """Ask about each newly used column, and take out the parts of those that she does not know."""
+    """Ask about each newly used or hidden column, and take out the parts of those that she does not know."""
     evidence = proposal.evidence
     assert evidence is not None
-    print("No takes its parts out. Answers are remembered for this file. Enter skips.")
+    questions = {column: column_question(column) for column in evidence.asked_columns}
+    if questions:
+        print("No takes the column's parts out.")
+    questions |= {column: hidden_column_question(column) for column in hidden_columns(evidence)}
+    if not questions:
+        typed_answer("This change uses no new column, and none is hidden. Press Enter to go back. ")
+        return
+    print("Answers are remembered for this file. Enter skips a question.")
     answers = {}
-    for column in evidence.asked_columns:
-        typed = typed_answer(f"{column_question(column)} [y/n] ").lower()
-        if typed in _ANSWERS:
+    for column, question in questions.items():
+        while (typed := typed_answer(f"{question} [y/n] ").lower()) and typed not in _ANSWERS:
+            print("Answer y or n, or press Enter.")
+        if typed:
             answers[column] = _ANSWERS[typed]
     try:
         with screen(stderr=True).status("Measuring the smaller change"):

@@ -284,6 +284,7 @@ def messages(lab, run, proposal):
         ms.ExperimenterDone(now, "other"),
         ms.ExperimenterIdle(now, "other", "why"),
         ms.StopExperiment(now, "dana", "e1"),
+        ms.DecideColumn(now, "dana", "paid", False, ("e1",)),
         ms.WriteNote(now, "dana", "text"),
         ms.FlagExperiment(now, "dana", "e1", "why"),
         ms.UnflagExperiment(now, "dana", "e1"),

@@ -7,6 +7,7 @@ from hexdag_lab.core.runs.change_summary import AddedFeature, FeatureChange, Mod
 from hexdag_lab.core.votes.evidence import Evidence, Gain
 from hexdag_lab.core.votes.proposed_parts import parts_to_leave_out, proposed_parts
 from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.views.model.card_model import revision_notes
 from tests.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, write_script
 from tests.worker.sandbox.confined import MARKS
 
@@ -39,6 +40,20 @@ def test_the_parts_are_the_model_each_feature_and_other_experiments():
     assert proposed_parts("p", Evidence("s", "e5", "mae", "min", 10.0, 3.0, 5, STEPS, subject="graph")) == []
 
 
+@pytest.mark.parametrize(
+    ("weights", "gain", "shares"),
+    [((30.0, 10.0), 4.0, [3.0, 1.0]), ((30.0, None), 4.0, None), ((30.0, -1.0), 4.0, None), ((3.0, 1.0), -4.0, None)],
+)
+def test_features_of_one_experiment_divide_its_gain_if_each_was_seen_to_help(weights, gain, shares):
+    change = FeatureChange(
+        tuple(AddedFeature(name, (name,), weight) for name, weight in zip("ab", weights, strict=True))
+    )
+    steps = (Gain("e1", "features", "", 6.0, gain, summary=change),)
+    parts = proposed_parts("p", Evidence("s", "e1", "mae", "min", 10.0, 6.0, 1, steps, subject="file"))
+    assert [part.gain for part in parts] == (shares or [gain, gain])
+    assert all(("about" if shares else "together") in part.gain_text for part in parts)
+
+
 def test_a_part_is_named_by_itself_its_title_or_its_number():
     assert parts_to_leave_out(PARTS, [PARTS[0], "Add paid", "5"]) == [PARTS[0], PARTS[2], PARTS[4]]
 
@@ -58,6 +73,8 @@ def test_no_takes_a_column_out_after_a_restart_and_later_studies_hide_it(tmp_pat
     with hx.Lab(**options) as lab:
         first = hx.improve(path, lab=lab, agents=[hx.FeatureFinder()], experiments=1, folds=1).wait(150)
         assert "better, if you know `c` when you predict" in first.to_markdown()
+        assert len({part.gain for part in first.parts}) == len(first.parts) > 1
+        assert sum(part.gain for part in first.parts) == pytest.approx(first.evidence.steps[0].gain)
     with hx.Lab(**options) as lab:
         study = hx.improve(path, lab=lab)
         first = study.proposal
@@ -70,6 +87,8 @@ def test_no_takes_a_column_out_after_a_restart_and_later_studies_hide_it(tmp_pat
             first.vote("dana", "approve")
         with pytest.raises(hx.Refused, match=f"is a part of {first.id}"):
             study.propose(without=first.parts[:1])
+        with pytest.raises(hx.Refused, match="no unused column 'gone'"):
+            study.answer({"gone": False})
         smaller.vote("dana", "approve")
         smaller.wait(60)
         study.run.pull(path)
@@ -112,3 +131,36 @@ def test_a_part_that_another_needs_stays_and_an_approval_means_yes(tmp_path):
         later.experiments[0].wait(60)
         evidence = later.propose().evidence
         assert (evidence.new_columns, evidence.asked_columns) == (("c",), ())
+
+
+@slow
+def test_a_study_that_goes_on_leaves_a_denied_column_alone_until_she_answers_yes(tmp_path):
+    path = write_script(tmp_path, READ + XY + SPLIT + MODEL)
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        study = hx.improve(path, lab=lab, agents=[], experiments=9, folds=1)
+
+        def submit(old, new, base="best"):
+            cells = {number: text.replace(old, new) for number, text in study.experiment(base).cells.items()}
+            return study.submit(cells=cells, base=base, reason=new).wait(60)
+
+        sibling = submit("df[FEATURES]", "df[['c'] + FEATURES]")
+        square = submit("df[FEATURES]", "df[FEATURES].assign(aa=df.a**2)", "baseline")
+        both = submit("df[FEATURES]", "df[FEATURES + ['c']]", square)
+        study.propose(both)
+        smaller = study.answer({"c": False})
+        assert (study.best, sibling.set_aside, both.set_aside) == (square, True, True)
+        notes = revision_notes(study.run.state, study.run.state.proposals[smaller.id])
+        assert [note.partition(",")[0] for note in notes] == ["without c"]
+
+        study.extend(seconds=60)
+        assert [column.name for column in study.plan.columns if column.role == "hidden"] == ["c"]
+        with pytest.raises(hx.Refused, match="uses 'c'"):
+            submit("aa=df.a**2", "aa=df.a**2, cc=df.c")
+        with pytest.raises(hx.Refused, match="e3 uses c"):
+            study.propose(both)
+        unnamed = study.propose(submit("aa=df.a**2", "aa=df.a**2, third=df.iloc[:, 2]"))
+        assert any("you have answered no" in finding.text for finding in unnamed.evidence.findings)
+
+        hx.history(path, lab=lab).answer("c", True)
+        assert hx.improve(path, lab=lab) == study
+        assert not both.set_aside

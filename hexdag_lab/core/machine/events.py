@@ -32,6 +32,7 @@ from ..votes.signed import Proof
 from ..votes.trust import Trust
 from .event import Base as Base
 from .event import Event as Event
+from .studies.events import ColumnDecided as ColumnDecided
 from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
 from .studies.events import EvaluationPlaced as EvaluationPlaced
@@ -806,7 +807,7 @@ AnyEvent = (
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
-    | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft
+    | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft | ColumnDecided
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | VoterAdded | RequestAnswered | EvaluationPlaced

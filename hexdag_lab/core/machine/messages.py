@@ -276,6 +276,15 @@ class DiscardExperiment(_Order):
 
 
 @record
+class DecideColumn(_Order):
+    """Say whether a column is known when the model predicts. `experiments` were measured to bring it in."""
+
+    column: str
+    is_known: bool
+    experiments: tuple[str, ...] = ()
+
+
+@record
 class WriteNote(_Order):
     """Tell the other members of a study something."""
 
@@ -626,7 +635,7 @@ class Dispatch(_Sent):
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
-    | WriteNote | FlagExperiment | UnflagExperiment | LeaveStudy
+    | WriteNote | FlagExperiment | UnflagExperiment | LeaveStudy | DecideColumn
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
@@ -644,5 +653,5 @@ COMMANDS: tuple[Any, ...] = (
     ChargeExperimenter,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
-    DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy,
+    DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,
 )  # fmt: skip

@@ -59,7 +59,8 @@ class Evidence(EvidenceFigures):
         seconds: The run time of the nodes from the changeable ones to the objective, as (before, after).
         simpler: The study's `simplest` experiment, if that changes fewer lines.
         new_columns: The columns of a file's table that the change newly uses.
-        known_columns: Those that you know when you predict, as you had said before the study.
+        known_columns: Those that you know when you predict, as you had said before this proposal.
+        denied_columns: Those for which you had answered no in the study.
         is_ordered: Whether the holdout is a later period, so that the verdict is about that period.
         is_cross_validated: Whether the holdout is one of the folds of a file's cross-validation.
         notes: The study's notes, and the flags on the steps and on experiments with a better score.

@@ -34,6 +34,13 @@ def new_columns(evidence: EvidenceFigures) -> Iterator[Finding]:
     yield caution("new_columns", text, advice, hide, AGAIN).about(*evidence.new_columns)
 
 
+def denied_columns(evidence: EvidenceFigures) -> Iterator[Finding]:
+    """Does it use a column after her no? Code can do so without naming it."""
+    if used := [name for name in evidence.new_columns if name in evidence.denied_columns]:
+        text = f"The change uses {listed(used, most=MAX_NEW_COLUMNS)}, for which you have answered no"
+        yield caution("new_columns", text, "answer no again, which takes its parts out").about(*used)
+
+
 def sandbox(evidence: EvidenceFigures) -> Iterator[Finding]:
     """Were the experiments confined?"""
     if not evidence.confined and not evidence.is_of_edit:  # for an edit, she has just been asked
@@ -102,6 +109,7 @@ def run_time(evidence: EvidenceFigures) -> Iterator[Finding]:
 CHECKS: list[Callable[[EvidenceFigures], Iterator[Finding]]] = [
     outdated,
     verdict,
+    denied_columns,
     new_columns,
     sandbox,
     other_metrics,

@@ -116,6 +116,7 @@ class EvidenceFigures:
     holds_without_duplicates: bool = False
     found: tuple[Finding, ...] = field(default=(), compare=False)
     known_columns: tuple[str, ...] = ()
+    denied_columns: tuple[str, ...] = ()
 
     @property
     def asked_columns(self) -> tuple[str, ...]:

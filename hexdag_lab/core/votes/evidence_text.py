@@ -50,6 +50,11 @@ def column_question(column: str) -> str:
     return safe_line(f"Do you know `{column}` when you predict?")
 
 
+def hidden_column_question(column: str) -> str:
+    """Return the same question about a column that agents did not get."""
+    return f"{column_question(column)} Then the next search may use it."
+
+
 def score_line(evidence: EvidenceFigures) -> str:
     """Return what the test score is: "mean_absolute_error on 1,980 test rows; lower is better"."""
     if evidence.holdout_before is None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import asdict, replace
 from math import ceil
 from typing import TYPE_CHECKING, Any, Literal
@@ -212,6 +213,13 @@ class FilePlan:
 
         :meta private:"""
         return self.old_warnings.caveats or as_caveats(self.found)
+
+    def with_hidden(self, names: Collection[str]) -> FilePlan:
+        """Return the plan in which agents find these columns hidden.
+
+        :meta private:"""
+        columns = (replace(column, role="hidden") if column.name in names else column for column in self.columns)
+        return replace(self, columns=tuple(columns))
 
     def with_findings(self, *findings: Finding) -> FilePlan:
         """Return the plan with further findings. Those without a place are about the file as a whole.

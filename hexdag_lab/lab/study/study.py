@@ -96,7 +96,11 @@ class Study:
     @property
     def plan(self) -> FilePlan | None:
         """What it measures and may change in a notebook or script; None in the study of a graph."""
-        return self.terms.plan
+        plan = self.terms.plan
+        state = self._connection.feed(self.id).state.study
+        if plan is None or state is None or not state.denied:
+            return plan
+        return plan.with_hidden(state.denied)
 
     @property
     def cells(self) -> dict[int, str]:
@@ -601,6 +605,7 @@ class Study:
         connection = self._connection
         connection.lead_if_free()
         connection.run(connection.client.adopt(self.id, connection.owner.id), 60)  # the leader may have let it go
+        self.adopt_answers()
         unchanged = Changeset.on(connection.feed(self._run).state.dag)
         proposal = submit(connection, self._run, unchanged, by=by or self._by, reason="", steers=extension)
         for check in proposal.checks:
@@ -712,8 +717,9 @@ class Study:
         """Say whether you know some columns when you predict. The answers are remembered for the file.
 
         Args:
-            columns: True or False by column. False takes its parts out of an open proposal, and hides it from later
-                studies. True allows it in later studies, also if it explains much.
+            columns: True or False by column. False takes its parts out of an open proposal, sets aside the
+                experiments that use it, and hides it from later studies. True allows it in later studies, also if
+                it explains much.
             by: A person. Defaults to the lab's owner.
 
         Returns:
@@ -730,6 +736,7 @@ class Study:
         _check_answers(run, self.plan, columns, who)
         for column, is_known in columns.items():
             remember(self._connection, run, [column], is_known, who)
+            self._decide_column(column, is_known, who)
         last = self.proposal
         if last is None or last.terminal:
             return last
@@ -738,6 +745,28 @@ class Study:
             last.withdraw(who)
             return last
         return self.propose(without=gone, by=who) if gone else last
+
+    def adopt_answers(self) -> None:
+        """Learn what the owner has answered for the file outside this study, before it goes on.
+
+        :meta private:"""
+        plan, study = self.terms.plan, self.state
+        if plan is None or study is None:
+            return
+        answers = self.answers
+        owner = self._connection.feed(self._run).state.owner
+        for column in (column.name for column in plan.columns if column.role == "unused"):
+            is_denied = answers.get(column) is False
+            # An `allow_columns` of this study wins over the history.
+            if is_denied != (column in study.denied) and column in answers and column not in plan.known_columns:
+                self._decide_column(column, not is_denied, owner)
+
+    def _decide_column(self, column: str, is_known: bool, by: str) -> None:
+        if self.state is None:
+            return
+        parts = [] if self.proposal is None else self.proposal.parts
+        users = tuple(id_ for part in parts if column in part.columns for id_ in part.experiments)
+        self._command(ms.DecideColumn(time.time(), by, column, is_known, users))
 
     # -- plumbing
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from ...agents import Agent
 from ...core.base.errors import AlreadyDecided, Refused
 from ...core.base.safe_text import safe_line
+from ...core.base.wording import listed
 from ...core.dag.cells import CELLS, is_notebook
 from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import changed_regions, edited_regions, region_name
@@ -92,6 +93,9 @@ def take_over_from_last(lab: Lab, study: Study) -> str:
     proposed = last.experiment(proposal.evidence.experiment)
     if study.plan.keep_model and last.terms.subject.replaces_model(last.baseline.dag, proposed.dag):
         return f"The change of {proposal.id} is not measured again, because it replaces your model."
+    hidden = {column.name for column in study.plan.columns if column.role == "hidden"}
+    if used := [name for name in proposal.evidence.new_columns if name in hidden]:
+        return f"The change of {proposal.id} is not measured again, because it uses {listed(used)}."
     changed = edited_regions(last.baseline.dag.nodes[CELLS], proposed.dag.nodes[CELLS])
     cells, files, conflicts = carry_over(changed, study.cells, study.files)
     if conflicts:
@@ -133,7 +137,9 @@ def unfinished_study(lab: Lab, request: FileRequest, options: StudyOptions) -> S
     for agent in options.team(lab.agents):
         if isinstance(agent, Agent) and agent.id in study.terms.agents and agent.id not in lab.agents:
             lab.add_agent(agent)
-    return lab.attach(study.run.id).studies[-1]
+    study = lab.attach(study.run.id).studies[-1]
+    study.adopt_answers()
+    return study
 
 
 def _is_unfinished(study: Study, request: FileRequest) -> bool:

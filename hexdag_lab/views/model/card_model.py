@@ -148,8 +148,11 @@ def revision_notes(state: RunState, proposal: Proposal, viewer: str = "") -> lis
         return []
     notes = []
     if earlier is not None and earlier.evidence is not None and (loss := evidence.loss_against(earlier.evidence)):
-        way_back = how_to_propose(terms_of(state, evidence.study), earlier.evidence.experiment)
-        notes.append(f"scores worse than {earlier.id}: {loss}; {way_back} proposes that one again")
+        if denied := [name for name in earlier.evidence.new_columns if name in evidence.denied_columns]:
+            notes.append(f"without {listed(denied)}, it scores worse than {earlier.id}: {loss}")
+        else:
+            way_back = how_to_propose(terms_of(state, evidence.study), earlier.evidence.experiment)
+            notes.append(f"scores worse than {earlier.id}: {loss}; {way_back} proposes that one again")
     notes += _more_time(state, proposal, evidence.study, viewer)
     if proposal.answer:
         notes.append(proposal.answer)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from ...core.base.safe_text import safe_line
 from ...core.votes.evidence import Evidence
-from ...core.votes.evidence_text import column_question, if_you_know
+from ...core.votes.evidence_text import column_question, hidden_column_question
 from ...core.votes.proposal import Proposal
 from ...core.votes.proposed_parts import proposed_parts
 from .review_data import ChoicesData, ColumnQuestionData
@@ -31,7 +31,7 @@ def choices_data(proposal: Proposal, answers: Mapping[str, bool], *, may_choose:
         for column in evidence.asked_columns
     ]
     for column in hidden_columns(evidence):
-        text = f"Agents may use it in the next search, {if_you_know([column])}."
+        text = hidden_column_question(column)
         questions.append({"column": column, "text": text, "answer": answers.get(column), "is_hidden": True})
     if not questions and len(parts) < 2:
         return None

@@ -172,6 +172,7 @@ SENTENCES = [
     (ev.ExperimenterFailed(1, 0.0, "hal", "KeyError: 'x'"), "hal made no experiment: KeyError: 'x'"),
     (ev.ExperimenterFinished(1, 0.0, "hal"), "hal runs no more experiments"),
     (ev.ExperimenterPaused(1, 0.0, "hal", "it is down"), "hal is idle: it is down"),
+    (ev.ColumnDecided(1, 0.0, "ada", "paid", False), "ada does not know paid when predicting"),
     (ev.NoteWritten(1, 0.0, "ada", "trees overfit"), "ada notes: trees overfit"),
     (ev.ExperimentFlagged(1, 0.0, "e2", "ada", "a leak", True), "ada flags e2: a leak"),
     (ev.ExperimentUnflagged(1, 0.0, "e2", "ada", False, False), "ada unflags e2"),

@@ -142,6 +142,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.agent} is idle: {event.why}"
         case ev.ExperimentDiscarded():
             return f"{event.by} discards {event.experiment}" + (f": {event.reason}" if event.reason else "")
+        case ev.ColumnDecided():
+            return f"{event.by} {'knows' if event.is_known else 'does not know'} {event.column} when predicting"
         case ev.NoteWritten():
             return f"{event.by} notes: {event.text}"
         case ev.ExperimentFlagged():

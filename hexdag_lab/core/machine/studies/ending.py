@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from ...base.errors import NotAllowed, Refused
 from ...base.frozen import FrozenDict
-from ...base.wording import number, span
+from ...base.wording import listed, number, span
 from ...dag.changeset import Handling
 from ...runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
@@ -18,6 +18,7 @@ from .. import messages as ms
 from ..execution.pruning import has_pruned_inputs
 from ..state import RunState
 from ..step import Step
+from .columns import denied_in
 from .evolve_studies import study_of
 from .experiments import advance, barred, end_finished, take_back
 from .finding import evidence_of
@@ -89,6 +90,10 @@ def _unproposable(state: RunState, id_: str, m: ms.EndStudy) -> Refused | None:
     if found.is_set_aside:
         fix = f"name another one, or have {state.owner} unflag it"
         return Refused(f"{id_} is set aside by its flags", rule="discarded", fix=fix)
+    if columns := denied_in(study, id_):
+        text = f"{id_} uses {listed(columns)}, which {state.owner} does not know when predicting"
+        fix = f"name another one, or change the answer: study.answer({ {columns[0]: True} })"
+        return Refused(text, rule="columns", fix=fix)
     if id_ in study.excluded:
         text = f"{id_} was discarded, or builds on one that no longer counts"
         return Refused(text, rule="discarded", fix="name another one")

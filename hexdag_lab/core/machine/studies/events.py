@@ -84,6 +84,16 @@ class ExperimentDiscarded(Event):
 
 
 @record
+class ColumnDecided(Event):
+    """A person has said whether a column is known when the model predicts. If not, `experiments` bring it in."""
+
+    by: str
+    column: str
+    is_known: bool
+    experiments: tuple[str, ...] = ()
+
+
+@record
 class NoteWritten(Event):
     """A member has told the others something."""
 

@@ -156,7 +156,22 @@ def _leads(study: StudyState, record: ExperimentRecord) -> bool:
 
 def excluded_with(study: StudyState, id_: str) -> frozenset[str]:
     """Return the experiments that are excluded once this one is discarded."""
-    return _with_dependents(study, {*study.excluded, id_, study.experiments[id_].same_as})
+    return study.excluded | _with_dependents(study, {id_, study.experiments[id_].same_as})
+
+
+def struck_out(study: StudyState) -> frozenset[str]:
+    """Return the experiments that are excluded by a discard or by flags."""
+    struck = [record for record in study.in_order() if record.discarded or record.is_set_aside]
+    return _with_dependents(study, {id_ for record in struck for id_ in (record.id, record.same_as)})
+
+
+def users_of(study: StudyState, column: str) -> set[str]:
+    """Return the experiments that use a denied column. A step that is rebuilt without it is none of them."""
+    users = set(study.denied[column])
+    for record in study.in_order():
+        if users & {record.parent, record.same_as}:
+            users.add(record.id)
+    return users
 
 
 def _with_dependents(study: StudyState, ids: set[str]) -> frozenset[str]:
@@ -187,6 +202,15 @@ def _remove_flag(study: StudyState, e: ev.ExperimentUnflagged) -> StudyState:
     return _rank_with(study, replace(record, flags=record.flags.without([e.by])))
 
 
+def _column_decided(study: StudyState, e: ev.ColumnDecided) -> StudyState:
+    if e.is_known:
+        study = study._replace(allowed=study.allowed | {e.column}, denied=study.denied.without([e.column]))
+    else:
+        denied = FrozenDict({**study.denied, e.column: e.experiments})
+        study = study._replace(allowed=study.allowed - {e.column}, denied=denied)
+    return _excluded_anew(study)
+
+
 def _note_written(study: StudyState, e: ev.NoteWritten) -> StudyState:
     return study._replace(notes=(*study.notes, StudyNote(e.by, e.text, study.terms.id)))
 
@@ -200,11 +224,13 @@ def _left(study: StudyState, e: ev.ExperimenterLeft) -> StudyState:
 
 def _rank_with(study: StudyState, changed: ExperimentRecord) -> StudyState:
     """Replace a record, and work out again which experiments are excluded, and which is the best."""
+    return _excluded_anew(study._replace(experiments=study.experiments.set(changed.id, changed)))
+
+
+def _excluded_anew(study: StudyState) -> StudyState:
     before = study.excluded
-    study = study._replace(experiments=study.experiments.set(changed.id, changed))
-    struck = [record for record in study.in_order() if record.discarded or record.is_set_aside]
-    ids = {id_ for record in struck for id_ in (record.id, record.same_as)}
-    study = study._replace(excluded=_with_dependents(study, ids))
+    users = (users_of(study, column) for column in study.denied)
+    study = study._replace(excluded=struck_out(study).union(*users))
     has_libraries = any(record.libraries for record in study.in_order())  # their rival may be gone
     if study.best not in study.excluded and before <= study.excluded and not has_libraries:
         return study
@@ -308,6 +334,7 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ExperimenterFinished: _of_study(_experimenter_finished),
     ev.ExperimenterPaused: _of_study(_experimenter_paused),
     ev.ExperimentDiscarded: _of_study(_discarded),
+    ev.ColumnDecided: _of_study(_column_decided),
     ev.NoteWritten: _of_study(_note_written),
     ev.ExperimentFlagged: _of_study(_add_flag),
     ev.ExperimentUnflagged: _of_study(_remove_flag),

@@ -19,6 +19,7 @@ from .. import messages as ms
 from ..proposals import signatures
 from ..state import RunState
 from ..step import Step
+from .columns import refuse_denied
 from .evolve_studies import study_of
 from .progress import Progress, measure_of, mismatch, parents_values, progress, start
 from .repeats import code_key
@@ -77,7 +78,7 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     refused = barred(state, m.by) or closed(state, bool(m.look)) or halted(state, m.by)
     refused = refused or long_reason(m.reason) or unfit_summary(m.summary)
     refused = refused or (signatures.refused(state, m, step.at) if m.by in state.seats else None)
-    refused = refused or unfit_change(state, m)
+    refused = refused or unfit_change(state, m) or refuse_denied(state, m)
     if refused is not None:
         return step.reply(refused)
     if m.by in study.left and m.by != state.owner:

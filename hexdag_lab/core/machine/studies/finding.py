@@ -15,6 +15,7 @@ from ...runs.sandbox import Measure
 from ...votes.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
 from ...votes.finding import Finding, caution, not_run, passed, worst_first
 from ..state import RunState
+from .columns import columns_by_step
 from .control import describe_control, spread_of
 from .evolve_studies import study_of
 from .file_checks import file_checks, rows_to_settle
@@ -23,7 +24,6 @@ from .holdout import confidence_of, few_differences, holdout_direction, verdict_
 from .notes import notes_for_proposal
 from .repeats import only_seeds
 from .simplest import lines_of, simplest_within
-from .smaller import columns_by_step
 from .state import StudyState
 
 REASON = 300  #: characters of an experiment's reason in the evidence
@@ -95,7 +95,8 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         simpler=_simpler(state, chosen),
         notes=notes_for_proposal(study, chosen),
         new_columns=checks.new_columns,
-        known_columns=() if terms.plan is None else terms.plan.known_columns,
+        known_columns=study.known_columns,
+        denied_columns=tuple(sorted(study.denied)),
         is_ordered=holdout.is_ordered,
         is_cross_validated=holdout.is_cross_validated,
         subject=terms.subject.kind,

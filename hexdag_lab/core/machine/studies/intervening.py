@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from ...base.errors import NotAllowed, Refused
 from ...base.limits import long_reason
+from ...base.wording import listed
 from ...runs.experiment import BASELINE, STOPPED, ExperimentRecord
 from ...runs.run import Failure
 from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
+from .columns import denied_in
 from .ending import may_end
 from .evolve_studies import excluded_with, study_of
 from .experiments import CONTROL_FAILED, end_finished, halted, recall
@@ -68,6 +70,8 @@ def why_excluded(study: StudyState, record: ExperimentRecord) -> str:
         return record.discarded
     if record.is_set_aside:
         return describe_flags(record)
+    if columns := denied_in(study, record.id):
+        return f"it uses {listed(columns)}, which is not known when the model predicts"
     return "it builds on an experiment that was discarded or set aside, or is the same as one"
 
 

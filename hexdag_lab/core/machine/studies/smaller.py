@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
-
 from ...base.errors import NotAllowed, Refused
 from ...base.limits import long_reason
-from ...dag.cells import CELLS
-from ...dag.regions import regions_in
-from ...runs.change_summary import FeatureChange, ModelChange, unfit_summary
+from ...runs.change_summary import unfit_summary
 from ...runs.experiment import ExperimentRecord
 from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
-from .evolve_studies import study_of
+from .evolve_studies import struck_out, study_of
 from .experiments import barred, unfit_change
 from .simplest import changed_lines
 
@@ -30,8 +25,9 @@ def refuse_rebuilt(state: RunState, m: ms.EndStudy) -> Refused | None:
         return refused_person
     if study.proposing:
         return Refused(f"{study.proposing} is being proposed", rule="proposed", fix="wait for that proposal")
+    struck = struck_out(study)  # one that only builds on a denied column may well be repeated without it
     for one in m.rebuilt:
-        if one.origin not in study.experiments or one.origin in study.excluded or one.change.empty:
+        if one.origin not in study.experiments or one.origin in struck or one.change.empty:
             text = f"{one.origin} no longer counts, or changes nothing without the other parts"
             return Refused(text, rule="parts", fix="leave it out too")
         submitted = ms.SubmitExperiment(m.at, m.by, one.change, m.propose)
@@ -61,26 +57,3 @@ def submit_rebuilt(step: Step, m: ms.EndStudy) -> str:
         step.emit(ev.ExperimentSubmitted, experiment=record)
         parent = record.id
     return parent
-
-
-def columns_by_step(state: RunState, chosen: ExperimentRecord, new_columns: Sequence[str]) -> dict[str, list[str]]:
-    """Return which of the newly used columns each step brings in, unless a built-in agent has recorded that."""
-    lineage = study_of(state).lineage(chosen.id)
-    written = [record for record in lineage if not isinstance(record.summary, FeatureChange | ModelChange)]
-    recorded = {column for record in lineage if record.summary is not None for column in record.summary.columns}
-    columns: dict[str, list[str]] = {record.id: [] for record in written}
-    for column in new_columns:
-        # It is added to her features, or taken from what she drops.
-        users = [one for one in written if _mentions(state, one.id, column) != _mentions(state, one.parent, column)]
-        if not users and column not in recorded:  # code such as select_dtypes() names no column
-            users = written
-        for record in users:
-            columns[record.id].append(column)
-    return columns
-
-
-def _mentions(state: RunState, experiment: str, column: str) -> int:
-    dag = state.dag.apply(study_of(state).experiments[experiment].change)
-    name = re.escape(column)
-    pattern = rf"""["']{name}["']|\.{name}\b"""
-    return sum(len(re.findall(pattern, text)) for text in regions_in(dag.nodes.get(CELLS)).values())

@@ -33,7 +33,7 @@ class StudyState(NamedTuple):
     paused       agent -> why it cannot make one for now;  paused_at  when an agent last paused or finished
     graphs       the digest of a graph -> the experiment that has its answer
     repeated     how many experiments repeat an earlier one;  streaks  agent -> its repeats in a row
-    excluded     the experiments that are discarded, repeat such a one, or are built on one
+    excluded     the experiments that are discarded, use a denied column, repeat such a one, or are built on one
     extensions   the proposals that have raised the limits in `terms`;  dormant  the seconds ended, or asleep
     proposed_before  how many proposals it had made at its last extension;  tried_before  experiments when it reopened
     requests     the changes that people have asked for, oldest first; the proposal of each is also in `extensions`
@@ -41,6 +41,8 @@ class StudyState(NamedTuple):
     outages      key -> the fault of a machine or of the blob store for which that evaluation is repeated
     rebuilt      how many experiments are steps of smaller proposals
     charged      assistant with a cost limit -> the most that it may have spent
+    denied       column that the owner does not know when she predicts -> the experiments that bring it in
+    allowed      the columns for which she has answered yes in this study
     """
 
     terms: StudyTerms
@@ -82,6 +84,8 @@ class StudyState(NamedTuple):
     outages: FrozenDict[str] = FrozenDict()
     charged: FrozenDict[float] = FrozenDict()
     rebuilt: int = 0
+    denied: FrozenDict[tuple[str, ...]] = FrozenDict()
+    allowed: frozenset[str] = frozenset()
 
     @property
     def deadline(self) -> float:
@@ -128,6 +132,12 @@ class StudyState(NamedTuple):
     def was_asked(self) -> bool:
         """Whether people have asked for changes to its latest proposal."""
         return bool(self.requests) and self.requests[-1].proposal == self.proposed[-1][1]
+
+    @property
+    def known_columns(self) -> tuple[str, ...]:
+        """The columns that the owner knows when she predicts, as she has said before the study or in it."""
+        before = () if self.terms.plan is None else self.terms.plan.known_columns
+        return tuple(name for name in dict.fromkeys((*before, *sorted(self.allowed))) if name not in self.denied)
 
     def in_order(self) -> list[ExperimentRecord]:
         """Return the experiments in the order of their submission, without the baseline and the looks."""

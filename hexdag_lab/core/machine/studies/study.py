@@ -13,7 +13,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
-from . import ending, experiments, file_data, intervening, team
+from . import columns, ending, experiments, file_data, intervening, team
 from .control import advance_control
 from .evolve_studies import study_of
 
@@ -21,6 +21,7 @@ LONGEST_ERROR = 2000  #: characters
 _OF_MEMBERS: dict[type, Callable[[Step, Any], None]] = {
     ms.StopExperiment: intervening.stop,
     ms.DiscardExperiment: intervening.discard,
+    ms.DecideColumn: columns.decide_column,
     ms.WriteNote: team.write_note,
     ms.FlagExperiment: team.flag,
     ms.UnflagExperiment: team.unflag,

@@ -39,10 +39,11 @@ export function Choices({ of, proposal, acts }: Props) {
 function Question({ of, proposal, isLocked, send }: InnerProps & { of: ColumnQuestionData }) {
   const [given, setGiven] = useState<boolean | null>(null);
   const answer = given ?? of.answer;
+  const allow = answer ? "Allowed" : "Allow it";
   const button = (label: string, isKnown: boolean) => {
     const onClick = async () => {
       const action = { act: "answer_column", proposal, column: of.column, is_known: isKnown } as const;
-      if (await send(action, !isKnown)) setGiven(isKnown);
+      if (await send(action, !isKnown && !of.is_hidden)) setGiven(isKnown);
     };
     return (
       <button type="button" disabled={isLocked} aria-pressed={answer === isKnown} onClick={onClick}>
@@ -55,7 +56,8 @@ function Question({ of, proposal, isLocked, send }: InnerProps & { of: ColumnQue
       <span>
         <Prose text={of.text} />
       </span>
-      {of.is_hidden ? button(answer ? "Allowed" : "Allow it", true) : [button("Yes", true), button("No", false)]}
+      {button(of.is_hidden ? allow : "Yes", true)}
+      {button("No", false)}
     </div>
   );
 }

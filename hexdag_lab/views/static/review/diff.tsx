@@ -52,10 +52,7 @@ export function Diff({ of: { source, unseen }, nameSide = (side) => side }: Prop
       {(maySplit || isLong) && (
         <div class="diff-bar">
           <span class="dim">
-            {sections
-              .slice(0, 5)
-              .map(({ name }) => name)
-              .join(", ")}
+            {listPlaces(sections.slice(0, 5).map(({ name }) => name))}
             {sections.length > 5 && ` and ${sections.length - 5} more`}
           </span>
           {isLong && (
@@ -156,4 +153,12 @@ function coloured(line: Line, hunk: Hunk): ComponentChildren {
     if (marks.some(([from, to]) => from <= start && start < to)) return <mark>{text}</mark>;
     return kind ? <span class={`py-${kind}`}>{text}</span> : text;
   });
+}
+
+/** "churn.ipynb, cell [2], cell [8]": a file is named once. */
+function listPlaces(names: string[]): string {
+  const fileOf = (name = "") => name.slice(0, name.lastIndexOf(", ") + 1);
+  const shorten = (name: string, index: number) =>
+    fileOf(name) === fileOf(names[index - 1]) ? name.slice(fileOf(name).length).trim() : name;
+  return names.map(shorten).join(", ");
 }
