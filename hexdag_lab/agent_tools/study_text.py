@@ -74,7 +74,7 @@ def overview(study: Study) -> dict[str, Any]:
     if not study.open:
         return answer
     count = "any number of" if terms.max_experiments is None else terms.experiments - record.used
-    left = f"{count} experiments, {span(max(0.0, record.deadline - time.time()))}"
+    left = f"{count} experiments, {span(record.seconds_left(time.time()))}"
     rules = _node_rules(state.dag, terms) if terms.plan is None else file_rules(terms.plan, study.cells)
     if terms.sandbox is not None:
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
@@ -328,7 +328,9 @@ def tried_text(experiments: Iterable[Experiment]) -> str:
 def _line(experiment: Experiment) -> str:
     record = experiment.record
     outcome = "running" if record.score is None else f"{record.score:.7g}"
-    if experiment.error is not None:
+    if record.early_stop is not None and record.failure is not None:
+        outcome = f"stopped ({record.failure.message})"
+    elif experiment.error is not None:
         outcome = f"failed ({_cut(experiment.error, REASON // 2)})"
     if record.same_as:
         outcome += f", same as {record.same_as}"

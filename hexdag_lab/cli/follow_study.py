@@ -17,6 +17,7 @@ from ..core.base.wording import duration
 from ..core.runs.run import NodeState
 from ..core.votes.study import parent_of
 from ..lab import Lab, Run, Study
+from ..views.model.waits import waits_for
 from ..views.render import terminal, terminal_study
 from .follow import FRAME, LeaderWatch, follow
 
@@ -133,11 +134,8 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
             told_idle = idle
             why = idle if state.running else f"idle, because no agent can work: {idle}"
             console.print(Text(why, "yellow"), soft_wrap=True)
-        left = f"{len(running)} running, {duration(state.deadline - time.time())} left"
-        if state.proposing:
-            left = "measuring the test score"
-        elif state.ended:
-            left = "ended"
+        left = f"{len(running)} running, {duration(state.seconds_left(time.time()))} left"
+        left = waits_for(state) or ("ended" if state.ended else left)
         text = f"{left} · {terminal_study.scores(study)}"
         bar.update(
             task, completed=max(0, state.used - len(running)), total=state.terms.max_experiments, description=text

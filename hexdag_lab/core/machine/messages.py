@@ -14,6 +14,7 @@ from ..dag.catalog import Listed
 from ..dag.changeset import Changeset
 from ..dag.dag import Dag
 from ..runs.change_summary import ChangeSummary
+from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
 from ..runs.files import Files, Stamp
 from ..runs.region import Reach
@@ -452,6 +453,7 @@ class Failed(_OfAttempt):
     failure: Failure
     worker: str = ""
     denied: tuple[Denial, ...] = ()
+    first_fold: FirstFoldResult | None = None
 
 
 @record

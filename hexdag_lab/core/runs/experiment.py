@@ -8,6 +8,7 @@ from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..dag.changeset import Changeset
 from .change_summary import ChangeSummary
+from .early_stop import EarlyStop
 from .files import Files
 from .run import Failure, NodeState
 from .sandbox import Denial, Measure
@@ -73,6 +74,8 @@ class ExperimentRecord:
     workers  node -> the worker of a cluster that has last begun it
     summary  what its author says that it changes in its parent
     origin   the experiment whose change it repeats for a smaller proposal, outside the study's limits
+    time_limit  the seconds that a built-in agent's candidate may take;  rival  the best one when it was submitted
+    early_stop  why such a candidate has not run to its end
     """
 
     id: str
@@ -105,6 +108,9 @@ class ExperimentRecord:
     summary: ChangeSummary | None = None
     libraries: tuple[str, ...] = ()
     origin: str = ""
+    time_limit: float | None = None
+    rival: str = ""
+    early_stop: EarlyStop | None = None
 
     @property
     def worker_names(self) -> list[str]:
@@ -118,7 +124,7 @@ class ExperimentRecord:
 
     @property
     def is_cut_short(self) -> bool:
-        """Whether it was stopped by a person or by the end of its study, which is no failure of its code."""
+        """Whether it was stopped by a person, by the end of its study or early, which is no failure of its code."""
         return self.failure is not None and self.failure.kind == STOPPED
 
 

@@ -14,6 +14,7 @@ from ..base.errors import SchemaError
 from ..base.field_types import brief, builtin
 from ..base.frozen import FrozenDict
 from ..base.wording import first_few, size
+from .early_stop import FirstFoldRule
 from .metrics import Direction
 from .value import Kept
 
@@ -296,6 +297,7 @@ class Confined(NamedTuple):
     look       only the preview and the output are wanted, not the result
     outputs    the files that the nodes above have written in this experiment; the project has other versions of them
     fit        the name of the fresh fit that it belongs to; "" in the search
+    first_fold  when a file's predictions leave out the other folds
     """
 
     study: str
@@ -313,3 +315,4 @@ class Confined(NamedTuple):
     outputs: tuple[str, ...] = ()
     compare: ScoreComparison | None = None
     fit: str = ""
+    first_fold: FirstFoldRule | None = None

@@ -122,6 +122,7 @@ class StudyTerms:
     reviewers  who advises on each of its proposals
     plan       if the run was made from an ordinary notebook or script, the same in that file's words
     earlier_notes  the latest notes of that file's previous study
+    counts_from_first_experiment  whether `seconds` does, as for a file; else from the end of a quick control
     """
 
     id: str
@@ -159,6 +160,7 @@ class StudyTerms:
     old_caveats: tuple[Caveat, ...] = field(default=(), metadata={STORED_AS: "caveats"})
     reviewers: tuple[Reviewer, ...] = ()
     found: tuple[Finding, ...] = ()
+    counts_from_first_experiment: bool = False
 
     @property
     def subject(self) -> Subject:

@@ -2,17 +2,34 @@
 
 from __future__ import annotations
 
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from ...agents import Agent
 from ...core.dag.dag import Dag
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.pacing import allowed_seconds
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.study import StudyTerms
 from ...runtime.artifacts.shipping import Shipping
 from .study import Study
+
+
+class TimeBudget(NamedTuple):
+    """The seconds that are `left` for the search, and those that a candidate is `allowed` before it is stopped."""
+
+    left: float
+    allowed: float
+
+
+def time_budget(study: Study) -> TimeBudget:
+    """Return the time for a candidate that is submitted now. The time for the verdict is already taken off."""
+    state = study_of(study.feed.state)
+    now = time.time()
+    return TimeBudget(state.seconds_left(now), allowed_seconds(state, now))
 
 
 @dataclass(frozen=True)

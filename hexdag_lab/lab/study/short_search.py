@@ -22,8 +22,11 @@ def seconds_to_add(study: StudyState, now: float) -> float:
     plan = study.terms.plan
     if plan is None or not plan.request.is_short_search or study.full:
         return 0.0
-    if study.ended_at is not None:
-        is_short_of_time = study.ended_at >= study.deadline  # else somebody has ended it
+    needed = max(MIN_SECONDS_LEFT, MIN_FITS * plan.seconds)
+    if study.ended_at is None:
+        is_short_of_time = study.seconds_left(now) < needed
+    elif study.is_automatic and not study.ended_by:  # built-in agents give up once nothing fits into the time
+        is_short_of_time = study.deadline - study.ended_at < needed
     else:
-        is_short_of_time = study.deadline - now < max(MIN_SECONDS_LEFT, MIN_FITS * plan.seconds)
+        is_short_of_time = study.ended_at >= study.deadline  # else somebody has ended it
     return short_search_seconds(plan.seconds) if is_short_of_time else 0.0

@@ -123,6 +123,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     if asked.plan is not None:
         terms = replace(terms, plan=asked.plan, directory=asked.plan.directory, preload=asked.plan.first_run.packages)
         terms = replace(terms, baseline_seconds=asked.plan.seconds, earlier_notes=asked.earlier_notes)
+        terms = replace(terms, counts_from_first_experiment=True)
     reviewers = tuple(enlist_reviewer(connection, terms.id, reviewer) for reviewer in asked.reviewers)
     terms = replace(terms, reviewers=reviewers)
     readable = _readable(terms)

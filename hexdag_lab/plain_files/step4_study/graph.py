@@ -26,7 +26,7 @@ from ...core.dag.tidying import Tidying
 from ...core.votes.finding import findings_in
 from ...worker import context
 from ...worker.sandbox.confine import obstacle
-from ...worker.scores.score import ordered_score
+from ...worker.scores.score import ordered_score, rough_score
 from ...worker.scores.score import score as score_with_interval
 from ..confinement.child import Sender, cell_process
 from ..confinement.isolation import Isolation, isolate
@@ -43,8 +43,9 @@ ExperimentMethod = Callable[[FileExperiment, FitsInput], Any]
 def graph(file: str, texts: Mapping[int, str], files: Mapping[str, str]) -> Dag:
     """Return the graph for the changeable cells and modules of a file."""
     params = {"file": file, "texts": {str(key): text for key, text in texts.items()}, "files": dict(files), "look": ""}
-    others = (predictions, score, test_predictions, test_labels, test_score, reshuffled, whole_file, look, checks)
-    return Dag.of(NodeSpec(CELLS, cells, params=params), *(NodeSpec(node.__name__, node) for node in others))
+    others = (predictions, test_predictions, test_labels, test_score, reshuffled, whole_file, look, checks)
+    specs = [NodeSpec(node.__name__, node) for node in others]
+    return Dag.of(NodeSpec(CELLS, cells, params=params), NodeSpec("score", search_score), *specs)
 
 
 def spread_folds(dag: Dag, count: int) -> Dag:
@@ -65,7 +66,9 @@ def cells(file: str, texts: dict[str, str], files: dict[str, str], look: str, ti
 
 def predictions(cells: Result, program: Any, folds: Any) -> Any:
     """What her program predicts for each fold of the training rows."""
-    return _run(FileExperiment.predict, _untidied(cells), program, folds)["predictions"]
+    confined = context().task.confined
+    rule = None if confined is None else confined.first_fold
+    return _run(partial(FileExperiment.predict, rule=rule), _untidied(cells), program, folds)["predictions"]
 
 
 def fold_predictions(cells: Result, program: Any, folds: Any, number: int) -> Any:
@@ -79,8 +82,13 @@ def join_folds(**of_folds: Any) -> Any:
     return [of_folds[name] for name in sorted(of_folds)]
 
 
-def score(predictions: Any, fold_labels: Any, metrics: Any) -> Result:
+def search_score(predictions: Any, fold_labels: Any, metrics: Any) -> Result:
     """The score on the folds."""
+    return scores_of(predictions, fold_labels, metrics, is_rough=True)
+
+
+def score(predictions: Any, fold_labels: Any, metrics: Any) -> Result:
+    """The score on the folds, in a study from before store format 11. Its baseline has all parts."""
     return scores_of(predictions, fold_labels, metrics)
 
 
@@ -166,12 +174,14 @@ def _run_apart(
     send(work(FileExperiment(given, numbered(cells["texts"]), cells["files"], None, tidying), rows))
 
 
-def scores_of(of_folds: Any, truth: LabelsInput, scorers: Sequence[Scorer]) -> Result:
+def scores_of(of_folds: Any, truth: LabelsInput, scorers: Sequence[Scorer], *, is_rough: bool = False) -> Result:
     """Return the first scorer's score with its interval, and the values of the others."""
     predicted = np.concatenate(of_folds)
     main, *others = scorers
     if truth.is_ordered and truth.groups is not None:
         value = ordered_score(main.load(), truth.labels, predicted, truth.groups, main.best)
+    elif is_rough:
+        value = rough_score(main.load(), truth.labels, predicted, truth.groups, main.best)
     else:
         value = score_with_interval(main.load(), truth.labels, predicted, groups=truth.groups, best=main.best)
     scores: Result = {main.name: value}

@@ -17,12 +17,14 @@ from ...core.dag.code.slicing import read_by
 from ...core.dag.looks import FOLD_IS_HIDDEN, split_look
 from ...core.dag.regions import RegionKey
 from ...core.dag.tidying import Tidying
+from ...core.runs.early_stop import FirstFoldRule
 from ..confinement.private_files import private_files
 from ..execution.namespace import reached
 from ..execution.running import Names, evaluate
 from ..step1_source.source import CellStatement, cell_statements
 from ..values.labels import Array, length, take
 from ..values.tables import as_frame, member_at, tables_in
+from .first_fold import is_reproduced, reference_predictions, stop_if_hopeless
 from .fit_probe import FitProbe
 from .inputs import FitsInput, ProgramInput
 from .leak_checks import agree
@@ -82,11 +84,19 @@ class FileExperiment:
                 raise SchemaError(f"{self._given.scorer.name} is the metric, and may not change; keep what it uses")
         return predicted
 
-    def predict(self, rows: FitsInput, first: int = 0) -> Result:
+    def predict(self, rows: FitsInput, first: int = 0, rule: FirstFoldRule | None = None) -> Result:
         """Return the predictions of each fit. `first` is the number of the first one among all folds."""
-        predictions = []
-        for number, fit in enumerate(rows.fits, first):
-            with silence() if number else nullcontext():
+        began = time.perf_counter()
+        with silence() if first else nullcontext():
+            predictions = [self._predict(self._latest, rows.fits[0], first).predictions]
+        if rule is not None and len(rows.fits) > 1:
+            earlier = reference_predictions(rule, rows)
+            if rule.kind == "race":
+                stop_if_hopeless(self._given, rows, rule, predictions[0], time.perf_counter() - began)
+            elif is_reproduced(earlier[0], predictions[0]):
+                return {"predictions": [*predictions, *earlier[1:]]}
+        with silence():
+            for number, fit in enumerate(rows.fits[1:], first + 1):
                 predictions.append(self._predict(self._latest, fit, number).predictions)
         return {"predictions": predictions}
 

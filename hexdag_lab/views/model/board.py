@@ -25,6 +25,7 @@ from .evidence import terms_data
 from .figures import best_figures, column_margin, figures
 from .study_data import ControlData, ExperimentRow, OutputData, StudyHead
 from .team import team_data
+from .waits import waits_for
 
 LONGEST_CELL = 160  #: characters of a reason or an error in the ledger
 LONGEST_TEXT = 30_000  #: characters of one output, reason or traceback
@@ -60,6 +61,8 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "opened_at": study.opened_at if study else None,
         "ended_at": study.ended_at if study else None,
         "dormant": study.dormant if study else 0.0,
+        "deadline": study.deadline if study and study.is_clock_running else None,
+        "waits_for": waits_for(study) if study else "",
         "objective": terms.label,
         "file": "" if terms.plan is None else wording.clean(terms.plan.file, 80),
         "is_validation": terms.plan is not None,

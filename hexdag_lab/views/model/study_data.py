@@ -61,7 +61,8 @@ class StudyHead(TypedDict):
     """A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
 
     `verdict` is that of its proposal.
-    `extension` is a proposal to extend it that waits for its vote. `dormant` is the time for which it was ended."""
+    `extension` is a proposal to extend it that waits for its vote. `dormant` is the time for which it was ended.
+    `deadline` is when its search ends; None while its time does not count. `waits_for`: what it does instead."""
 
     id: str
     run: str
@@ -74,6 +75,8 @@ class StudyHead(TypedDict):
     opened_at: float | None
     ended_at: float | None
     dormant: float
+    deadline: float | None
+    waits_for: str
     objective: str
     file: str  # empty for a graph
     is_validation: bool  # whether its scores are on folds of a file's training rows

@@ -42,7 +42,10 @@ def describe_tried(records: Sequence[ExperimentRecord]) -> str:
     if len(counts) > MAX_IDEAS:
         ideas.append(f"and {len(counts) - MAX_IDEAS} more")
     text = f"Tried in {describe_count(len(records))}: {'; '.join(ideas)}."
-    if unscored := sum(record.score is None for record in records):
+    lost = sum(record.early_stop is not None and record.early_stop.cause == "lost" for record in records)
+    if lost:
+        text += f" {lost} of them clearly lost on the first fold."
+    if unscored := sum(record.score is None for record in records) - lost:
         text += f" {unscored} of them got no score."
     return text
 

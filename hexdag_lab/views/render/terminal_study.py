@@ -57,7 +57,12 @@ def ledger(study: Study, width: int) -> Table | Group:
         on_screen = one.on_screen()
         changed = wording.clean(", ".join(on_screen.changed), 60)
         reason = wording.clean(_remark(state, record) + (on_screen.error or one.reason), LONGEST)
-        rows.append(_LedgerRow(cells, changed, reason, "red" if one.error else "bold" if one.id == state.best else ""))
+        style = "bold" if one.id == state.best else ""
+        if record.early_stop is not None:
+            reason = wording.clean(f"{on_screen.error}. {one.reason}", LONGEST)
+        elif one.error:
+            style = "red"
+        rows.append(_LedgerRow(cells, changed, reason, style))
     widths = [max(cell.cell_len for cell in column) for column in zip(*(row.cells for row in rows), strict=True)]
     if width - sum(widths) - 2 * len(widths) < ROOM_FOR_WORDS:
         return _stacked(rows, widths)
@@ -103,6 +108,8 @@ def _remark(study: StudyState, record: ExperimentRecord) -> str:
 
 
 def _score(record: ExperimentRecord, texts: ExperimentFigures) -> str:
+    if record.early_stop is not None:
+        return "stopped"
     return texts["score"] or record.state.value.lower()
 
 
@@ -126,7 +133,10 @@ def line(study: Study, one: Experiment) -> Text:
     texts, gain = figures(state, record), gain_of(state, record)
     text = f"{one.id} by {wording.clean(one.by, 40)}: "
     if record.failure is not None and record.failure.kind == STOPPED:  # no fault, and usual at a time limit
-        return Text(f"{text}stopped, {wording.clean(record.failure.message, LONGEST)}")
+        text += f"stopped, {wording.clean(record.failure.message, LONGEST)}"
+        if record.early_stop is not None and one.reason:
+            text += f'  "{wording.clean(one.reason, LONGEST)}"'
+        return Text(text)
     text += _score(record, texts)
     if texts["score"] and (spread := best_figures(state)["spread"]):
         text += f" {spread}"

@@ -1277,6 +1277,7 @@ export interface MetricFigure {
  *
  * `verdict` is that of its proposal.
  * `extension` is a proposal to extend it that waits for its vote. `dormant` is the time for which it was ended.
+ * `deadline` is when its search ends; None while its time does not count. `waits_for`: what it does instead.
  */
 export interface StudyHead {
   id: string;
@@ -1290,6 +1291,8 @@ export interface StudyHead {
   opened_at: number | null;
   ended_at: number | null;
   dormant: number;
+  deadline: number | null;
+  waits_for: string;
   objective: string;
   file: string;
   is_validation: boolean;

@@ -22,6 +22,7 @@ from ...core.base.safe_text import safe
 from ...core.dag.node import SOURCE
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Input, Task
+from ...core.runs.early_stop import FirstFoldResult, FirstFoldRule
 from ...core.runs.experiment import Fingerprint
 from ...core.runs.files import NO_FILES, Files, Stamp
 from ...core.runs.run import Failure
@@ -131,7 +132,10 @@ class _ConfinedAttempt:
         if reply.report.end == "skipped":
             return ms.Skipped(time.time(), task.node, task.fence, seconds, reply.report.message[:MAX_MESSAGE])
         if reply.report.end == "failed":
-            return self._failed(reply.report.failure(self._sandbox), seconds, reply.output, requests)
+            failed = self._failed(reply.report.failure(self._sandbox), seconds, reply.output, requests)
+            if reply.report.first_fold is None or not self._is_race():
+                return failed
+            return replace(failed, first_fold=FirstFoldResult(*reply.report.first_fold))
         shown = checked_preview(reply.preview)
         measure, result = self._measure(reply, shown.get("metrics", {})), self._result(reply)
         preview, output = self._display(shown), self._output(reply.output)
@@ -153,6 +157,10 @@ class _ConfinedAttempt:
         )
         denied = () if self._withheld is None else self._withheld.denials(requests)
         return replace(succeeded, denied=denied, wrote=written(requests, self._directory))
+
+    def _is_race(self) -> bool:
+        rule = self._confined.first_fold
+        return rule is not None and rule.kind == "race"
 
     def _failed(self, failure: Failure, seconds: float, output: bytes, requests: list[LoggedRequest]) -> ms.Failed:
         denied: tuple[Denial, ...] = ()
@@ -197,6 +205,7 @@ class _ConfinedAttempt:
         inputs = tuple(self._input(wanted) for wanted in task.inputs if wanted.param is not None)
         modules = self._inline(confined.modules, "the project's modules")
         for_child = confined._replace(modules=None, against=None, directory=self._directory)
+        for_child = for_child._replace(first_fold=self._first_fold_rule())
         return Job(
             task=task._replace(inputs=inputs, confined=for_child),
             code=code,
@@ -209,6 +218,10 @@ class _ConfinedAttempt:
             threads=self._world.threads.share() if self._world.threads else ALL,
             shared=tuple(given for given, _ in self._shared),
         )
+
+    def _first_fold_rule(self) -> FirstFoldRule | None:
+        rule = self._confined.first_fold
+        return rule and rule._replace(predictions=self._inline(rule.predictions, "earlier predictions"))
 
     def _input(self, wanted: Input) -> Input:
         with suppress(HexdagError, OSError):  # `_inline` says what is wrong

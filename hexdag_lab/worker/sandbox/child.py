@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import faulthandler
 import fcntl
 import inspect
@@ -27,6 +28,7 @@ from ...core.base.errors import SchemaError
 from ...core.dag.dag import Dag
 from ...core.machine import messages as ms
 from ...core.runs.attempt import Task
+from ...core.runs.early_stop import StoppedAtFirstFold
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, MB, Confined, Sandbox
 from ...core.runs.value import Kept
@@ -258,6 +260,8 @@ class _Reply:
     def fail(self, failure: Failure, seconds: float = 0.0) -> None:
         fields = {name: getattr(failure, name) for name in ("kind", "message", "trace", "types", "notes")}
         self._report = {"end": "failed", "seconds": seconds, **fields}
+        if failure.kind == StoppedAtFirstFold.__name__ and self._confined.first_fold is not None:
+            self._report["first_fold"] = ast.literal_eval(dict(failure.attributes)["args"])
         self._output, self._numbers, self._result = failure.output, b"", b""
 
     def send(self) -> None:

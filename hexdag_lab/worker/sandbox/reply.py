@@ -18,6 +18,7 @@ from pydantic import Field, FiniteFloat
 from ...core.base.safe_text import safe
 from ...core.base.wording import size
 from ...core.dag.code.own_code import is_library_file
+from ...core.runs.early_stop import StopCause
 from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Sandbox
@@ -32,6 +33,7 @@ MOST_REPORT = 1_000_000  #: bytes
 _FULL = "the disk is full; free some space for the lab's blobs and the worker's temporary folder"
 _TOO_LARGE = f"a file in the sandbox has at most {limits.MOST_FILE // GB} GB; write less"
 _CRASHED_IN = re.compile(r'  File "(.{1,500})", line (\d{1,9}) in (.{1,200})')
+_Figure = Annotated[float, Field(gt=-1e18, lt=1e18)]  # the journal takes numbers below 2**63
 
 
 class ChildReport(Checked):
@@ -39,6 +41,7 @@ class ChildReport(Checked):
 
     `message` is the reason of a failure or of a skip. `fingerprint` is that of its result, or of its score.
     `stamps` are those of the files that it has read; None if they were not watched.
+    `first_fold` has the fields of a `FirstFoldResult`, if that is why it has failed.
     """
 
     end: Literal["succeeded", "failed", "skipped"]
@@ -51,6 +54,7 @@ class ChildReport(Checked):
     types: tuple[str, ...] = ()
     notes: tuple[SafeText, ...] = ()
     stamps: tuple[tuple[SafeText, SafeText, SafeText, StampKind], ...] | None = None
+    first_fold: tuple[StopCause, _Figure | None, _Figure] | None = None
 
     def failure(self, sandbox: Sandbox | None) -> Failure:
         """Return its failure, with the fix if a limit is the cause."""

@@ -31,6 +31,7 @@ from .score_rows import ScoredRows
 Metric = Callable[..., Any]
 
 MOST_PARTS, FEWEST_PARTS = 200, 20
+ROUGH_PARTS = 24  #: enough for the noise of a search's scores, which is then known to about 15 %
 BLOCKS = 24  #: into which rows in the order of time are cut
 FEWEST_OF_A_CLASS = 6  #: the jackknife cannot tell how much fewer rows of a rare class vary
 ROW_BUDGET = 4_000_000  #: the metric reads about this many rows for all parts together, unless they are the fewest
@@ -108,12 +109,13 @@ class Score(DirectedNumber):
 
     def _is_consistent(self) -> bool:
         units = self.rows if self.groups is None else self.groups
+        count = _part_count(max(1, self.rows), units)
         return (
             isfinite(self)
             and self.limits.low <= self <= self.limits.high
             and self.best in ("min", "max")
             and 0 < units == len(self.fingerprints) <= self.rows
-            and len(self.parts) == (0 if self.why else _part_count(self.rows, units))
+            and len(self.parts) in ([0] if self.why else [count, min(count, ROUGH_PARTS)])
             and bool(np.isfinite(self.parts).all())
             and _DIGEST.fullmatch(self.digest) is not None
         )
@@ -204,6 +206,23 @@ def score(
         >>> hx.score(f1_score, labels, predictions, groups=patient, average="macro")
         0.8125
     """
+    return _score(metric, labels, predictions, groups, best, keywords, MOST_PARTS)
+
+
+def rough_score(metric: Metric, labels: Any, predictions: Any, groups: Any, best: Direction) -> Score:
+    """Compute a metric with few parts, for a search. No verdict may rest on it."""
+    return _score(metric, labels, predictions, groups, best, {}, ROUGH_PARTS)
+
+
+def _score(
+    metric: Metric,
+    labels: Any,
+    predictions: Any,
+    groups: Any,
+    best: Direction | None,
+    keywords: dict[str, Any],
+    max_parts: int,
+) -> Score:
     _check_metric(metric, (labels, predictions))
     name = _name(metric)
     direction = _direction(name, best)
@@ -212,7 +231,7 @@ def score(
     rows = ScoredRows(labels, predictions, groups, keywords)
     value = _value_of_all(metric, name, rows)
     try:
-        parts, why = _pseudo_values(metric, name, rows, value), ""
+        parts, why = _pseudo_values(metric, name, rows, value, max_parts), ""
     except _NoInterval as reason:
         parts, why = np.empty(0), str(reason)
     group_count = rows.unit_count if rows.grouped else None
@@ -317,7 +336,7 @@ def _part_of_units(units: int) -> NDArray[np.intp]:
     return mixed(np.arange(units)).argsort()
 
 
-def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float) -> NDArray[np.float64]:
+def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float, max_parts: int) -> NDArray[np.float64]:
     if rows.count == 1:
         raise _NoInterval("one row gives no interval; score more rows")
     if rows.unit_count == 1:
@@ -337,7 +356,7 @@ def _pseudo_values(metric: Metric, name: str, rows: ScoredRows, value: float) ->
             f"{name} rests on one or two rows, which gives no reliable interval; "
             "use a metric that averages over rows, such as mean_absolute_error or mean_pinball_loss"
         )
-    count = _part_count(rows.count, rows.unit_count)
+    count = min(max_parts, _part_count(rows.count, rows.unit_count))
     part_of_row = (_part_of_units(rows.unit_count) % count)[rows.units]
     with _quiet(), _without_validation():
         without = np.array([_value_of_some(metric, name, rows, part_of_row != part) for part in range(count)])

@@ -18,6 +18,7 @@ from .. import events as ev
 from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
+from .pacing import has_slow_folds
 from .progress import Progress, measure_of, mismatch, progress, start
 from .state import StudyState
 
@@ -76,7 +77,11 @@ def _finding(state: RunState, run: Progress, fits: list[Progress]) -> Control:
     """Return what the control has shown. Its last fit has ended."""
     first, last = fits[0], fits[-1]
     denied = tuple(dict.fromkeys(denial for fit in fits for denial in fit.denied))
-    record = replace(control_record(state), seconds=first.seconds, outputs=last.outputs)
+    terms = study_of(state).terms
+    seconds = first.seconds
+    if has_slow_folds(terms, terms.baseline_seconds):  # it may have run only the first one
+        seconds = max(seconds, terms.baseline_seconds)
+    record = replace(control_record(state), seconds=seconds, outputs=last.outputs)
     if last.failed is not None:
         record = replace(record, state=NodeState.FAILED, node=last.failed.node, failure=last.failed.failure)
         return Control("changed", record, denied=denied)

@@ -44,7 +44,7 @@ def end_study(step: Step, m: ms.EndStudy) -> None:
     if chosen and (unfit := _unproposable(step.state, chosen, m)):
         return step.reply(unfit)
     if not study.ended:
-        _end(step, m.why or f"{m.by} {'finished' if chosen else 'stopped'} it", m.by)
+        _end(step, m.why or f"{m.by} {'finished' if chosen else 'stopped'} it", "" if m.if_better else m.by)
     if chosen and not study.proposing:
         if step.state.resting:
             step.emit(ev.RunWoken)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...base.codec import record
 from ...base.frozen import FrozenDict
+from ...runs.early_stop import EarlyStop
 from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
 from ...runs.run import Failure
 from ...runs.value import Kept
@@ -72,6 +73,7 @@ class ExperimentEnded(Event):
     outputs: tuple[tuple[str, Kept], ...] = ()
     metrics: FrozenDict[float] = NO_METRICS
     noise: float | None = None
+    early_stop: EarlyStop | None = None
 
 
 @record

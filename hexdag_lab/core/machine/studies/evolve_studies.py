@@ -30,7 +30,13 @@ def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
     )
     graphs = Overlay({state.dag.digest.hex(): BASELINE})
     study = StudyState(e.terms, e.opening, e.by, e.at, Overlay({BASELINE: baseline}), graphs=graphs)
-    return state._replace(study=study._replace(notes=e.terms.earlier_notes))
+    is_automatic = bool(e.terms.agents) and all(is_built_in(state, name) for name in e.terms.agents)
+    return state._replace(study=study._replace(notes=e.terms.earlier_notes, is_automatic=is_automatic))
+
+
+def is_built_in(state: RunState, name: str) -> bool:
+    """Return whether a member is a built-in agent."""
+    return name in state.seats and state.seats[name].no_foreign_code
 
 
 def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
@@ -40,12 +46,23 @@ def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
         study = study._replace(looks=study.looks + 1, queue=(new.id, *study.queue))
     else:
         study = _counted(study, new, state.dag.apply(new.change).digest.hex())
+        if study.tried == 1 and study.control is not None:
+            study = _start_clock(study, e.at)
+        if not (new.origin or is_built_in(state, new.by)):
+            study = study._replace(is_automatic=False)
     if e.proof is not None:  # a signature is used once
         state = state._replace(counters=FrozenDict({**state.counters, new.by: e.proof.counter}))
     study = study._replace(
         errors=study.errors.without([new.by]), paused=study.paused.without([new.by]), finished=study.finished - {new.by}
     )
     return state._replace(study=study)
+
+
+def _start_clock(study: StudyState, at: float) -> StudyState:
+    """The control starts it, too, so that a study ends in which nobody ever experiments."""
+    if not study.terms.counts_from_first_experiment:
+        return study
+    return study._replace(began_at=at, dormant=0.0)
 
 
 def _counted(study: StudyState, new: ExperimentRecord, graph: str) -> StudyState:
@@ -104,6 +121,7 @@ def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:
         outputs=e.outputs,
         metrics=e.metrics,
         noise=e.noise,
+        early_stop=e.early_stop,
     )
     place = study.queue.index(ended.id)
     study = study._replace(
@@ -238,7 +256,7 @@ def _excluded_anew(study: StudyState) -> StudyState:
 
 
 def _control_ended(study: StudyState, e: ev.ControlEnded) -> StudyState:
-    return study._replace(control=e.control, control_at=e.at)
+    return _start_clock(study._replace(control=e.control, control_at=e.at), e.at)
 
 
 def _experimenter_failed(study: StudyState, e: ev.ExperimenterFailed) -> StudyState:
@@ -255,6 +273,8 @@ def _experimenter_paused(study: StudyState, e: ev.ExperimenterPaused) -> StudySt
 
 
 def _extended(study: StudyState, e: ev.StudyExtended) -> StudyState:
+    if e.extension.agents:
+        study = study._replace(is_automatic=False)
     if e.extension.agents and not study.ended:  # an invitation does not call back the others
         return study._replace(
             terms=e.extension.added_to(study.terms),
@@ -289,7 +309,7 @@ def _slept(study: StudyState, e: ev.StudySlept) -> StudyState:
 
 
 def _ended(study: StudyState, e: ev.StudyEnded) -> StudyState:
-    return study._replace(ended=e.why, ended_at=e.at, proposing="")
+    return study._replace(ended=e.why, ended_at=e.at, ended_by=e.by, proposing="")
 
 
 def _chosen(study: StudyState, e: ev.ExperimentChosen) -> StudyState:

@@ -8,6 +8,7 @@ from ...base.errors import AlreadyDecided, DagError, NotAllowed, Refused
 from ...base.limits import long_reason
 from ...base.wording import listed
 from ...runs.change_summary import unfit_summary
+from ...runs.early_stop import EarlyStop
 from ...runs.experiment import BASELINE, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import Measure
@@ -20,7 +21,8 @@ from ..proposals import signatures
 from ..state import RunState
 from ..step import Step
 from .columns import refuse_denied
-from .evolve_studies import study_of
+from .evolve_studies import is_built_in, study_of
+from .pacing import describe_stop, early_stop_of, with_limits
 from .progress import Progress, measure_of, mismatch, parents_values, progress, start
 from .repeats import code_key
 from .scope import leak, overstep
@@ -103,15 +105,14 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
 def _with_handicaps(state: RunState, new: ExperimentRecord) -> ExperimentRecord:
     """A person or a language model may have reasons for a larger change. A built-in agent has only the score."""
     study = study_of(state)
-    seat = state.seats.get(new.by)
-    if new.look or seat is None or not seat.no_foreign_code:
+    if new.look or not is_built_in(state, new.by):
         return new
     if study.terms.experiments == 1:  # it is not the luckiest of several, so the test rows alone judge it
         return new
     parent = study.experiments[new.parent]
     graphs = state.dag.apply(parent.change), state.dag.apply(new.change)
     return replace(
-        new,
+        with_limits(study, new),
         replaces_model=parent.replaces_model or study.terms.subject.replaces_model(*graphs),
         adds_lines=0 < (parent.lines or 0) < (new.lines or 0),
     )
@@ -123,7 +124,12 @@ def _original(state: RunState, m: ms.SubmitExperiment, key: str) -> str:
     id_ = study.graphs.get(state.dag.apply(m.change).digest.hex()) or study.graphs.get(key)
     if id_ is None:
         return BASELINE if key == code_key(state.dag, study.terms.may_change) else ""
-    failure = study.experiments[id_].failure
+    original = study.experiments[id_]
+    if original.time_limit is not None and original.state is NodeState.RUNNING and not is_built_in(state, m.by):
+        return ""  # that one may be stopped early, and this one may not
+    if original.early_stop is not None and original.early_stop.cause == "lost" and is_built_in(state, m.by):
+        return id_
+    failure = original.failure
     return "" if failure is not None and failure.kind in _PASSING else id_
 
 
@@ -162,6 +168,7 @@ def _copy_answer(step: Step, repeat: ExperimentRecord) -> bool:
         outputs=original.outputs,
         metrics=original.metrics,
         noise=original.noise if original.parent == repeat.parent else None,
+        early_stop=original.early_stop,
     )
     return True
 
@@ -254,6 +261,10 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
     if (key := study.running.get(str(m.fence))) is None:
         return
     old = study.evaluations[key]
+    payer = study.experiments.get(study.payers[key])
+    if isinstance(m, ms.Failed) and payer is not None and (stop := early_stop_of(study, payer, m)):
+        _stop_early(step, payer, stop, replace(old, state=NodeState.READY, seconds=m.seconds))
+        return
     match m:
         case ms.Succeeded():
             new = replace(old, state=NodeState.SUCCEEDED, seconds=m.seconds, result=m.result, measure=m.measure)
@@ -262,6 +273,8 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
             step.act(ef.Forget(((m.node, m.fence),)))
         case ms.Failed() if m.failure.retry_after is not None:  # a fault of the machine; no code can send this
             new = replace(old, state=NodeState.READY, failure=replace(m.failure, output=None))
+        case ms.Failed() if m.first_fold is not None:  # its candidate has ended meanwhile
+            new = replace(old, state=NodeState.READY)
         case ms.Failed():
             failure = replace(m.failure, output=None)
             new = replace(old, state=NodeState.FAILED, seconds=m.seconds, failure=failure, output=m.failure.output)
@@ -275,6 +288,15 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
         case _:
             new = replace(old, state=NodeState.READY, lost=old.lost + 1)
     step.emit(ev.EvaluationChanged, evaluation=new)
+
+
+def _stop_early(step: Step, candidate: ExperimentRecord, stop: EarlyStop, evaluation: Evaluation) -> None:
+    """The evaluation gets no answer, so it runs to its end if somebody else submits the same code."""
+    step.emit(ev.EvaluationChanged, evaluation=evaluation)
+    study = study_of(step.state)
+    recall(step, [study.evaluations[key] for key, payer in sorted(study.payers.items()) if payer == candidate.id])
+    failure = describe_stop(candidate, stop, study.terms)
+    step.emit(ev.ExperimentEnded, experiment=candidate.id, failure=failure, early_stop=stop)
 
 
 def take_back(step: Step, *, from_pool: bool, but: str = "") -> None:

@@ -16,12 +16,14 @@ from ...runs.run import NodeState
 from ...runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
 from ...votes.digits import rounded_pair
 from ...votes.finding import Finding
+from ...votes.study import StudyTerms
 from ..state import RunState
 from ..step import Step
 from .control import FIRST_RUN, describe_change, differing_node, reuses_output, sentence
 from .evolve_studies import study_of
 from .file_checks import checks_progress, file_checks
 from .holdout import confidence_of, holdout_direction, unchecked, without_interval
+from .pacing import has_slow_folds
 from .progress import Progress, measure_of, mismatch, progress, start, start_comparison
 
 FAR = 15  #: standard deviations; by chance, a fit is that far from five others about once in 6,000 studies
@@ -101,7 +103,7 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
         leak=None if _fault(state, chosen, fits, before, after) else terms.leak,
         random=random,
         adoptable=not (unlike_run or _sandbox_effect(state, chosen, fits)),
-        seconds=_run_time(pairs[0][0].progress, pairs[0][1].progress),
+        seconds=_run_time(terms, chosen, pairs[0][0].progress, pairs[0][1].progress),
     )
     return known if why else _with_change(state, known)
 
@@ -155,10 +157,12 @@ def _is_random(state: RunState, pairs: list[tuple[ExperimentFit, ExperimentFit]]
     return any(one.succeeded and other.succeeded and differing_node(state, one, other, EXACT) for one, other in ended)
 
 
-def _run_time(search: Progress, again: Progress) -> float | None:
+def _run_time(terms: StudyTerms, chosen: ExperimentRecord, search: Progress, again: Progress) -> float | None:
     """Return the time of all nodes, each by its quicker run, because other fits may have shared its cores."""
     if not again.succeeded:
         return None
+    if has_slow_folds(terms, chosen.seconds):  # only the first one may have run again
+        return search.seconds
     return sum(min(done.seconds, search.done.get(name, done).seconds) for name, done in again.done.items())
 
 

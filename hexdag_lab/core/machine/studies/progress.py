@@ -9,7 +9,8 @@ from ...base.persistent.overlay import Overlay
 from ...dag.dag import Dag, Entry
 from ...dag.keys import KeyedInput, action_key, spec_key
 from ...runs.attempt import Task
-from ...runs.experiment import Evaluation, ExperimentRecord
+from ...runs.early_stop import FirstFoldRule
+from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.files import PATTERNS
 from ...runs.inputs import taken
 from ...runs.run import Failure, NodeRecord, NodeState
@@ -23,6 +24,7 @@ from ..execution.readiness import lacks
 from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
+from .pacing import first_fold_rule, reference_of, seconds_left_for
 from .withheld import holdout_only
 
 SHORTEST = 0.1  #: seconds that a node gets even if those above it have used up the experiment's time
@@ -209,7 +211,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
     if terms.plan is not None:
         task = task._replace(memory=needed_memory(terms.plan.first_run.memory))
     spent = sum(done.seconds for up, done in found.done.items() if up in found.dag.above(name))
-    left = max(SHORTEST, terms.timeout - spent)
+    left = max(SHORTEST, min(terms.timeout - spent, seconds_left_for(terms, experiment, name)))
     is_holdouts = name in holdout_only(state.dag, terms.objective, terms.holdout_node)
     confined = Confined(
         study=terms.id,
@@ -226,9 +228,24 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         try_plain=any(_reads_files(state, down) for down in found.dag.dependents(name)),
         outputs=tuple(path for up, done in found.done.items() if up in found.dag.above(name) for path in done.wrote),
         fit=found.fit,
+        first_fold=_first_fold_rule(state, experiment, found.fit, name),
     )
     timeout = left if spec.timeout is None else min(left, spec.timeout)
     return task._replace(confined=confined, timeout=timeout, shares=False, durable=True, runs=None)
+
+
+def _first_fold_rule(state: RunState, experiment: ExperimentRecord, fit: str, name: str) -> FirstFoldRule | None:
+    """Only the node that hands the objective its predictions has one."""
+    study = study_of(state)
+    reference = reference_of(study, experiment, fit)
+    if reference is None or name not in state.dag.dependencies(study.terms.objective):
+        return None
+    if reference.id == BASELINE:
+        return first_fold_rule(experiment, fit, None)
+    done = progress(state, reference, name).done.get(name)
+    if done is None or done.result is None or done.result.codec != "plain":  # nobody's pickle goes to other code
+        return None
+    return first_fold_rule(experiment, fit, done.result)
 
 
 def _reads_files(state: RunState, name: str) -> bool:

@@ -13,6 +13,10 @@ from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
 from ...votes.study import RevisionRequest, StudyNote, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
+#: Her holdout is predicted twice, with reshuffled labels, in another order, and by the whole file.
+ENDING_FITS = 5
+ENDING_OVERHEAD = 4.0  #: seconds for the processes and the scores of a verdict
+MAX_RESERVED_SHARE = 0.5  #: of the limit
 
 
 class StudyState(NamedTuple):
@@ -43,6 +47,8 @@ class StudyState(NamedTuple):
     charged      assistant with a cost limit -> the most that it may have spent
     denied       column that the owner does not know when she predicts -> the experiments that bring it in
     allowed      the columns for which she has answered yes in this study
+    began_at     when the time of a file's study began to count;  ended_by  who has ended it; "" for a limit
+    is_automatic  whether only built-in agents work in it
     """
 
     terms: StudyTerms
@@ -86,11 +92,45 @@ class StudyState(NamedTuple):
     rebuilt: int = 0
     denied: FrozenDict[tuple[str, ...]] = FrozenDict()
     allowed: frozenset[str] = frozenset()
+    began_at: float | None = None
+    ended_by: str = ""
+    is_automatic: bool = False
 
     @property
     def deadline(self) -> float:
-        """When its time is up, in unix seconds. The time that its owner waits for the control does not count."""
-        return min(self.control_at, self.opened_at + CONTROL_WAIT) + self.terms.seconds + self.dormant
+        """When its search ends, in unix seconds. The time that its owner waits for the control does not count."""
+        terms = self.terms
+        if not terms.counts_from_first_experiment:
+            return min(self.control_at, self.opened_at + CONTROL_WAIT) + terms.seconds + self.dormant
+        # A control runs at most twice, unless no worker takes it.
+        began_at = self.opened_at + 2 * terms.timeout if self.began_at is None else self.began_at
+        return began_at + terms.seconds + self.dormant - self.reserved_seconds
+
+    @property
+    def reserved_seconds(self) -> float:
+        """The part of its limit that the verdict on the best experiment will need, going by the time of its folds."""
+        plan = self.terms.plan
+        if plan is None or not self.is_automatic or self.best == BASELINE:
+            return 0.0
+        # Each of four folds trains on three quarters of the rows.
+        share_of_fit = 1 / max(1, plan.folds - 1)
+        new_fit = share_of_fit * self.experiments[self.best].seconds
+        old_fit = share_of_fit * self.terms.baseline_seconds
+        seconds = ENDING_OVERHEAD + (ENDING_FITS + 1) * new_fit + old_fit  # one more repeats the first fold
+        if self.control is not None and self.control.outcome == "random":
+            seconds += self.terms.repeats * (new_fit + old_fit)
+        return min(seconds, MAX_RESERVED_SHARE * self.terms.seconds)
+
+    @property
+    def is_clock_running(self) -> bool:
+        """Whether its time has begun to count."""
+        return not self.terms.counts_from_first_experiment or (self.began_at is not None and self.tried > 0)
+
+    def seconds_left(self, now: float) -> float:
+        """Return how long its search may still take."""
+        if not self.is_clock_running:
+            return self.terms.seconds
+        return max(0.0, self.deadline - now)
 
     @property
     def control_failed(self) -> bool:

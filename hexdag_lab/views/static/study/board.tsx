@@ -56,6 +56,17 @@ const STATUS = {
   ended: ["Ended", ""],
 };
 
+/** The time that the search still has, or had when it ended. */
+export function secondsLeft(head: StudyHead): number {
+  if (head.deadline === null) return head.most_seconds;
+  return Math.min(head.most_seconds, Math.max(0, head.deadline - (head.ended_at ?? now())));
+}
+
+/** What the study does instead of searching, as the start of a sentence. */
+export function waitOf({ waits_for: text }: StudyHead): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 export function useLedger(channel: BoardChannel, study: string | undefined): Ledger {
   const [ledger, setLedger] = useState(EMPTY);
   useLayoutEffect(() => {
@@ -207,6 +218,7 @@ function Title({ head, go }: { head: StudyHead; go: Go | undefined }) {
         {head.opened_at !== null && `, opened by ${head.opener} ${ago(head.opened_at)}`}.{" "}
         {head.status === "open" && "At a limit it ends, and proposes its best."}
         {head.why && `${head.status === "refused" ? "Not opened" : "Ended"}: ${head.why}.`}
+        {head.waits_for && ` ${waitOf(head)} …`}
       </p>
     </div>
   );
@@ -239,7 +251,7 @@ function Limits({
   const tried = entries.filter((entry) => !entry.same_as).length - 1;
   const scored = entries.filter((entry) => entry.number > 0 && !entry.same_as && entry.score !== null).length;
   const running = entries.filter(({ state }) => state === "running").length;
-  const seconds = Math.min(head.most_seconds, (head.ended_at ?? now()) - (head.opened_at ?? 0) - head.dormant);
+  const seconds = head.most_seconds - secondsLeft(head);
   const warnings = head.terms.findings.filter(({ state }) => state !== "passed");
   const passed = head.terms.findings.filter(({ state }) => state === "passed");
   const remarks = passed.filter((finding) => !finding.is_routine);

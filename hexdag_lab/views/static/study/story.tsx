@@ -8,7 +8,7 @@ import { counted, whichIsBetter } from "../review/numbers.ts";
 import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
 import { BestOverTime } from "./best_over_time.tsx";
-import { Board, type BoardChannel, useLedger } from "./board.tsx";
+import { Board, type BoardChannel, secondsLeft, useLedger, waitOf } from "./board.tsx";
 import { entriesOf, type Entry } from "./ledger.ts";
 
 type Props = { channel: BoardChannel; data: StudyCellData; hasReview: boolean };
@@ -69,7 +69,7 @@ export function Story({ channel, data, hasReview }: Props) {
   }
   return (
     <>
-      <Progress channel={channel} head={head} left={head.most_seconds + head.dormant - elapsed} />
+      <Progress channel={channel} head={head} left={secondsLeft(head)} />
       {withoutGain}
       <Doubts texts={[error, ...head.errors].filter(Boolean)} />
       {details}
@@ -114,9 +114,9 @@ function statusOf(head: StudyHead, left: number): string {
       return `The search has not started: ${head.why}.`;
     case "open":
       if (head.idle) return `Waiting for experiments. ${head.idle}`;
-      return `Searching for up to ${limitsOf(head)} · ${duration(Math.max(0, left))} left`;
+      return `Searching for up to ${limitsOf(head)} · ${head.waits_for || `${duration(left)} left`}`;
     case "proposing":
-      return "Measuring the test score of the best experiment …";
+      return `The search has ended. ${waitOf(head)} …`;
     case "ended":
       return `The search has ended: ${head.why}. ${head.best === "baseline" ? "No experiment beat your code." : ""}`;
   }
@@ -184,7 +184,7 @@ function Row({ entry, flags }: { entry: Entry; flags: string[] }) {
       <td>
         {isHers ? "Your code as it is" : entry.reason || "No reason given"}
         {entry.state === "running" && entry.workers && <span class="dim"> · on {entry.workers}</span>}
-        {entry.state === "failed" && <div class="dim">{entry.error}</div>}
+        {(entry.state === "failed" || entry.state === "stopped") && <div class="dim">{entry.error}</div>}
         {flags.map((text) => (
           <div key={text} class="warn">
             {text}

@@ -1,0 +1,43 @@
+"""What a study waits for, in a few words for the terminal, the cell and the dashboard."""
+
+from __future__ import annotations
+
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import listed
+from ...core.machine.studies.state import StudyState
+from ...core.runs.experiment import CONTROL
+
+#: By the node of a file's run, what it does for a proposal.
+_LAST_STEPS = {
+    "predictions": "a second fit",
+    "test_predictions": "the test score",
+    "test_score": "the test score",
+    "reshuffled": "the leak check",
+    "whole_file": "the last run",
+}
+
+
+def waits_for(study: StudyState) -> str:
+    """Return what a study does instead of searching; "" while experiments run, and after its end."""
+    if study.proposing:
+        return _describe_ending(study)
+    if study.ended:
+        return ""
+    running = [study.experiments[id_] for id_ in study.queue]
+    if study.control is None and (study.terms.counts_from_first_experiment or not running):
+        return "running your unchanged code as a control"
+    if running and all(record.look for record in running):
+        return safe_line(f"screening the data for {running[0].by[:40]}")
+    if study.terms.counts_from_first_experiment and not study.tried:
+        return "waiting for the first experiment"
+    return ""
+
+
+def _describe_ending(study: StudyState) -> str:
+    if study.queue:
+        return "measuring the smaller change"
+    nodes = {study.evaluations[key].node for key, payer in study.payers.items() if payer != CONTROL}
+    steps = list(dict.fromkeys(step for node, step in _LAST_STEPS.items() if node in nodes))
+    if study.terms.plan is None or not steps:
+        return "measuring the test score"
+    return f"waiting for {listed(steps)}"
