@@ -1,0 +1,141 @@
+"""How a study spends its time: the limit of a built-in agent's candidate, its race, and the time for the verdict."""
+
+from dataclasses import replace
+
+import pytest
+
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.early_stop import EarlyStop, FirstFoldResult, FirstFoldRule
+from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.subject import GraphSubject
+from hexdag_lab.lab.study.short_search import seconds_to_add
+from hexdag_lab.views.model.waits import waits_for
+from tests.core.machine.study_diary import StudyDiary, kept
+from tests.lab.study.test_regions_of_files import PLAN
+
+TUNER = Seat("tuner", Role.EXECUTOR, experiments="here", no_foreign_code=True)
+BOB = Seat("bob", Role.EXECUTOR, experiments="here")
+LOST = FirstFoldResult("lost", 0.25, 8.0)
+
+
+class TimedDiary(StudyDiary):
+    """`model` takes `seconds`, and ends as the sandbox ends it."""
+
+    def __init__(self, agents=("tuner",), **terms):
+        terms = {"seconds": 90.0, **terms}
+        super().__init__(lambda params: params.get("loss", 1.0), seats=(TUNER, BOB), agents=agents, **terms)
+
+    def _report(self, task):
+        head = self.now, task.node, task.fence
+        seconds = task.params.get("seconds", 1.0)
+        if seconds > task.timeout:
+            return ms.Failed(*head, task.timeout + 0.01, Failure("TimeoutError", "it was stopped"))
+        rule = task.confined.first_fold
+        if rule is not None and rule.kind == "race" and task.params["loss"] > 1:
+            return ms.Failed(*head, 2.0, Failure("StoppedAtFirstFold", ""), first_fold=LOST)
+        return replace(super()._report(task), seconds=seconds)
+
+    def at(self, now):
+        self.now = now
+        self.send(ms.Tick(now))
+        return self
+
+
+@pytest.fixture
+def file_diary(monkeypatch):
+    """The diary's graph stands for that of a file: `model` has the predictions."""
+    subject = GraphSubject(("model",), "loss", "final", "lower")
+    monkeypatch.setattr("hexdag_lab.core.votes.study.StudyTerms.subject", subject)
+    plan = replace(PLAN, folds=4, request=replace(PLAN.request, is_short_search=True))
+    return lambda **terms: TimedDiary(plan=plan, counts_from_first_experiment=True, **terms)
+
+
+def test_a_candidate_is_stopped_after_a_third_of_the_time_that_is_left():
+    diary = TimedDiary().work().at(30).submit("tuner", loss=0.5, seconds=25).work()
+    record = diary.study.experiments["e1"]
+    assert record.time_limit == pytest.approx(20)
+    assert record.early_stop == EarlyStop("time", pytest.approx(20.01))
+    assert (record.is_cut_short, record.score, diary.study.best) == (True, None, "baseline")
+    diary.crash()
+    assert diary.study.experiments["e1"] == record
+
+
+@pytest.mark.parametrize("by", ["dana", "bob"])
+def test_nobody_else_is_stopped_early(file_diary, by):
+    diary = file_diary(agents=("tuner", "bob")).work().submit(by, loss=2.0, seconds=80).work()
+    assert diary.study.experiments["e1"].score == 2.0
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+def test_the_same_code_runs_to_its_end_for_a_person(file_diary, is_running):
+    diary = file_diary().work().submit("tuner", loss=2.0).work(0 if is_running else None)
+    diary.submit("dana", loss=2.0).work()
+    assert [record.score for record in diary.study.in_order()] == [None, 2.0]
+
+
+def test_a_slow_model_gets_time_for_a_first_score():
+    diary = TimedDiary(baseline_seconds=40.0).work().submit("tuner", loss=0.5, seconds=45).work()
+    diary.at(45).submit("tuner", loss=0.4)
+    assert [record.time_limit for record in diary.study.in_order()] == pytest.approx([60, 15])
+
+
+def test_the_timeout_of_the_study_stays_a_failure():
+    record = TimedDiary(timeout=5.0).work().submit("tuner", loss=0.5, seconds=9).work().study.experiments["e1"]
+    assert (record.failure.kind, record.early_stop) == ("TimeoutError", None)
+
+
+def test_a_candidate_races_against_the_best_so_far(file_diary):
+    diary = file_diary().work().submit("tuner", loss=0.5).work().submit("tuner", loss=2.0)
+    assert diary.tasks[0].confined.first_fold[:2] == ("race", kept("model", 0.5))
+    record = diary.work().study.experiments["e2"]
+    assert (record.rival, record.seconds, record.early_stop) == ("e1", 2.0, EarlyStop("lost", 8.0, estimate=0.75))
+    assert diary.submit("tuner", loss=2.0).study.experiments["e3"].early_stop == record.early_stop
+    assert diary.choose("e2").replies[-1].rule == "no-score"
+
+
+@pytest.mark.parametrize(("seconds", "rule"), [(0.5, None), (8.0, FirstFoldRule("repeat", None))])
+def test_only_a_slow_control_may_end_after_its_first_fold(file_diary, seconds, rule):
+    assert file_diary(baseline_seconds=seconds).tasks[0].confined.first_fold == rule
+
+
+def test_the_holdout_never_has_a_rule_and_the_run_time_is_that_of_all_folds(file_diary):
+    diary = file_diary(baseline_seconds=8.0).work().submit("tuner", loss=0.5, seconds=12).work().choose()
+    assert FirstFoldRule("repeat", kept("model", 0.5)) in [task.confined.first_fold for task in diary.tasks]
+    assert not any(task.confined.first_fold for task in diary.tasks if task.node == "final")
+    assert diary.study.control.record.seconds == 8.0
+
+
+def test_the_limit_of_a_file_counts_from_its_first_experiment(file_diary):
+    diary = file_diary().at(200)
+    assert (diary.study.ended, waits_for(diary.study)) == ("", "running your unchanged code as a control")
+    diary.work().at(220)
+    assert (diary.study.seconds_left(220), waits_for(diary.study)) == (90, "waiting for the first experiment")
+    diary.submit("dana", loss=2.0)
+    assert (diary.study.deadline, waits_for(diary.study)) == (310, "")
+
+
+def test_a_study_in_which_nobody_experiments_ends_too(file_diary):
+    assert file_diary().work().at(90).study.ended
+
+
+@pytest.mark.parametrize(
+    ("agents", "by", "seconds", "deadline"),
+    [
+        (("tuner",), "tuner", 5, 74),  # 6 s with its score: six fits of 2 s, and the overhead
+        (("tuner",), "tuner", 29, 45),
+        (("tuner",), "dana", 5, 90),
+        (("tuner", "bob"), "tuner", 5, 90),
+    ],
+)
+def test_built_in_agents_leave_time_for_the_verdict(file_diary, agents, by, seconds, deadline):
+    diary = file_diary(agents=agents).work().submit(by, loss=0.5, seconds=seconds).work()
+    assert not diary.at(deadline - 0.1).study.ended
+    assert diary.at(deadline).study.proposing == "e1"
+
+
+@pytest.mark.parametrize(("gives_up", "reopens"), [(True, True), (False, False)])
+def test_her_work_reopens_a_short_search_that_the_agents_gave_up_near_its_end(file_diary, gives_up, reopens):
+    diary = file_diary().work().submit("tuner", loss=2.0).work().at(80)
+    diary.send(ms.EndStudy(80, "dana", propose="best" if gives_up else "", if_better=gives_up))
+    assert bool(seconds_to_add(diary.study, 100)) is reopens
