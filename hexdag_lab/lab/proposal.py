@@ -388,17 +388,18 @@ class ProposalHandle(ProposalView):
             notebook=old.follows if who == old.by else "",
         )
 
-    def withdraw(self, by: Agent | str | None = None) -> None:
+    def withdraw(self, by: Agent | str | None = None, *, reason: str = "") -> None:
         """Withdraw the proposal.
 
         Args:
             by: Defaults to the proposer.
+            reason: What its card then says.
 
         Raises:
             NotAllowed: If `by` may not withdraw it.
             AlreadyDecided: If it is decided.
         """
-        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self.by)))
+        self._command(ms.Withdraw(time.time(), self._id, name_of(by or self.by), reason))
 
     def wait(self, timeout: float | None = None) -> ProposalState:
         """Wait until the proposal is decided. `await p` does the same.

@@ -193,6 +193,7 @@ class Withdraw(_Sent):
 
     proposal: str
     by: str
+    reason: str = ""
 
 
 @record

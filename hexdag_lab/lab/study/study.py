@@ -741,8 +741,9 @@ class Study:
         if last is None or last.terminal:
             return last
         gone = [part for part in last.parts if any(not columns.get(name, True) for name in part.columns)]
-        if len(gone) == len(last.parts):
-            last.withdraw(who)
+        if gone and len(gone) == len(last.parts):
+            denied = listed([name for name, is_known in columns.items() if not is_known], most=5)
+            last.withdraw(who, reason=f"no part is left without {denied}, which the next search hides")
             return last
         return self.propose(without=gone, by=who) if gone else last
 

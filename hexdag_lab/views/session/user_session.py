@@ -235,6 +235,10 @@ def _edit(user: UserSession, m: messages.DoEdit) -> str:
 def _again(user: UserSession, m: messages.DoAgain) -> str:
     id_ = str(m["proposal"])
     proposal = user.lab.open_run(run_of(id_)).proposal(id_)
+    evidence = proposal.evidence
+    if evidence is not None and evidence.is_of_file:  # without its study, it would have no verdict and need no vote
+        study = study_named(user.lab, evidence.study)
+        return user.act("propose again", lambda by: study.propose(evidence.experiment, by=by))
     return user.act("propose again", lambda by: proposal.propose_again(by))
 
 

@@ -488,7 +488,9 @@ def withdraw(step: Step, m: ms.Withdraw) -> None:
         return step.reply(
             AlreadyDecided(f"proposal {proposal.id} is {proposal.state}", rule="decided", fix="propose it again")
         )
-    end(step, ev.ProposalWithdrawn, m.proposal, f"withdrawn by {m.by}", m.by)
+    if refused := long_reason(m.reason):
+        return step.reply(refused)
+    end(step, ev.ProposalWithdrawn, m.proposal, m.reason or f"withdrawn by {m.by}", m.by)
     step.reply(True)
     return None
 

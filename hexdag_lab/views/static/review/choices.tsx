@@ -21,15 +21,17 @@ export function Choices({ of, proposal, acts }: Props) {
     return !refusal;
   };
   const inner = { proposal, send, isLocked: state !== "idle" || !of.may_choose };
+  const ask = (question: ColumnQuestionData) => <Question key={question.column} of={question} {...inner} />;
+  const asked = of.questions.filter((question) => !question.is_hidden);
   return (
     <section class="panel choices" aria-label="Questions and parts">
-      {of.questions.map((question) => (
-        <Question key={question.column} of={question} {...inner} />
-      ))}
-      {of.questions.some((question) => !question.is_hidden) && (
+      {asked.map(ask)}
+      {asked.length > 0 && (
         <p class="dim">An approval means yes. No takes the column's parts out. Both are remembered for this file.</p>
       )}
       {of.parts.length > 1 && <Parts of={of.parts} {...inner} />}
+      {/* They come last, because an approval does not answer them. */}
+      {of.questions.filter((question) => question.is_hidden).map(ask)}
       {state === "measuring" && <p role="status">Measuring the smaller change …</p>}
       <Said text={error} />
     </section>
