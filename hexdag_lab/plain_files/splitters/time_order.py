@@ -49,6 +49,10 @@ class InTime(Arrangement):
         """Return the position of each of some rows."""
         return self._position[rows]
 
+    def periods_of(self, rows: RowNumbers) -> RowNumbers:
+        """Return the number of the period of each of some rows."""
+        return self._periods[rows]
+
     def is_window(self, rows: RowNumbers) -> bool:
         """Return whether rows follow each other without a gap."""
         return bool(np.ptp(self._position[rows]) + 1 == len(rows))

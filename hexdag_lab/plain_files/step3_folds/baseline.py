@@ -16,13 +16,16 @@ from ...worker.failures import message_of
 from ..confinement.isolation import Isolation
 from ..execution.running import Leniency
 from ..splitters.arrangement import Fold
+from ..splitters.time_order import InTime
 from ..step1_source.source import CellStatement
 from ..step2_first_run.first_record import FirstRun
 from ..step2_first_run.plain_run import error_text
+from ..step5_experiments.lags import LagPatch
 from ..step5_experiments.program import DealtFit, FileProgram, SideStatement, Start
 from ..step5_experiments.replay import Predicted, ProgramReplay
 from ..tracing.following import her_variables
 from ..values.labels import Array, RowNumbers, determines
+from ..values.tables import column_names, tables_in
 from .openings import LabelOpening
 
 _ABOUT_FILES = re.compile(r"permission denied|no such (file|table)|database", re.IGNORECASE)
@@ -50,6 +53,7 @@ class BaselineRun(ProgramReplay):
         causes: Those of them that are no plots and save no files.
         variables: What her code has at the score, until the next run begins.
         packages: The modules of their classes.
+        column_names: The columns of their tables.
         seconds: How long it took down to the split, and from there on.
     """
 
@@ -59,6 +63,7 @@ class BaselineRun(ProgramReplay):
         self.causes: list[BaselineFailure] = []
         self.variables: Variables = {}
         self.packages: set[str] = set()
+        self.column_names: set[str] = set()
         self.seconds = (0.0, 0.0)
         self.at_split: Callable[[Variables], None] = lambda variables: None
         self._baseline = baseline
@@ -124,6 +129,8 @@ class BaselineRun(ProgramReplay):
         if is_dealt:
             self.variables = her_variables()
             self.packages = {type(value).__module__ for value in self.variables.values()}
+            tables = (table for value in self.variables.values() for _, table in tables_in(value))
+            self.column_names = {name for table in tables for name in column_names(table)}
         return is_dealt
 
 
@@ -163,13 +170,25 @@ class Baseline:
     def fit(self, fold: Fold, donors: RowNumbers, *openings: LabelOpening) -> DealtFit:
         """Return a fit whose labels are still those of the split, in whichever encoding her metric gets them."""
         patches = {opening.start.statement: opening.layout.patches(donors) for opening in openings}
-        return DealtFit(self.splitter.deal(fold), self.splitter.labels[donors[fold.scored]], patches)
+        fit = DealtFit(self.splitter.deal(fold), self.splitter.labels[donors[fold.scored]], patches)
+        # On the true labels, her lags need no help, and a change of what they use has to show.
+        if not openings or np.array_equal(donors, self.true_donors):
+            return fit
+        return fit._replace(lags=self._lags_in(openings[0], fold.scored))
+
+    def _lags_in(self, opening: LabelOpening, rows: RowNumbers) -> list[LagPatch]:
+        order = self.splitter.arrangement
+        if not isinstance(order, InTime):
+            return []
+        return [lag.patch(order.periods_of(rows)) for lag in opening.lags]
 
     def run(
         self, opening: LabelOpening, fold: Fold, donors: RowNumbers, future: RowNumbers | None = None
     ) -> BaselineRun:
         """Run her code on a fold."""
-        fit = self.fit(fold, donors, opening)._replace(future=future)
+        fit = self.fit(fold, donors, opening)
+        if future is not None:
+            fit = fit._replace(future=future, lags=self._lags_in(opening, np.setdiff1d(fold.scored, future)))
         run = BaselineRun(self, opening.start._replace(rows=opening.layout.rows), fit)
         run.run()
         return run

@@ -16,6 +16,7 @@ from ..step5_experiments.frozen_code import FrozenBody, freeze_body, functions_i
 from ..step5_experiments.program import FileProgram
 from ..step5_experiments.scheduling import bodies_of
 from ..tracing.hooks import CallSite
+from .lag_search import code_of_lags
 from .openings import LabelOpening
 
 
@@ -26,6 +27,7 @@ class ChangeableCode:
         texts: The cells that may change; of a script, blocks by their first line.
         files: The modules that may change, by path.
         frozen: The code that must stay.
+        lags: The lags of the label, which must stay although the code around them may change.
     """
 
     def __init__(self, first: FirstRun, program: FileProgram, opening: LabelOpening) -> None:
@@ -40,6 +42,7 @@ class ChangeableCode:
         #: from where on her code has hidden labels
         self._moment = opening.table.moment if opening.table else first.splitter.moment
         self.frozen = list(self._frozen_code())
+        self.lags = code_of_lags(opening.lags, self._bodies)
         self._live = self._live_functions()
         self._indexes = self._changeable_statements()
         self.texts = self._asked_texts(*first.request.cells) if first.request.cells else self._texts(self._indexes)

@@ -50,6 +50,7 @@ class ColumnSurvey:
     Attributes:
         hidden: The unused columns that tell the label, unless she allows them, and those that she hides.
         unused: The other columns that do not reach the model.
+        telling: The columns that tell the label, and reach the model only in another form, such as a lag.
         model_input: What the last step of her model is fitted on; None if that was not seen.
     """
 
@@ -63,6 +64,7 @@ class ColumnSurvey:
         self._targets = as_targets(self._splitter.labels[self._splitter.holdout.train])
         self.hidden: list[str] = []
         self.unused: list[str] = []
+        self.telling: list[str] = []
         self.model_input: ModelInput | None = None
         self._check_allowed()
         self._sort()
@@ -122,6 +124,7 @@ class ColumnSurvey:
         telling = [name for name in names if self._must_hide(name)]
         # These get all the time that they need: one that is missed would be a leak.
         self.hidden = probe.unused_among(telling)
+        self.telling = [name for name in telling if name not in self.hidden]
         if survey.opening.table is not None:
             rest = [name for name in names if name not in telling]
             self.unused = probe.unused_among(rest, time.monotonic() + PROBING_SECONDS)
@@ -176,7 +179,17 @@ class ColumnSurvey:
         roles: dict[str, ColumnRole] = dict.fromkeys(self.unused, "unused")
         roles.update(dict.fromkeys(self.hidden, "hidden"))
         roles.update(dict.fromkeys(self._labels, "label"))
-        return tuple(TableColumn(name, column.dtype, roles.get(name, "used")) for name, column in self._columns.items())
+        columns = (TableColumn(name, column.dtype, roles.get(name, "used")) for name, column in self._columns.items())
+        return tuple(column for column in columns if column.role != "unused" or self._can_be_reached(column.name))
+
+    def _can_be_reached(self, name: str) -> bool:
+        """Her function that makes the table is frozen, so a column that it drops is gone, unless a variable has it."""
+        opening = self._survey.opening
+        if opening.table is None or not opening.table.is_own or name in self._survey.run.column_names:
+            return True
+        results = self._baseline.first.results
+        later = {result.key for result in results if result.moment.clock >= opening.table.moment.clock}
+        return any(name in column_names(table) for path, table in opening.tables.items() if path[0] in later)
 
     def findings(self) -> Iterator[Finding]:
         """Yield what she should know of the columns."""

@@ -16,15 +16,32 @@ from ...core.dag.code.syntax import Function, ImportStatement
 from ..confinement.private_copy import PrivateCopy
 from ..execution.namespace import PickledValue, freeze_namespace, is_helper, reached, without_data
 from ..step2_first_run.first_record import FirstRun
+from ..step5_experiments.lags import LagKey, LagPatch
 from ..step5_experiments.program import ARGUMENTS, NAMES, VARIABLES, ColumnPatch, RecordedRead, Start
 from ..tracing.readers import ReadKey
 from ..tracing.trace import SeenResult
-from ..values.labels import TrueLabels, length, places_of, take
+from ..values.labels import Array, RowNumbers, TrueLabels, length, places_of, take
 from ..values.tables import digest_tables, has_opaque_rows, member_at, tables_in, with_member, write_column
 from .hiding import HiddenColumn, LabelFinder, LabelLayout, Tables, argument_columns
 
 MAX_OWN_TABLES = 3
 MIN_OPAQUE_ROWS = 20
+
+
+class RecordedLag(NamedTuple):
+    """A lag of the label with its true values in all rows, the period of each row, and their index if they have one."""
+
+    key: LagKey
+    column: str | None
+    periods: RowNumbers
+    index_labels: Any
+    values: Array
+
+    def patch(self, scored_periods: RowNumbers) -> LagPatch:
+        """Return its part in the scored periods. In later rows it stays false, so a shift forward finds no label."""
+        places = np.flatnonzero((self.periods >= scored_periods.min()) & (self.periods <= scored_periods.max()))
+        index = None if self.index_labels is None else self.index_labels[places]
+        return LagPatch(self.key, self.column, len(self.values), places, index, self.values[places])
 
 
 class LabelOpening(NamedTuple):
@@ -33,6 +50,7 @@ class LabelOpening(NamedTuple):
     Attributes:
         table: The call that gives her table; None if the code above the split is frozen.
         is_complete: Whether the start has all that her own run would read.
+        lags: The lags of the label that her code makes below the start.
     """
 
     start: Start
@@ -40,6 +58,7 @@ class LabelOpening(NamedTuple):
     layout: LabelLayout
     table: SeenResult | None = None
     is_complete: bool = True
+    lags: Sequence[RecordedLag] = ()
 
     def start_with(self, patches: Sequence[ColumnPatch]) -> Start:
         """Return the start with other labels, so that it can be stored where changed code reads it."""

@@ -77,15 +77,23 @@ class Preparation:
         if not codes_of(self._chosen.truth).any():
             text = "the last of its folds, which would decide, has only one class"
             raise Refused(text, rule="no-score", fix="use stratified folds, or fewer")
-        self.code = ChangeableCode(self._first, baseline.program, self._chosen.opening)
         self._columns = ColumnSurvey(baseline, self._chosen)
-        self._opening = self._hiding_columns(self._chosen.opening)
+        self._opening = self._hiding_lagged_columns(self._hiding_columns(self._chosen.opening))
+        self.code = ChangeableCode(self._first, baseline.program, self._opening)
         self._folds = self._make_folds()
         self._too_short = self._splitter.arrangement.too_short(self._holdout, self._splitter.labels)
         self.plan = self._make_plan(draft)
 
     def _hiding_columns(self, opening: LabelOpening) -> LabelOpening:
         return opening._replace(layout=opening.layout.with_columns(opening.tables, self._columns.hidden))
+
+    def _hiding_lagged_columns(self, opening: LabelOpening) -> LabelOpening:
+        """If she uses only last week's revenue, that of the day itself is hidden with the sales that it tells."""
+        for name in self._columns.telling if opening.lags else ():
+            wider = opening._replace(layout=opening.layout.with_columns(opening.tables, [name]))
+            if (verified := self._survey.with_lags(wider)) is not None:
+                opening = verified[0]
+        return opening
 
     def _make_folds(self) -> list[Fold]:
         is_slow = self._chosen.run.seconds[1] > SLOW_SECONDS and len(self._holdout.train) >= MIN_TRAIN_ROWS
@@ -106,7 +114,9 @@ class Preparation:
             above=file.above(min(code.texts, default=1)).text(),
             below=code.below(),
             fixed=code.fixed(),
-            kept_calls=tuple(dict.fromkeys(filter(None, [table, *draft.context.kept_calls]))),
+            kept_calls=tuple(
+                dict.fromkeys(filter(None, [table, *map(masked_code, code.lags), *draft.context.kept_calls]))
+            ),
         )
         model = replace(
             draft.model,
@@ -177,7 +187,10 @@ class Preparation:
         gets = tuple(self._describe_variables(starts[-1], folds.fits[0]))
         packages = (*baseline.program.packages, *installed_modules(chosen.run.packages))
         program = baseline.program._replace(
-            blocks=self.code.texts, frozen=self.code.frozen, packages=tuple(dict.fromkeys(packages))
+            blocks=self.code.texts,
+            frozen=self.code.frozen,
+            lags=self.code.lags,
+            packages=tuple(dict.fromkeys(packages)),
         )
         groups = self._splitter.arrangement.groups(self._holdout.scored)
         inputs = {

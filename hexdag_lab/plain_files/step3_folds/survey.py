@@ -10,6 +10,7 @@ from ...core.base.errors import Refused
 from ...core.base.wording import listed
 from ...core.dag.code.slicing import bound_by
 from ...core.votes.finding import Finding, failed, not_run, passed, remark
+from ..splitters.time_order import InTime
 from ..step5_experiments.program import ARGUMENTS, NAMES, VARIABLES
 from ..step5_experiments.replay import Predicted
 from ..tracing.trace import SeenResult
@@ -17,6 +18,7 @@ from ..values.labels import THREAD_TOLERANCE, Array, TrueLabels, are_equal
 from ..values.tables import ValuePath, rows_in
 from .baseline import Baseline, BaselineRun, Variables
 from .hiding import LabelLayout
+from .lag_search import LagSearch
 from .openings import LabelOpening, Openings
 from .own_leaks import FIX_BELOW_SPLIT, LabelDependence, find_leaking_step, is_only_lags, name_leak
 
@@ -56,10 +58,11 @@ class Survey:
         for candidate in self._candidates():
             if candidate.table is not None and (self._dependence or self._first.resampling):
                 continue
-            run = self.verify(candidate)
-            if run is None:
+            verified = self._verify(candidate)
+            if verified is None:
                 continue
-            opening = candidate._replace(start=run.start, table=self._table_of(candidate, run))
+            opening, run = verified
+            opening = opening._replace(start=run.start, table=self._table_of(opening, run))
             exposure = self.exposure(opening, run)
             if not exposure:
                 return self._result(opening, run, [])
@@ -121,20 +124,32 @@ class Survey:
         """Return whether a run has predicted the holdout as her own did."""
         return run.predicted is not None and are_equal(run.predicted.predictions, self._predictions, THREAD_TOLERANCE)
 
-    def verify(self, opening: LabelOpening) -> BaselineRun | None:
-        """Return a run with hidden labels that predicts as hers did; None if there is none."""
+    def _verify(self, opening: LabelOpening) -> tuple[LabelOpening, BaselineRun] | None:
+        """Return the opening with its lags, and a run with hidden labels that predicts as hers did; else None."""
         baseline = self._baseline
         for skips in dict.fromkeys([self._skips, False]):
             opening = opening._replace(start=opening.start._replace(skips=skips))
             hidden = self._last = baseline.run(opening, self._holdout, self.donors)
             if self.is_faithful(hidden):
                 self._skips = skips
-                return hidden
+                return opening, hidden
             true = baseline.run(opening, self._holdout, baseline.true_donors)
             if self.is_faithful(true):  # so it is the labels
                 self._note_dependence(opening, hidden)
-                return None
+                return self.with_lags(opening) if self._has_lags and self._dependence is None else None
         return None
+
+    def with_lags(self, opening: LabelOpening) -> tuple[LabelOpening, BaselineRun] | None:
+        """Return the opening with the lags below its table, and its run; None unless that predicts as hers did."""
+        order = self._baseline.splitter.arrangement
+        if opening.table is None or not isinstance(order, InTime):
+            return None
+        lags = LagSearch(self._baseline, opening, self._openings.finder, order).find(self.donors)
+        if not lags:
+            return None
+        opening = opening._replace(lags=lags)
+        run = self._baseline.run(opening, self._holdout, self.donors)
+        return (opening, run) if self.is_faithful(run) else None
 
     def _note_dependence(self, opening: LabelOpening, hidden: BaselineRun) -> None:
         """A run that fails, or gets other rows, has only filtered by the label, which is no leak."""
@@ -178,7 +193,9 @@ class Survey:
         predicted = self._baseline.accept(run)
         if self._first.resampling is None:  # else the first run has named that, and no table was tried
             findings = self._with_leak(opening, findings)
-        if self._has_lags:
+        if opening.lags:
+            findings.append(remark("changeable_code", "The lags need earlier labels, so they stay as they are"))
+        elif self._has_lags:
             text = "The lags need earlier labels, so only the code below them may change"
             findings.append(remark("changeable_code", text))
         return SurveyResult(opening, run, predicted, self._truth, findings)
@@ -196,6 +213,8 @@ class Survey:
             text = f"{unseen}, because the test labels could not be hidden there"
             fix = "load and filter the rows in a function that returns their table, and compute the features after it"
             return [*exposures, not_run("label_leak", text, fix)]
+        if opening.lags:
+            return [*exposures, passed("label_leak", "Your forecasts use only the labels of earlier rows")]
         return [*exposures, passed("label_leak", "Your predictions do not depend on the test labels")]
 
     def _refusal(self) -> Refused:

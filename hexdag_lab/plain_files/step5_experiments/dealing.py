@@ -19,7 +19,7 @@ from ...core.dag.code.own_code import package_of
 from ..execution.generators import restore_some_generators, seed_unseeded
 from ..splitters.arrangement import ID_NAME
 from ..tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
-from ..tracing.hooks import AnyFunction, RawSite
+from ..tracing.hooks import AnyFunction, CallSite, RawSite
 from ..tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
 from ..tracing.watching import Pair
 from ..values.labels import RowNumbers, length, take
@@ -34,6 +34,7 @@ from ..values.tables import (
     with_member,
     write_column,
 )
+from .lags import LagCalls, LagKey, may_make_lag, restore_lags
 from .program import ARGUMENTS, VARIABLES, DealtFit, FileProgram, Start
 
 TRACKERS = ("mlflow", "wandb")
@@ -70,6 +71,13 @@ class Dealer(CodeFollower):
         self._patches = fit.patches.get(start.statement, ())
         self.times_read = Counter[ReadKey]()
         self._own_reads = {key.function: read for key, read in start.reads.items() if read.is_own}
+        self._lag_calls = LagCalls(self.on_lag)
+
+    def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
+        """Return what is called in place of a function."""
+        if self.dealt_at is None and self.follows_lags() and may_make_lag(function):
+            return lambda *args, **keywords: self._lag_calls.run(OwnerCall(CallSite(*site), function, args, keywords))
+        return super().wrap(site, function)
 
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
@@ -125,6 +133,14 @@ class Dealer(CodeFollower):
                     later = np.flatnonzero(np.isin(rows, self.fit.future))
                     values[later] = values[later[::-1]]
                     write_column(table, column, values)
+
+    def follows_lags(self) -> bool:
+        """Return whether `on_lag` is called."""
+        return bool(self.fit.lags)
+
+    def on_lag(self, key: LagKey, call: OwnerCall, table: Any) -> None:
+        """Get the result of a call above the split that may have made a lag."""
+        restore_lags(self.fit.lags, key, table)
 
     def _key(self, call: OwnerCall) -> ReadKey:
         return read_key(call.function, call.args, call.keywords, (self.root, self.program.copy_root))

@@ -24,6 +24,7 @@ from ..tracing.watching import Pair
 from ..values.labels import Array, RowNumbers
 from ..values.tables import ValuePath
 from .frozen_code import FrozenBody
+from .lags import LagPatch
 
 VERSION = 1
 #: A path begins with the key of a read, or with one of these.
@@ -98,6 +99,7 @@ class FileProgram(NamedTuple):
         folders: The folders that it makes above the split.
         sandbox: What she has allowed it; None for everything.
         is_score_direct: Whether her metric gets the predictions of one model as they are.
+        lags: The code of her lags of the label, which must stay.
     """
 
     file: PlainFile
@@ -122,6 +124,7 @@ class FileProgram(NamedTuple):
     saved_models: Sequence[SavedModel] = ()
     is_score_direct: bool = False
     model: ModelDescription | None = None
+    lags: Sequence[str] = ()
 
     def all_text(self) -> str:
         """Return the text of her file and her modules."""
@@ -237,6 +240,7 @@ class DealtFit(NamedTuple):
         shuffled: The columns that are shuffled among the training rows, to see whether they matter.
         future: The rows whose numbers are put in another order, because no prediction may depend on them.
         order: If the scored rows change places, which of them stands in each place.
+        lags: What her lags of the label truly are in the scored rows.
     """
 
     deal: Deal
@@ -245,6 +249,7 @@ class DealtFit(NamedTuple):
     shuffled: frozenset[str] = frozenset()
     future: RowNumbers | None = None
     order: RowNumbers | None = None
+    lags: Sequence[LagPatch] = ()
 
 
 def statement_keys(statements: Sequence[CellStatement]) -> list[tuple[str, int]]:

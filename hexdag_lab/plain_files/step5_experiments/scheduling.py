@@ -9,6 +9,7 @@ from ...core.base.errors import SchemaError
 from ...core.dag.code.slicing import backward_slice, bound_by, flows_of, read_by
 from ...core.dag.code.syntax import Function, ImportStatement, body_of, name_nodes, single_imports
 from .frozen_code import Bodies, check_frozen
+from .lags import check_lags
 from .program import EditedProgram, FileProgram, Start, statement_keys
 
 
@@ -22,6 +23,8 @@ def check_code(program: FileProgram, code: EditedProgram) -> None:
     """Raise `SchemaError` if changed code would not run for her as it does in an experiment."""
     if program.frozen:
         check_frozen(program.frozen, bodies_of(code))
+    if program.lags:
+        check_lags(program.lags, bodies_of(code))
     if unseen := code.file.locals_read_elsewhere() - program.file.locals_read_elsewhere():
         raise SchemaError(f"{min(unseen)} is local to the main function; pass it, or import it where it is used")
 

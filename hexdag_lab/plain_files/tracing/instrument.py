@@ -36,6 +36,16 @@ def instrument(tree: Tree, file: str, *, traces_assignments: bool = False) -> Tr
     return ast.fix_missing_locations(rewritten)
 
 
+def site_text(node: ast.expr | ast.stmt) -> str:
+    """Return some code as a `CallSite` has it."""
+    text = ast.unparse(node)
+    if len(text) <= MAX_CALL_LENGTH:
+        return text
+    start = text[: MAX_CALL_LENGTH - 4]
+    start = start[: start.rfind(", ") + 2] if ", " in start else start
+    return f"{start}…{')' * (start.count('(') - start.count(')'))}"
+
+
 class _Instrumenter(ast.NodeTransformer):
     def __init__(self, file: str, traces_assignments: bool) -> None:
         self._file = file
@@ -45,13 +55,8 @@ class _Instrumenter(ast.NodeTransformer):
         self._formulas: dict[ast.expr, tuple[ast.expr, str, str]] = {}
 
     def _site(self, node: ast.expr | ast.stmt) -> ast.expr:
-        text = ast.unparse(node)
-        if len(text) > MAX_CALL_LENGTH:
-            start = text[: MAX_CALL_LENGTH - 4]
-            start = start[: start.rfind(", ") + 2] if ", " in start else start
-            text = f"{start}…{')' * (start.count('(') - start.count(')'))}"
         end = (node.end_lineno or 0, node.end_col_offset or 0)
-        return _constant((text, _outline(node), self._file, node.lineno, end, node is self._unused))
+        return _constant((site_text(node), _outline(node), self._file, node.lineno, end, node is self._unused))
 
     def visit(self, node: ast.AST) -> Any:
         if not (self._traces_assignments and isinstance(node, ast.Assign | ast.AugAssign | ast.AnnAssign | ast.Expr)):
