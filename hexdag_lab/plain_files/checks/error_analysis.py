@@ -78,6 +78,8 @@ def _fit_and_predict(main: SeenEvaluation, splitter: Splitter) -> _Predicted | N
         # Only a fit on just the training rows, in their order, says which of its rows belong to the fold.
         if fit is None or not are_alike(as_array(fit.labels), splitter.labels[splitter.holdout.train]):
             return None
+        if not np.isin([*train, *rows], splitter.holdout.train).all():  # a sliding window has left them behind
+            return None
         # Further arguments may hold her test rows, and her own class may do anything when it is fitted.
         if any(not name.endswith(("sample_weight", "verbose")) for name in fit.keywords.keys() - {"X", "y"}):
             return None

@@ -15,6 +15,7 @@ import pandas as pd
 
 from ...core.dag.code.slicing import leading_to
 from ...core.votes.finding import Finding, not_run
+from ..splitters.backtest import BacktestSplitter
 from ..step2_first_run.choosing import ScoreCandidate
 from ..step2_first_run.planner import split_tables
 from ..tracing.data_flow import OUT_OF_FOLD, SeenFit, SeenUse
@@ -384,7 +385,7 @@ class _SideFinder:
             estimator = score.repeat.validation.estimator if score.repeat else None
             return self._of_folds(score.validation, estimator, evaluation)
         if use is None:
-            return None
+            return self._of_last_window(evaluation)
         if use.labels is not None:
             return self._of_use(use, use.labels, evaluation)
         if not (is_output(evaluation.predictions, use.output) or follows_from(evaluation.predictions, use.output)):
@@ -395,6 +396,16 @@ class _SideFinder:
             return self._of_use(use, evaluation.labels, evaluation)
         division = next(one for one in reversed(self._trace.divisions) if one.moment.clock < use.clock)
         return self._of_folds(division, use.estimator, evaluation)
+
+    def _of_last_window(self, evaluation: SeenEvaluation) -> Sides | None:
+        """If one score has all windows of a backtest, its last turn stands for them."""
+        splitter = None if evaluation.candidate is None else evaluation.candidate.splitter
+        if not isinstance(splitter, BacktestSplitter):
+            return None
+        turn = splitter.turns[-1]
+        later = (use for use in self._trace.flow.uses if use.clock > turn.clock and use.method != "transform")
+        use = next(later, None)
+        return None if use is None else self._of_use(use, splitter.labels[turn.test], None)
 
     def _of_split(self, evaluation: SeenEvaluation) -> Sides | None:
         """Her split tells the rows of a blend of models, or of a formula of her own, but not their features."""

@@ -152,7 +152,7 @@ def _groups_of(evaluation: SeenEvaluation) -> Array | None:
     if evaluation.candidate is None:
         return None
     splitter = evaluation.candidate.splitter
-    groups = splitter.arrangement.groups(splitter.holdout.scored)
+    groups = splitter.arrangement.groups(np.concatenate(splitter.scored_rows()))
     return groups if groups is not None and len(groups) == len(evaluation.labels) else None
 
 

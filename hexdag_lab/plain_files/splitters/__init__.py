@@ -12,6 +12,7 @@ Three words here are our own. Suppose that she trains on rows 0 to 5, and tests 
 
 from __future__ import annotations
 
+from .backtest import BacktestSplitter
 from .by_call import CallSplitter
 from .by_subscript import SubscriptSplitter
 from .given import GivenSplitter
@@ -21,4 +22,11 @@ from .splitter import Splitter
 __all__ = ["SPLITTERS", "Splitter"]
 
 #: The first that finds a score's labels has split them. Nearly all end in a subscript, so that comes last.
-SPLITTERS: tuple[type[Splitter], ...] = (FoldsSplitter, CallSplitter, PairSplitter, GivenSplitter, SubscriptSplitter)
+SPLITTERS: tuple[type[Splitter], ...] = (
+    FoldsSplitter,
+    BacktestSplitter,
+    CallSplitter,
+    PairSplitter,
+    GivenSplitter,
+    SubscriptSplitter,
+)

@@ -46,7 +46,7 @@ class Arrangement:
         """Let the scored rows show the labels of other rows. `donors` says for each row whose label it shows."""
         donors[fold.scored] = entropy.permutation(fold.scored)
 
-    def beginnings(self, holdout: Fold, labels: Array) -> list[Fold]:
+    def beginnings(self, holdout: Fold, labels: Array, *, has_lags: bool = False) -> list[Fold]:
         """Return parts of the holdout whose predictions must not depend on its other rows."""
         return []
 

@@ -2,12 +2,31 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NamedTuple
 
 from ..tracing.watching import Pair
-from ..values.labels import RowNumbers
+from ..values.labels import Array, RowNumbers, are_equal
 from ..values.tables import ValuePath
+
+
+class DealtBacktest(NamedTuple):
+    """How her backtest is known in changed code, and where it scores the dealt rows.
+
+    Attributes:
+        pasts: The digest of the training rows of each turn.
+        calls: How many calls of her metric make her score.
+        has_rivals: Whether calls for other models stand between these.
+        rows: The number of rows that they get together.
+        places: Where the dealt rows are among those.
+    """
+
+    pasts: tuple[bytes, ...]
+    calls: int
+    has_rivals: bool
+    rows: int
+    places: RowNumbers
 
 
 class Deal(NamedTuple):
@@ -24,6 +43,7 @@ class Deal(NamedTuple):
         is_validation: Whether her cross-validation fits once, on the dealt rows.
         swaps: The rows of her subscripts, each with those that it gets instead.
         twins: The places of her training and test tables among what she reads.
+        backtest: Her loop over windows of time, whose later turns get the dealt training rows.
     """
 
     rows: int
@@ -36,3 +56,18 @@ class Deal(NamedTuple):
     is_validation: bool = False
     swaps: Sequence[Pair] = ()
     twins: Sequence[tuple[ValuePath, ValuePath]] = ()
+    backtest: DealtBacktest | None = None
+
+
+def digest_rows(packed: bytes) -> bytes:
+    """Return a short hash of packed rows."""
+    return hashlib.blake2b(packed, digest_size=8).digest()
+
+
+def calls_of_windows(labels: Sequence[Array], count: int, *, has_rivals: bool) -> list[int]:
+    """Given the labels of some calls of a metric, return those of the last call's model in up to `count` windows."""
+    if not has_rivals:
+        return list(range(len(labels)))[-count:]
+    starts = [0, *(number for number in range(1, len(labels)) if not are_equal(labels[number - 1], labels[number]))]
+    rank = len(labels) - 1 - starts[-1]
+    return [start + rank for start in starts[-count:]]

@@ -15,10 +15,16 @@ from .deal import Deal
 
 
 class ScoredLabels(NamedTuple):
-    """The calls of a metric at one place, which are several in a loop, and which argument may have the labels."""
+    """The calls of a metric at one place, which are several in a loop, and which argument may have the labels.
+
+    Attributes:
+        scores: The calls for one item of her loops.
+        at_site: Those for all items, up to the last of `scores`.
+    """
 
     scores: Sequence[SeenScore]
     position: int
+    at_site: Sequence[SeenScore] = ()
 
     @property
     def moment(self) -> RunMoment:
@@ -67,6 +73,14 @@ class Splitter(ABC):
     def folds(self, count: int) -> list[Fold]:
         """Return up to `count` folds of the training rows."""
         return self.arrangement.folds(self.holdout, self.labels, count)
+
+    def calls_of(self, scored: ScoredLabels) -> list[SeenScore]:
+        """Return the calls of her metric that make her score."""
+        return list(scored.scores[-self.repeats :])
+
+    def scored_rows(self) -> list[RowNumbers]:
+        """Return the rows that each of those calls gets; of a cross-validation, only those of the holdout."""
+        return [self.holdout.scored]
 
     def given_rows(self) -> dict[ValuePath, RowNumbers]:
         """Return the rows of those tables among what she reads that are a side of the split."""

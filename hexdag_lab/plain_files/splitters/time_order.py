@@ -110,10 +110,14 @@ class InTime(Arrangement):
         later = self._order[self.start_of(fold.scored) :]
         donors[later] = entropy.choice(fold.train, len(later))
 
-    def beginnings(self, holdout: Fold, labels: Array) -> list[Fold]:
-        """Return the first half. Tomorrow's lag shows only at the last row, so classes get several such ends."""
+    def beginnings(self, holdout: Fold, labels: Array, *, has_lags: bool = False) -> list[Fold]:
+        """Return the first half. Tomorrow's lag shows only at the last row, so classes get several such ends.
+
+        So do amounts if changed code has her lags at hand, since a tree may put one false value into the same leaf."""
         has_classes = codes_of(labels).max() < MAX_CLASSES
-        shares = np.linspace(0.3, 0.8, 8) if has_classes else [0.5]
+        shares = [0.35, 0.5, 0.65] if has_lags else [0.5]
+        if has_classes:
+            shares = np.linspace(0.3, 0.8, 8).tolist()
         start = self.start_of(holdout.scored)
         ends = {self._period_start(start + int(share * len(holdout.scored))) for share in shares}
         positions = self._position[holdout.scored]

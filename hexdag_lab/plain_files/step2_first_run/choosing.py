@@ -78,7 +78,7 @@ class ScoreChoice:
                 candidates.append(self._candidate(calls))
             except Refused as refused:
                 self._refusals.append((calls[-1], refused))
-        self.candidates = _without_wrappers([candidate for candidate in candidates if candidate is not None])
+        self.candidates = _without_wrappers(_without_windows(list(filter(None, candidates))))
 
     def _by_place(self) -> list[list[SeenScore]]:
         places: dict[object, list[SeenScore]] = {}
@@ -93,9 +93,11 @@ class ScoreChoice:
     def _candidate(self, calls: list[SeenScore]) -> ScoreCandidate | None:
         last = calls[-1]
         of_last_turn = [score for score in calls if score.route == last.route]
+        earlier = (score for score in self._run.trace.scores if score.moment.clock <= last.moment.clock)
+        at_site = [score for score in earlier if (score.sites, score.call.identity) == (last.sites, last.call.identity)]
         matches = []
         for position in (0, 1):
-            scored = ScoredLabels(of_last_turn, position)
+            scored = ScoredLabels(of_last_turn, position, at_site)
             if (splitter := self._splitter(scored)) is not None:
                 matches.append((position, splitter))
                 # Perfect predictions look like labels too, so labels that are exactly hers come first.
@@ -108,7 +110,9 @@ class ScoreChoice:
             raise in_objective(last)
         position, splitter = matches[0]
         scorer = self._scorer(last, position)
-        return ScoreCandidate(of_last_turn[-splitter.repeats :], position, splitter, scorer, of_last_turn != calls)
+        made_of = splitter.calls_of(ScoredLabels(of_last_turn, position, at_site))
+        is_repeated = not {*of_last_turn, *made_of}.issuperset(calls)
+        return ScoreCandidate(made_of, position, splitter, scorer, is_repeated)
 
     def _splitter(self, scored: ScoredLabels) -> Splitter | None:
         trace = self._run.trace
@@ -116,6 +120,8 @@ class ScoreChoice:
         events = [
             sum(event.moment.clock < last.moment.clock for event in kind) for kind in (trace.divisions, trace.results)
         ]
+        if trace.turns:  # a backtest depends on the calls before this one
+            events.append(len(scored.at_site))
         key = scored.labels.tobytes(), len(scored.scores), last.predicted_rows, last.validation is None, *events
         if self._splitters.get(key) is None:
             self._splitters[key] = next(filter(None, (kind.find(trace, scored) for kind in SPLITTERS)), None)
@@ -261,8 +267,8 @@ class ScoreChoice:
         text = seen.call.text if len(candidate.calls) == 1 else f"the mean of {seen.call.text}"
         if seen.call.source in ("search", "report"):  # these name no metric
             text = f"{candidate.scorer.name} of {text}"
-        if seen.route.names:
-            text += f" for {', '.join(seen.route.names)[:60]}"
+        if names := [name for name in seen.route.names if name in candidate.calls[0].route.names]:
+            text += f" for {', '.join(names)[:60]}"
         return FoundScore(self.number_of(seen), candidate.scorer.name, candidate.value, text, self._name_of(seen))
 
     def _no_score(self, cell: int | None, metric: str) -> Exception:
@@ -291,6 +297,12 @@ def _pick_last(matching: list[ScoreCandidate]) -> ScoreCandidate:
 
 def _turn_of(score: SeenScore) -> str:
     return "_".join(re.findall(r"\w+", " ".join(score.route.names)))[:40]
+
+
+def _without_windows(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:
+    """In a loop over dates, each window looks like a score of its own, but it is a part of the backtest's."""
+    parts = {score for candidate in candidates for score in candidate.calls[:-1]}
+    return [candidate for candidate in candidates if candidate.seen not in parts]
 
 
 def _without_wrappers(candidates: list[ScoreCandidate]) -> list[ScoreCandidate]:

@@ -229,7 +229,9 @@ class Planner:
 
     def _match(self) -> ScoreMatch:
         run, score = self._run, self._score
-        first = score.calls[0]
+        # Her cross-validation gets only one fold, but her backtest runs to its end.
+        is_backtest = self._splitter.deal(self._splitter.holdout).backtest is not None
+        first = score.seen if is_backtest else score.calls[0]
         cell = self._anchor(self._scoring if is_notebook(self._file.name) else self._model.start)
         same = [
             other

@@ -24,6 +24,7 @@ from ..tracing.hooks import AnyFunction, CallSite, RawSite
 from ..tracing.models import SAVES, ScoredModel, describe_input, is_search
 from ..tracing.readers import path_of, read_at_once, read_key, replayable, source_of_call
 from ..tracing.trace import Division, Resampling, RowKey, RowSelection, RunMoment, SeenResult, SeenScore, Trace
+from ..tracing.turns import TurnRecorder
 from ..tracing.watching import MetricCall, Pair
 from ..values.labels import RowNumbers, length
 from ..values.tables import is_table, keep, selected_rows, tables_in
@@ -67,6 +68,7 @@ class Recorder(CodeFollower):
         self._visits = Counter[object]()
         self._room = MAX_OWN_RESULT_BYTES
         self._flow = FlowRecorder(self.trace.flow, self._tick)
+        self._turns = TurnRecorder(self.trace.turns)
 
     def begin_statement(self, index: int) -> None:
         """Note that the next statement begins."""
@@ -224,9 +226,13 @@ class Recorder(CodeFollower):
 
     def select(self, site: RawSite, source: Any, key: Any) -> Any:
         """Note a subscript that takes rows."""
-        if not self.only_shows and self._has_room_at(site, MAX_SELECTIONS_AT_SITE):
-            selected = selected_rows(source, key)
-            if selected is not None and length(selected[0]) >= MIN_TABLE_ROWS:
+        if self.only_shows:
+            return source[key]
+        has_room = self._has_room_at(site, MAX_SELECTIONS_AT_SITE)
+        selected = selected_rows(source, key) if self._turns.wants_selection() or has_room else None
+        if selected is not None and length(selected[0]) >= MIN_TABLE_ROWS:
+            self._turns.note_selection(length(selected[0]), selected[1])
+            if has_room:
                 self._note_selection(site, *selected)
         return source[key]
 
@@ -281,12 +287,14 @@ class Recorder(CodeFollower):
         fitted_on = describe_input(call.argument(0, "X"), call.argument(1, "y"), call.keywords)
         self.trace.models.of(call.receiver).fitted_on = fitted_on
         self.trace.models.fitted_rows.add(length(call.argument(0, "X")))
+        self._turns.note_fit(length(call.argument(0, "X")))
         if is_search(call.receiver):
             return self._flow.fitting(call, partial(self.on_cross_validation, call))
         return self._flow.fitting(call, partial(self.trace.models.fitting, call, call.run))
 
     def on_prediction(self, call: OwnerCall) -> Any:
         """Note what a model predicts."""
+        self._turns.note_prediction(length(call.argument(0, "X")), self._clock, self.statement)
         if call.function.__name__ == "score":
             self.trace.models.note_prediction(call, self.statement, length(call.argument(0, "X")))
             self._flow.note_scoring(call)

@@ -116,6 +116,8 @@ def _no_metric(run: PlainRun) -> Refused:
             "as `sample` does, and otherwise with one subscript or reader for each side. "
             "Drop, sort and merge rows before that"
         )
+        if len(trace.turns) > 1:
+            fix += ". In a backtest, score each row once, in windows that do not overlap, as TimeSeriesSplit gives them"
     elif trace.divisions:
         where = run.file.place(run.statements[trace.divisions[-1].moment.statement])
         text = f"{name} splits its rows in {where}, but calls no metric on the test labels"

@@ -305,7 +305,8 @@ class Preparation:
     def _beginnings(self) -> Iterator[DealtFit]:
         """Yield fits in which the later test rows are missing and disturbed, as far as her own code stands that."""
         baseline, holdout = self._baseline, self._holdout
-        for part in self._splitter.arrangement.beginnings(holdout, self._splitter.labels):
+        has_lags = bool(self._opening.lags)
+        for part in self._splitter.arrangement.beginnings(holdout, self._splitter.labels, has_lags=has_lags):
             future = np.setdiff1d(holdout.scored, part.scored)
             for fold, disturbed in ((part, future), (holdout, future), (part, None)):
                 run = baseline.run(self._opening, fold, self._survey.donors, disturbed)

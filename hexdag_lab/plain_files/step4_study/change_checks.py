@@ -14,7 +14,7 @@ from ...core.dag.cells import Place
 from ...core.votes.finding import AGAIN, Finding, Option, caution, doubt, failed, not_run, passed, remark
 from ..step5_experiments.experiment import Result
 from ..step5_experiments.inputs import LeaksInput
-from ..step5_experiments.leak_checks import USES_FUTURE, USES_LABELS, USES_ORDER, agree, source_leak
+from ..step5_experiments.leak_checks import NEW_LAG, USES_FUTURE, USES_LABELS, USES_ORDER, agree, source_leak
 from ..values.labels import Array
 
 # Changed code has written some of these texts, and the findings have to fit into an event.
@@ -42,6 +42,11 @@ class ChangeRuns(NamedTuple):
     whole: Result
     known: LeaksInput
 
+    @property
+    def is_forecast(self) -> bool:
+        """Whether the change has also run without the later test rows."""
+        return len(self.known.compared) > 1
+
     def gain(self, before: Array, after: Array, *, without: Sequence[int] = ()) -> float:
         """Return how much better some predictions score than others, `without` the test rows at some positions."""
         metric = self.known.scorer.load()
@@ -65,7 +70,7 @@ def hidden_labels(runs: ChangeRuns) -> Iterator[Finding]:
         allow = Option("allow_columns", tuple(hidden))
         yield failed("hidden_labels", text, "do without it, or allow it", allow, AGAIN).about(*hidden)
     elif _changes_with_labels(runs):
-        yield failed("hidden_labels", USES_LABELS)
+        yield failed("hidden_labels", f"{USES_LABELS} {NEW_LAG}" if runs.is_forecast else USES_LABELS)
     else:
         yield passed("hidden_labels", "The new predictions do not depend on the test labels")
 
@@ -79,9 +84,8 @@ def _changes_with_labels(runs: ChangeRuns) -> bool:
 
 def future_rows(runs: ChangeRuns) -> Iterator[Finding]:
     """Do the first forecasts stay the same without the later rows?"""
-    is_forecast = len(runs.known.compared) > 1
     is_stable = agree(runs.predictions, runs.again["predictions"][:1])
-    if not is_forecast or runs.known.own_leak or not is_stable:
+    if not runs.is_forecast or runs.known.own_leak or not is_stable:
         return
     if _sees_no_future(runs):
         yield passed("future_rows", "The new forecasts do not depend on later rows")

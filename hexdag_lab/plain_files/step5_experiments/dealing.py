@@ -34,6 +34,7 @@ from ..values.tables import (
     with_member,
     write_column,
 )
+from .backtest_replay import BacktestReplay
 from .lags import LagCalls, LagKey, may_make_lag, restore_lags
 from .program import ARGUMENTS, VARIABLES, DealtFit, FileProgram, Start
 
@@ -53,6 +54,7 @@ class Dealer(CodeFollower):
         other_options: Those of a split of all rows that is not hers.
         times_read: How often each read was asked for, unless it has found a file of this run.
         loaded: The names of the files that readers were asked for, apart from the recorded reads.
+        backtest: Follows her loop over windows of time; None if she has none.
     """
 
     deals = True  #: False lets her own split run
@@ -71,6 +73,7 @@ class Dealer(CodeFollower):
         self._patches = fit.patches.get(start.statement, ())
         self.times_read = Counter[ReadKey]()
         self._own_reads = {key.function: read for key, read in start.reads.items() if read.is_own}
+        self.backtest = None if fit.deal.backtest is None else BacktestReplay(fit.deal.backtest, fit.deal.rows)
         self._lag_calls = LagCalls(self.on_lag)
 
     def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
@@ -227,7 +230,7 @@ class Dealer(CodeFollower):
         if options != self._deal.options:
             self.other_options = options
             return
-        if not self._deal.swaps:
+        if not self._deal.swaps and self.backtest is None:
             restore_some_generators(self.program.generators, seeded=self.deals, unseeded=True)
         if self.start.split_digest:
             is_hers = digest_tables(*arrays) == self.start.split_digest
@@ -292,9 +295,15 @@ class Dealer(CodeFollower):
 
     def select(self, site: RawSite, source: Any, key: Any) -> Any:
         """Give a subscript of her training or test rows the dealt ones."""
-        selected = selected_rows(source, key) if self._deal.swaps else None
+        selected = selected_rows(source, key) if self._deal.swaps or self.backtest else None
         if selected is None or length(selected[0]) != self._deal.rows:
             return source[key]
+        turn = None if self.backtest is None else self.backtest.turn_of(site, selected[1])
+        if turn is not None:
+            self.meet([selected[0]], {})
+            self._note_dealt()
+            # Code outside her loop may take the first past too, and that has no label of any fold.
+            return select_instead(source, key, self._deal.train) if self.deals and turn else source[key]
         for hers, dealt in self._deal.swaps:
             if np.array_equal(selected[1], hers):
                 self.meet([selected[0]], {})

@@ -61,7 +61,9 @@ class FitProbe:
         table = self._given.table
         if table.groups is None:
             return np.arange(count)
-        dealt = table.groups[pd.Index(table.train).get_indexer(self._fit.deal.train)]
+        places = pd.Index(table.train).get_indexer(self._fit.deal.train)
+        # A sliding window has other training rows in each fold, but in the same order of time.
+        dealt = table.groups if table.is_ordered and (places < 0).any() else table.groups[places]
         # If she leaves out some training rows, the others are still near their places.
         return np.asarray(dealt[np.arange(count) * len(dealt) // count])
 

@@ -10,6 +10,7 @@ USES_LABELS = (
     "The predictions change with the order of the test labels, so the changed code uses these labels to fit or "
     "to choose, or it is random in a way that no seed fixes. Let it use only the training labels."
 )
+NEW_LAG = "A new lag of the label cannot be checked: add it to your file yourself, and check that edit."
 USES_FUTURE = (
     "The predictions for the first test rows change with the later rows, so the changed code looks into the future. "
     "Let each forecast use only its own row and earlier ones."

@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -122,6 +123,8 @@ class ProgramReplay(Dealer):
         """Free her tables and models now. They are part of cycles, so the next run would start beside them."""
         self.names.clear()
         self.fitted.clear()
+        if self.backtest is not None:
+            self.backtest.release()
         self._predictor = None
         close_figures()  # the run may have ended within a cell, and its attempt would draw them
 
@@ -184,7 +187,10 @@ class ProgramReplay(Dealer):
     def fit_model(self, call: OwnerCall) -> Any:
         """Fit a model."""
         self.fitted.append(call.receiver)
-        return self.unheard(call.run) if is_search(call.receiver) else call.run()
+        fit = partial(self.unheard, call.run) if is_search(call.receiver) else call.run
+        if self.backtest is not None and self.deals and self.dealt_at is not None:
+            return self.backtest.fit_once(call, fit)
+        return fit()
 
     def on_prediction(self, call: OwnerCall) -> Any:
         """Note which model predicts."""
@@ -247,6 +253,9 @@ class ProgramReplay(Dealer):
         score = self.program.score
         if self.has_ended or self.index < self.code.scope or not self._is_her_metric(call):
             return
+        if self.backtest is not None:
+            labels, predictions = call.arguments[score.position], call.arguments[1 - score.position]
+            self.backtest.note_score(self.route().calls, labels, predictions)
         if score.route not in (None, self.route()) or (predicted := self._scored_rows(call)) is None:
             return
         self._occurrences += 1
@@ -263,13 +272,19 @@ class ProgramReplay(Dealer):
         deal = self.fit.deal
         labels = call.arguments[self.program.score.position]
         predictions = call.arguments[1 - self.program.score.position]
-        if deal.her_fold is not None and len(labels) == deal.rows:  # out-of-fold predictions
+        if self.backtest is not None:
+            of_fold = self.backtest.of_fold(self.route().calls)
+            if of_fold is None:
+                return None
+            labels, predictions = of_fold
+        elif deal.her_fold is not None and len(labels) == deal.rows:  # out-of-fold predictions
             labels = labels[deal.scored]
             predictions = predictions[deal.scored]
         if self.dealt_at is None or not self.are_dealt_labels(labels):
             self._has_other_labels = True
             return None
-        has_own_value = call.own is not None and not deal.is_validation and len(labels) == len(call.arguments[0])
+        is_this_call = self.backtest is None and not deal.is_validation and len(labels) == len(call.arguments[0])
+        has_own_value = call.own is not None and is_this_call
         return Predicted(labels, np.asarray(predictions), self._fit_number(), call.value if has_own_value else None)
 
     def are_dealt_labels(self, labels: Array) -> bool:
@@ -285,6 +300,8 @@ class ProgramReplay(Dealer):
             options = ", ".join(f"{name}={value!r}" for name, value in self.fit.deal.options.items())
             return f"the split may not change; keep its options: {options or 'none'}"
         rows = f"keep all rows ({self.fit.deal.rows:,} reach the split) in their order"
+        if self.backtest is not None and self.backtest.is_changed:
+            return f"the backtest may not change; keep the training and test rows of each window, and {rows}"
         if self._has_other_labels:
             return f"{wanted} did not get the test labels as they are; {rows}, and leave the split and the labels alone"
         if score.route is None:

@@ -14,6 +14,7 @@ from .following import CallRoute
 from .hooks import CallSite
 from .models import ScoredModel, SeenModels
 from .readers import ReadKey
+from .turns import Turn
 from .watching import MetricCall, Pair
 
 FunctionName = tuple[str, str]
@@ -145,6 +146,7 @@ class Trace:
 
     divisions: list[Division] = field(default_factory=list)
     selections: list[RowSelection] = field(default_factory=list)
+    turns: list[Turn] = field(default_factory=list)
     keys: list[RowKey] = field(default_factory=list)
     results: list[SeenResult] = field(default_factory=list)
     scores: list[SeenScore] = field(default_factory=list)

@@ -138,7 +138,7 @@ def _of_folds(trace: Trace, main: SeenEvaluation) -> SplitRows | None:
     division: Division | None = main.score.validation
     labels = main.labels
     if candidate is not None and candidate.splitter.is_cross_validation:
-        division = next(one for one in trace.divisions if one.moment is candidate.splitter.moment)
+        division = next((one for one in trace.divisions if one.moment is candidate.splitter.moment), None)
         labels = candidate.splitter.labels
     if division is None:
         return None
@@ -149,7 +149,7 @@ def _of_study(main: SeenEvaluation) -> SplitRows | None:
     if main.candidate is None:
         return None
     splitter = main.candidate.splitter
-    return SplitRows(splitter.labels, splitter.tables, [splitter.holdout.scored], splitter.given_rows())
+    return SplitRows(splitter.labels, splitter.tables, splitter.scored_rows(), splitter.given_rows())
 
 
 def _of_subscripts(trace: Trace, main: SeenEvaluation, test: Side | None) -> SplitRows | None:
