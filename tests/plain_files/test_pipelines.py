@@ -151,7 +151,7 @@ def test_a_forecast_may_use_her_lags_but_not_those_of_tomorrow(lab, tmp_path):
     lags = "def lagged(df):\n    return df.assign(b=df.cost.shift(1)).dropna()\ndf = lagged(df)\n"
     path = write_script(tmp_path, f"{READ}{lags}train, test = df[:-240], df[-240:]\n{SIDES}{MODEL}")
     study = open_study(lab, path)
-    assert (study.plan.table, study.plan.doubts) == ("lagged(df)", ())
+    assert (study.plan.table, study.plan.doubts) == ("pd.read_csv('visits.csv')", ())
     assert "future" in why_unchecked(study, "train, test =", "df['a'] = df.b.shift(-1).fillna(0)\ntrain, test =")
     evidence = approve(study, *WITH_C, "train, test =", "df['a'] **= 2\ntrain, test =")
     assert "in this period" in str(evidence)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
@@ -81,14 +82,13 @@ class BacktestReplay:
 
 def _key_of_fit(call: OwnerCall) -> object:
     """Return what equal fits have in common; None if the result may depend on more."""
-    import joblib
     from sklearn.base import BaseEstimator, clone
 
     model = call.receiver
     with suppress(Exception):  # her model or her arguments cannot be copied
         is_warm = any(value for name, value in model.get_params().items() if name.endswith("warm_start"))
         if isinstance(model, BaseEstimator) and not is_warm:
-            return call.site, joblib.hash(clone(model)), digest_tables(call.args, call.keywords)
+            return call.site, pickle.dumps(clone(model)), digest_tables(call.args, call.keywords)
     return None
 
 
