@@ -146,7 +146,7 @@ def test_folds_of_time_are_earlier_windows_and_hidden_labels_are_training_labels
     prepared = prepare_own(tmp_path, text)
     folds, holdout = deals(prepared)
     assert prepared.plan.is_ordered
-    assert bool(prepared.plan.table) == ("shift" not in text)
+    assert prepared.plan.table
     for fold in folds:
         assert fold.train.max() < fold.scored.min() < holdout.scored.min()
         assert len(fold.scored) == len(holdout.scored)
