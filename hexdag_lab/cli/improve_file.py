@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import shlex
 import sys
 import warnings
@@ -31,6 +32,8 @@ from ..core.votes.plan_text import finding_rows, format_rows
 from ..core.votes.proposal import ProposalState
 from ..core.votes.study import DEFAULT_EXPERIMENTS, UNLIMITED, describe_count
 from ..lab import Lab, ProposalHandle, Study
+from ..lab.connection.blob_users import sqlite_path
+from ..lab.histories import history_in_store, store_of_history
 from ..lab.lab import DEFAULT_STORE
 from ..lab.study.built_in import BuiltInExperiments
 from ..plain_files.driver.driver import Driver, DriverScreen, is_score_in_doubt
@@ -94,6 +97,7 @@ def improve_file(
                 checked = stack.enter_context(report.checked)
                 warned = _print_report_and_plan(report, driver.options, lab, with_reviewers=bool(options.reviewer))
                 planned = checked.planned()
+                _mention_other_history(request, options)
                 step = _next_step(checked, options)
                 if step != "fix" or not _has_fixed(report.in_lab(open_lab()), options):
                     break
@@ -114,6 +118,17 @@ def improve_file(
 def _read_request(options: argparse.Namespace) -> FileRequest:
     request = file_request(options.run, options.score, options.cells, options.folds)
     return with_options(request, options.script_args, options.may_change, options.allow_column, options.hide_column)
+
+
+def _mention_other_history(request: FileRequest, options: argparse.Namespace) -> None:
+    """A study is in the lab of the working directory, where the commands for its vote look for it."""
+    store = store_of_history(options.store, request.path)
+    database = sqlite_path(store)
+    if store == options.store or database is None or not history_in_store(store, request.path):
+        return
+    folder = shlex.quote(os.path.relpath(database.parents[1]))
+    text = f"The history of {request.file.name} is in the lab of {folder}, and a study here starts a second one."
+    print(format_rows(("Note", safe_line(f"{text} To keep one history, run this command in that folder."))))
 
 
 def _command(options: argparse.Namespace) -> str:

@@ -101,13 +101,15 @@ print(roc_auc_score(y_test, model.predict_proba(X_test)[:, 1]))
 
 @dataclass(frozen=True)
 class Columns(BuiltInExperiments):
-    """Tries the two columns that matter, and then her own with one more neighbour."""
+    """Tries the two columns that matter, her own with one more neighbour, and a fit that takes an hour."""
 
     name = "columns"
     title = "the picker of columns"
 
     def __call__(self, study):
-        edits = [('"c"', '"b"'), ("(60", "(61")][len(study.experiments) :]
+        edits = [('"c"', '"b"'), ("(60", "(61"), ("model =", "__import__('time').sleep(3600)\nmodel =")][
+            len(study.experiments) :
+        ]
         assert time_budget(study).allowed == pytest.approx(time_budget(study).left / 3, rel=0.1)
         if not edits or study.state.queue:
             return None
@@ -119,14 +121,18 @@ class Columns(BuiltInExperiments):
 def test_a_study_stops_the_loser_and_proposes_the_winner(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("hexdag_lab.core.machine.studies.pacing.MIN_SLOW_FOLD_SECONDS", 0.0)
+    limits = iter([300.0, 300.0, 20.0])
+    monkeypatch.setattr("hexdag_lab.core.machine.studies.pacing.allowed_seconds", lambda *_: next(limits))
     write_rows(tmp_path, 1600)
     (tmp_path / "train.py").write_text(SCRIPT)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
-        study = hx.improve("train.py", lab=lab, agents=[Columns().as_agent()], sandbox=not obstacle())
+        study = hx.improve("train.py", lab=lab, agents=[Columns().as_agent()], seconds=900, sandbox=not obstacle())
         evidence = study.wait(300).evidence
-        winner, loser = (experiment.record for experiment in study.experiments)
+        winner, loser, sleeper = (experiment.record for experiment in study.experiments)
         assert study.errors == {}
     assert (loser.rival, loser.score) == ("e1", None)
     assert loser.early_stop.cause == "lost"
     assert loser.early_stop.estimate < winner.score - 0.05
+    assert (sleeper.early_stop.cause, sleeper.early_stop.estimate) == ("time", None)
+    assert sleeper.seconds < sleeper.time_limit  # the first fold has only its share
     assert (evidence.experiment, evidence.control, evidence.verdict) == ("e1", "faithful", "better")

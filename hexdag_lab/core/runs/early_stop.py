@@ -16,7 +16,8 @@ class FirstFoldRule(NamedTuple):
     Attributes:
         kind: In a "race", if the first one clearly loses against `predictions`. In a "repeat", if it equals them.
         predictions: Those of an earlier experiment on all folds; None for the baseline's.
-        seconds: A race also stops if all folds would take longer.
+        seconds: A race also stops if all folds would take longer. If the first one shows that before its end,
+            the attempt ends with SIGALRM.
     """
 
     kind: Literal["race", "repeat"]

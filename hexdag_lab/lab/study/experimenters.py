@@ -185,6 +185,7 @@ class Experimenters:
         functions = {other: self._function(study.id, seats.get(other)) for other in teammates}
         partners = [other for other in teammates if functions[other] and _goes_second(functions[other]) != goes_second]
         modest = {other for other in teammates if _works_one_at_a_time(functions[other])}
+        is_built_in = name in seats and seats[name].no_foreign_code
         costs_money = name in seats and "llm" in seats[name].capabilities
 
         def due(state: RunState) -> bool:
@@ -194,7 +195,9 @@ class Experimenters:
             if costs_money and found.control is None and time.time() < found.opened_at + CONTROL_WAIT:
                 return False  # a quick control may still fail
             ended, slots = _ended(state), max(1, state.slots)
-            if len(found.queue) >= slots or idle.get((study.id, name), -1) >= ended:
+            # Or its experiment would get between the control's nodes, and run while the limit does not count.
+            awaits_control = is_built_in and found.control is None and found.terms.counts_from_first_experiment
+            if len(found.queue) + awaits_control >= slots or idle.get((study.id, name), -1) >= ended:
                 return False
             resting = {other for other in partners if (study.id, other) in self._rested}
             resting -= {found.experiments[id_].by for id_ in found.queue}  # these only wait for their result

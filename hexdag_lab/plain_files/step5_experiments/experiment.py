@@ -24,7 +24,7 @@ from ..execution.running import Names, evaluate
 from ..step1_source.source import CellStatement, cell_statements
 from ..values.labels import Array, length, take
 from ..values.tables import as_frame, member_at, tables_in
-from .first_fold import is_reproduced, reference_predictions, stop_if_hopeless
+from .first_fold import is_reproduced, limit_first_fold, reference_predictions, stop_if_hopeless
 from .fit_probe import FitProbe
 from .inputs import FitsInput, ProgramInput
 from .leak_checks import agree
@@ -87,7 +87,7 @@ class FileExperiment:
     def predict(self, rows: FitsInput, first: int = 0, rule: FirstFoldRule | None = None) -> Result:
         """Return the predictions of each fit. `first` is the number of the first one among all folds."""
         began = time.perf_counter()
-        with silence() if first else nullcontext():
+        with silence() if first else nullcontext(), limit_first_fold(rows, rule):
             predictions = [self._predict(self._latest, rows.fits[0], first).predictions]
         if rule is not None and len(rows.fits) > 1:
             earlier = reference_predictions(rule, rows)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import signal
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 import numpy as np
 import pandas as pd
@@ -18,6 +20,7 @@ from .inputs import FitsInput, ProgramInput
 CONFIDENCE = 0.95  #: so one in 40 candidates that are as good as their rival is stopped
 MIN_DISTINCT_PREDICTIONS = 20  #: random code may give the same classes twice, but not so many equal numbers
 TIME_MARGIN = 1.2  #: the first fold also pays for imports
+MIN_FOLD_SECONDS = 3.0  #: which a first fold always gets, for the same reason
 
 
 def reference_predictions(rule: FirstFoldRule, folds: FitsInput) -> Sequence[Array]:
@@ -35,14 +38,34 @@ def is_reproduced(earlier: Array, again: Array) -> bool:
     return len(np.unique(again)) >= MIN_DISTINCT_PREDICTIONS
 
 
+@contextmanager
+def limit_first_fold(folds: FitsInput, rule: FirstFoldRule | None) -> Iterator[None]:
+    """End this process with SIGALRM once the first fold of a race shows that all folds cannot finish in time.
+
+    An exception would not interrupt compiled code, and her code might catch it."""
+    if rule is None or rule.seconds is None or len(folds.fits) == 1:
+        yield
+        return
+    signal.setitimer(signal.ITIMER_REAL, max(MIN_FOLD_SECONDS, TIME_MARGIN * rule.seconds * _share_of_first(folds)))
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+
+
+def _share_of_first(folds: FitsInput) -> float:
+    """In the order of time, the folds train on different numbers of rows."""
+    sizes = [len(fit.deal.train) for fit in folds.fits]
+    return sizes[0] / sum(sizes)
+
+
 def stop_if_hopeless(
     given: ProgramInput, folds: FitsInput, rule: FirstFoldRule, predictions: Array, seconds: float
 ) -> None:
     """Raise `StoppedAtFirstFold` if the first fold's predictions clearly lose, or have taken too long."""
     rival = reference_predictions(rule, folds)[0]
     difference, has_lost = _compare(given, folds, rival, predictions)
-    sizes = [len(fit.deal.train) for fit in folds.fits]
-    needed = seconds * sum(sizes) / sizes[0]
+    needed = seconds / _share_of_first(folds)
     if has_lost:
         raise StoppedAtFirstFold("lost", difference, needed)
     if rule.seconds is not None and needed > TIME_MARGIN * rule.seconds:

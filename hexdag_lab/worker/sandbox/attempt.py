@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pickle
+import signal
 import sys
 import time
 from collections.abc import Callable, Mapping
@@ -127,7 +128,10 @@ class _ConfinedAttempt:
         reply, requests = reply_of(got), requests_in(got.requests)
         if reply is None:
             failure = failure_without_reply(got, task.timeout, self._memory, str(task.params.get(SOURCE, "")))
-            return self._failed(failure, got.seconds, got.printed.json().encode(), requests)
+            failed = self._failed(failure, got.seconds, got.printed.json().encode(), requests)
+            if got.code == -signal.SIGALRM and self._is_race():  # see `FirstFoldRule.seconds`
+                return replace(failed, first_fold=FirstFoldResult("time", None, got.seconds))
+            return failed
         seconds = min(reply.report.seconds, got.seconds)
         if reply.report.end == "skipped":
             return ms.Skipped(time.time(), task.node, task.fence, seconds, reply.report.message[:MAX_MESSAGE])
