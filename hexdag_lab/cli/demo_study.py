@@ -142,7 +142,7 @@ class _DemoScreen(DriverScreen):
         self._options, self._stack = options, stack
         self.has_run = False
 
-    def starting(self) -> AbstractContextManager[object]:
+    def starting(self, step: str) -> AbstractContextManager[object]:
         return redirect_stdout(None)  # the remarks follow, without those of the plan
 
     def run_started(self, run: Run) -> None:

@@ -162,9 +162,9 @@ class _TerminalScreen(DriverScreen):
         self._go_unconfined = go_unconfined
 
     @contextmanager
-    def starting(self) -> Iterator[None]:
+    def starting(self, step: str) -> Iterator[None]:
         """Show a spinner. The remarks are printed afterwards, without those of the plan."""
-        with screen(stderr=True).status("Starting the study"), redirect_stdout(None):
+        with screen(stderr=True).status(step), redirect_stdout(None):
             yield
 
     def ask_to_go_unconfined(self, refused: Refused) -> None:

@@ -208,9 +208,9 @@ class _SearchScreen(DriverScreen):
         self.shows_study = search.is_shown
         self.report = search.show_step if search.is_shown else None
 
-    def starting(self) -> AbstractContextManager[object]:
-        self._search.show_step("Starting the search")
-        return super().starting()
+    def starting(self, step: str) -> AbstractContextManager[object]:
+        self._search.show_step(step)
+        return super().starting(step)
 
     def cell_runs(self, position: int) -> None:
         self._search.show_cell(position)

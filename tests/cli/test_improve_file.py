@@ -9,6 +9,8 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.histories import history_lab, open_history
+from hexdag_lab.lab.history.reading import read_code
 from tests.cli.conftest import until
 from tests.plain_files.samples import NEIGHBOURS, write_notebook, write_rows
 from tests.worker.sandbox.confined import MARKS
@@ -23,6 +25,17 @@ def test_the_plan_needs_a_yes_and_leaves_no_lab(shell):
     assert "pass --yes" in shell("improve", "circle.ipynb", code=2)
     assert "is for a notebook or a script" in shell("improve", "r", "loss", "--may-change", "m", "--yes", code=2)
     assert not (shell.home / ".hexdag").exists()
+
+
+def test_the_plan_says_if_the_history_is_in_another_lab(shell):
+    folder = shell.home / "notebooks"
+    folder.mkdir()
+    path = write_notebook(folder)
+    with history_lab(folder / ".hexdag" / "lab.db") as lab:
+        open_history(lab, path).record(read_code(path))
+    write_rows(shell.home)
+    plan = " ".join(shell("improve", "notebooks/circle.ipynb", "--check").split())
+    assert "The history of circle.ipynb is in the lab of notebooks," in plan
 
 
 def test_a_study_survives_ctrl_c_and_one_question_approves_and_pulls(shell):

@@ -45,8 +45,8 @@ class DriverScreen:
     report: Reporter | None = None
     shows_study = False
 
-    def starting(self) -> AbstractContextManager[object]:
-        """Return a block for the wait while the baseline runs, or the study opens."""
+    def starting(self, step: str) -> AbstractContextManager[object]:
+        """Return a block for the wait while the baseline runs, or the study opens. `step` says which."""
         return nullcontext()
 
     def cell_runs(self, position: int) -> None:
@@ -150,7 +150,7 @@ class Driver:
     def open_as(self, lab: Lab, request: FileRequest, prepared: PreparedFile, run_id: str | None) -> Study:
         """Open the study in a run of this id, or in the next free "run-N"."""
         screen = self._screen
-        with screen.starting():
+        with screen.starting("Starting the workers"):
             run = start_file_run(lab, prepared, run_id)
         screen.run_started(run)
         self._record(lab, request, run.id, prepared.plan)
@@ -165,7 +165,7 @@ class Driver:
 
     def _open_on(self, lab: Lab, run: Run, request: FileRequest, prepared: PreparedFile) -> Study:
         def open_with(options: StudyOptions) -> Study:
-            with self._screen.starting():
+            with self._screen.starting("Running your unchanged code as a control"):
                 return open_file_study(lab, run, request, prepared, options, is_shown=self._screen.shows_study)
 
         try:

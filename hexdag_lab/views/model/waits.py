@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import CONTROL
 
 #: By the node of a file's run, what it does for a proposal.
 _LAST_STEPS = {
-    "predictions": "a second fit",
-    "test_predictions": "the test score",
-    "test_score": "the test score",
-    "reshuffled": "the leak check",
-    "whole_file": "the last run",
+    "predictions": "second fit",
+    "test_predictions": "test score",
+    "test_score": "test score",
+    "reshuffled": "leak check",
+    "whole_file": "last run",
 }
 
 
@@ -40,4 +39,4 @@ def _describe_ending(study: StudyState) -> str:
     steps = list(dict.fromkeys(step for node, step in _LAST_STEPS.items() if node in nodes))
     if study.terms.plan is None or not steps:
         return "measuring the test score"
-    return f"waiting for {listed(steps)}"
+    return f"waiting for: {', '.join(steps)}"

@@ -6,7 +6,8 @@ import pytest
 
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.early_stop import EarlyStop, FirstFoldResult, FirstFoldRule
-from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.runs.experiment import Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.run import Failure, NodeState
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.subject import GraphSubject
 from hexdag_lab.lab.study.short_search import seconds_to_add
@@ -99,7 +100,7 @@ def test_only_a_slow_control_may_end_after_its_first_fold(file_diary, seconds, r
     assert file_diary(baseline_seconds=seconds).tasks[0].confined.first_fold == rule
 
 
-def test_the_holdout_never_has_a_rule_and_the_run_time_is_that_of_all_folds(file_diary):
+def test_a_slow_winner_repeats_its_first_fold_and_the_whole_holdout(file_diary):
     diary = file_diary(baseline_seconds=8.0).work().submit("tuner", loss=0.5, seconds=12).work().choose()
     assert FirstFoldRule("repeat", kept("model", 0.5)) in [task.confined.first_fold for task in diary.tasks]
     assert not any(task.confined.first_fold for task in diary.tasks if task.node == "final")
@@ -113,6 +114,16 @@ def test_the_limit_of_a_file_counts_from_its_first_experiment(file_diary):
     assert (diary.study.seconds_left(220), waits_for(diary.study)) == (90, "waiting for the first experiment")
     diary.submit("dana", loss=2.0)
     assert (diary.study.deadline, waits_for(diary.study)) == (310, "")
+
+
+def test_each_wait_before_and_after_the_search_is_named(file_diary):
+    diary = file_diary().work().submit("tuner", loss=0.5).work()
+    look = ExperimentRecord("look1", "features", diary.study.experiments["e1"].change, look="look")
+    screening = diary.study._replace(experiments=diary.study.experiments.set(look.id, look), queue=(look.id,))
+    assert waits_for(screening) == "screening the data for features"
+    nodes = {node: Evaluation(node, node, NodeState.RUNNING) for node in ("whole_file", "test_predictions")}
+    ending = diary.choose().study._replace(evaluations=nodes, payers=dict.fromkeys(nodes, "e1"))
+    assert waits_for(ending) == "waiting for: test score, last run"
 
 
 def test_a_study_in_which_nobody_experiments_ends_too(file_diary):
