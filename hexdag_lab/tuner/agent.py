@@ -35,6 +35,8 @@ from .locating import LocatedModel
 from .reading import TextKey, literal, statements_in
 from .space import Attempted, SearchSpace, TunedCode
 
+_Texts = Mapping[TextKey, str]
+
 # scikit-learn raises plain ValueErrors and TypeErrors for these, so only their words tell them apart.
 _MISSING = re.compile(r"Input X contains NaN")
 _SPARSE = re.compile(r"dense data is required|Cannot center sparse", re.IGNORECASE)
@@ -180,6 +182,28 @@ def _nothing_to_tune(space: SearchSpace, plan: FilePlan | None, nodes: Sequence[
     else:
         lack = f"there is no numeric parameter in {listed(nodes)}, and no {estimator}"
     return f"The tuner finds nothing to tune: {lack}. Let other code change, or add an agent that writes code."
+
+
+def write_model(plan: FilePlan, hers: _Texts, before: _Texts, after: _Texts, texts: _Texts) -> _Texts | None:
+    """Return `texts` with the model and settings that the tuner has written from `before` to `after`.
+
+    It serves a smaller proposal, whose model may have lost its pipeline. None if there is no such model."""
+    candidate = SearchSpace(_code_of_file(plan, before, hers), ModelInput()).candidate_in(after, {})
+    code = _code_of_file(plan, texts, hers)
+    data = _model_input(plan, code, [])
+
+    def has_added(step: str) -> bool:
+        return "".join(after.values()).count(step) > "".join(before.values()).count(step)
+
+    if has_added("SimpleImputer("):
+        data = replace(data, has_gaps=True)  # as a failed experiment had shown
+    space = SearchSpace(code, data)
+    if candidate is None or not candidate.model or not space.own:
+        return None
+    candidate = space.completed(*candidate)
+    if candidate == space.completed(space.own, {}) and not has_added("Scaler("):  # it only tuned a step that is gone
+        return texts
+    return {**texts, **space.texts_for(candidate)}
 
 
 def _last_of_others(study: Study) -> Experiment:

@@ -12,8 +12,9 @@ from ...core.dag.cells import CELLS
 from ...core.dag.regions import RegionKey, edited_regions, regions_in
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.runs.change_summary import FeatureChange
+from ...core.runs.change_summary import FeatureChange, ModelChange
 from ...core.runs.experiment import BASELINE, ExperimentRecord, RebuiltStep
+from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposed_parts import ProposedPart
 from ..connection.connection import Connection
 from ..pull.region_merge import carry_over
@@ -57,6 +58,8 @@ def rebuild(connection: Connection, state: RunState, proposed: str, gone: Sequen
             continue
         if new is None and summary == record.summary:
             new = _merged(state, record, regions)
+        if new is None and isinstance(summary, ModelChange):
+            new = _with_model(state, plan, record, regions)
         if new is None:
             text = f"{reason or record.id!r} depends on {listed([repr(part.title) for part in gone])}"
             raise Refused(text, rule="parts", fix=DEPENDS)
@@ -105,4 +108,12 @@ def _with_features(
         return None
     finder = import_module("hexdag_lab.feature_finder.agent")  # it stands above the lab, which knows no agent
     written: _Texts | None = finder.write_features(Experiment(connection, state.run, search.id), regions, names)
+    return written
+
+
+def _with_model(state: RunState, plan: FilePlan, record: ExperimentRecord, regions: _Texts) -> _Texts | None:
+    """Let the tuner write its model again. Its edit does not merge if a step that is gone has wrapped that line."""
+    tuner = import_module("hexdag_lab.tuner.agent")
+    hers, before, after = (_regions(state, id_) for id_ in (BASELINE, record.parent, record.id))
+    written: _Texts | None = tuner.write_model(plan, hers, before, after, regions)
     return written
