@@ -57,6 +57,11 @@ LAGS = {
         "df = df.drop(columns='b').merge(past, on='day', how='left')\n",
         ["df.drop(columns='b').merge(past, on='day', how='left')"],
     ),
+    "in Polars": (
+        "import polars as pl\nframe = pl.DataFrame({'a': df.a.to_numpy(), 'cost': df.cost.to_numpy()})\n"
+        "df['b'] = frame.with_columns(b=pl.col('cost').shift(1))['b'].to_numpy()\n",
+        ["frame.with_columns(b=pl.col('cost').shift(1))"],
+    ),
     "in an array": (
         "df['b'] = np.concatenate([[0], df.cost.to_numpy()[:-1]])\n",
         ["np.concatenate([[0], df.cost.to_numpy()[:-1]])"],

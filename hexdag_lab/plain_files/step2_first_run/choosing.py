@@ -94,7 +94,9 @@ class ScoreChoice:
         last = calls[-1]
         of_last_turn = [score for score in calls if score.route == last.route]
         earlier = (score for score in self._run.trace.scores if score.moment.clock <= last.moment.clock)
-        at_site = [score for score in earlier if (score.sites, score.call.identity) == (last.sites, last.call.identity)]
+        at_site = [
+            score for score in earlier if score.sites == last.sites and score.call.identity == last.call.identity
+        ]
         matches = []
         for position in (0, 1):
             scored = ScoredLabels(of_last_turn, position, at_site)

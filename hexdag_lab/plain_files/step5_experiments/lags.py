@@ -8,6 +8,7 @@ written gets false labels.
 from __future__ import annotations
 
 import ast
+import inspect
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from numbers import Number
@@ -63,6 +64,8 @@ class LagPatch(NamedTuple):
 
 def may_make_lag(function: Any) -> bool:
     """Return whether a function can move labels to later rows."""
+    if not inspect.isroutine(function):  # `pl.col` answers each attribute with an expression
+        return False
     if package_of(getattr(function, "__module__", None) or "") not in _LIBRARIES:
         return False
     receiver = getattr(function, "__self__", None)
