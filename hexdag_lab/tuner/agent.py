@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -19,18 +20,22 @@ from ..core.dag.code.source.text_nodes import own_params, undecorated
 from ..core.dag.code.syntax import Function, written_defaults
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec, part_of
+from ..core.machine.studies.evolve_studies import study_of
+from ..core.runs.change_summary import ModelChange
+from ..core.runs.experiment import ExperimentRecord
 from ..core.runs.run import NodeState
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.plan_parts import ModelInput
 from ..core.votes.study import StudyTerms
 from ..lab.pull.changed_cells import read_cells
 from ..lab.source_change import source_of
-from ..lab.study.built_in import BuiltInExperiments
+from ..lab.study.built_in import BuiltInExperiments, time_budget
 from ..lab.study.changes import offered_names
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
 from .families import BY_CLASS
+from .lineup import RoundsQuestion, SearchFacts
 from .locating import LocatedModel
 from .reading import TextKey, literal, statements_in
 from .space import Attempted, SearchSpace, TunedCode
@@ -40,13 +45,20 @@ _Texts = Mapping[TextKey, str]
 # scikit-learn raises plain ValueErrors and TypeErrors for these, so only their words tell them apart.
 _MISSING = re.compile(r"Input X contains NaN")
 _SPARSE = re.compile(r"dense data is required|Cannot center sparse", re.IGNORECASE)
+_DENSE = re.compile("toarray|todense|TruncatedSVD|sparse_threshold=0")
+_FIND_ROUNDS = """import json
+from hexdag_lab.tuner.rounds import find_rounds
+print(json.dumps([{model!r}, {arguments!r}, find_rounds(_pipeline, {model!r}, dict({arguments!r}), {seconds:.2f})]))"""
+FAST_SHARE = 1 / 40  #: of the study's time, up to which an experiment with her own model is fast
+ROUNDS_SHARE = 0.4  #: of a candidate's time, that its first settings may take; their successors have more trees
 
 
 class Tuner(Agent):
     """An agent that tries standard models in place of yours, and tunes the best with Optuna. It needs no key.
 
-    It changes the numeric parameters of changeable nodes, and the scored estimator of scikit-learn, LightGBM, XGBoost
-    or CatBoost. When another agent has the best experiment, it continues from that code with what it has learned.
+    It changes the numeric parameters of changeable nodes, the scored estimator of scikit-learn, LightGBM, XGBoost or
+    CatBoost, and your vectorizer. When another agent has the best experiment, it continues from that code with what it
+    has learned.
 
     Args:
         id: Its name in the study.
@@ -87,12 +99,10 @@ class Tuning(BuiltInExperiments):
     def __call__(self, study: Study) -> dict[str, Any] | None:
         from .search import next_candidate  # Optuna takes a while to load
 
-        terms, shipping = study.terms, study.shipping
+        terms = study.terms
         own = [experiment for experiment in study.experiments if experiment.by == study.agent]
-        errors = [experiment.error or "" for experiment in own]
         for base in (_last_of_others(study), study.baseline):
-            code = _code_of(base.dag, study.baseline.dag, terms, shipping)
-            space = SearchSpace(code, _model_input(terms.plan, code, errors))
+            space = _space_of(study, base, own)
             if not space.is_empty and not _has_lost_her_model(space, base, terms.plan):
                 break
         else:
@@ -101,11 +111,18 @@ class Tuning(BuiltInExperiments):
                 study.report_error(why)
             return None
 
-        noise = own[0].noise if own else None  # later ones may be compared with a model of their own kind
-        chosen = next_candidate(space, _history(study, own, base, space), self.seed, noise=noise)
+        # Later ones may be compared with a model of their own kind.
+        noise = next((experiment.noise for experiment in own if experiment.noise), None)
+        allowed = time_budget(study).allowed
+        chosen = next_candidate(space, _history(study, own, base, space), self.seed, noise=noise, allowed=allowed)
         if chosen is None:
             return None
         candidate, reason = chosen
+        question = space.open_question(candidate)
+        if question and terms.plan is not None and _can_find_rounds(study, base):
+            seconds = ROUNDS_SHARE * allowed / terms.plan.folds
+            study.look(_FIND_ROUNDS.format(**question._asdict(), seconds=seconds), base=base).wait()
+            return self(study) if study.open else None
         texts = space.texts_for(candidate)
         about = {"base": base.id, "reason": reason, "summary": space.summary_of(candidate)}
         if terms.plan is None:
@@ -113,6 +130,66 @@ class Tuning(BuiltInExperiments):
         cells = {key: text for key, text in texts.items() if isinstance(key, int)}
         files = {key: text for key, text in texts.items() if isinstance(key, str)}
         return {"cells": cells, "files": files, **about}
+
+
+def _space_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> SearchSpace:
+    terms = study.terms
+    errors = [experiment.error or "" for experiment in own]
+    code = _code_of(base.dag, study.baseline.dag, terms, study.shipping)
+    facts = _facts_of(study, base, own)
+    space = SearchSpace(code, _model_input(terms.plan, code, errors), facts)
+    if sparse_code := space.made_sparse():
+        data = _model_input(terms.plan, sparse_code, errors)
+        sparse = SearchSpace(sparse_code, data, facts._replace(was_made_sparse=True))
+        if sparse.models():
+            return sparse
+    return space
+
+
+def _facts_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> SearchFacts:
+    by_class: dict[str, list[ExperimentRecord]] = {}
+    for record in (experiment.record for experiment in own):
+        if isinstance(record.summary, ModelChange) and record.summary.new is not None:
+            by_class.setdefault(record.summary.new.estimator, []).append(record)
+    answers = filter(None, (_answer_of(look) for look in _looks_at(study, base)))
+    return SearchFacts(
+        is_hers_fast=study.terms.baseline_seconds <= FAST_SHARE * study.terms.seconds,
+        failed=frozenset(name for name, records in by_class.items() if all(map(_has_failed, records))),
+        too_slow=frozenset(name for name, records in by_class.items() if all(map(_is_too_slow, records))),
+        rounds=dict(answers),
+    )
+
+
+def _has_failed(record: ExperimentRecord) -> bool:
+    return record.state is NodeState.FAILED and record.early_stop is None
+
+
+def _is_too_slow(record: ExperimentRecord) -> bool:
+    return record.early_stop is not None and record.early_stop.cause == "time"
+
+
+def _needed_seconds(record: ExperimentRecord) -> float:
+    if record.early_stop is None:
+        return record.seconds
+    at_least = record.time_limit if _is_too_slow(record) else None  # it may have been stopped within its first fold
+    return max(record.early_stop.needed_seconds, at_least or 0.0)
+
+
+def _looks_at(study: Study, base: Experiment) -> list[Experiment]:
+    return [look for look in study.own_looks() if look.record.parent == base.id]
+
+
+def _answer_of(look: Experiment) -> tuple[RoundsQuestion, int] | None:
+    try:
+        model, arguments, rounds = json.loads(look.output.strip().rpartition("\n")[2])
+        return RoundsQuestion(model, tuple(map(tuple, arguments))), int(rounds)
+    except (ValueError, TypeError):  # it has failed or was stopped, or her model has no `fit`
+        return None
+
+
+def _can_find_rounds(study: Study, base: Experiment) -> bool:
+    """After one look in vain, the usual numbers serve."""
+    return not study_of(study.feed.state).full and all(map(_answer_of, _looks_at(study, base)))
 
 
 def _has_lost_her_model(space: SearchSpace, base: Experiment, plan: FilePlan | None) -> bool:
@@ -130,6 +207,10 @@ def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: S
         for experiment in (study.baseline, *study.experiments)
         if experiment.score is not None and not experiment.set_aside
     }
+    for experiment in own:
+        stop = experiment.record.early_stop
+        if stop is not None and stop.cause == "lost" and stop.estimate is not None:
+            gains[experiment.id] = terms.gain(terms.baseline.mean, stop.estimate)
     # Scores on other features are on another level. They are shifted, so that the best of them equals `base`.
     levels: dict[str, float] = {}
     for experiment in own:
@@ -151,11 +232,11 @@ def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: S
         if is_earlier and gain is not None:
             gain += gains.get(base.id, 0.0) - levels[experiment.record.parent]
         error = experiment.error or ""
-        has_failed = (
-            experiment.state is NodeState.FAILED or bool(experiment.discarded) or experiment.record.is_set_aside
-        )
+        record = experiment.record
+        has_failed = _has_failed(record) or bool(experiment.discarded) or record.is_set_aside
         is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
-        history.append(Attempted(candidate, gain, has_failed, is_about_data, is_earlier, experiment.seconds))
+        seconds = _needed_seconds(record)
+        history.append(Attempted(candidate, gain, has_failed, is_about_data, is_earlier, seconds, _is_too_slow(record)))
     return history
 
 
@@ -218,8 +299,8 @@ def _model_input(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> M
     """What the plan and the code say of the model's input, and what failed experiments have shown."""
     data = ModelInput() if plan is None else plan.model.input
     text = "\n".join(code.texts.values())
-    is_vectorized = "Vectorizer(" in text and not re.search("toarray|todense|TruncatedSVD", text)
-    has_gaps = data.has_gaps or any(map(_MISSING.search, errors))
+    is_vectorized = "Vectorizer(" in text and not _DENSE.search(text)
+    has_gaps = (data.has_gaps and "SimpleImputer()" not in text) or any(map(_MISSING.search, errors))
     is_sparse = data.is_sparse or is_vectorized or any(map(_SPARSE.search, errors))
     is_positive = data.has_positive_labels and "TransformedTargetRegressor" not in text
     return replace(data, has_gaps=has_gaps, is_sparse=is_sparse, has_positive_labels=is_positive)
@@ -244,7 +325,8 @@ def _code_of_file(plan: FilePlan, texts: Mapping[TextKey, str], unchanged: Mappi
     above, below = _cells_around(plan)
     model = _scored_model(plan, unchanged)
     code = TunedCode(texts, {}, above, below, plan.call, plan.metric, plan.train_rows, model)
-    return code._replace(keeps_model=plan.keep_model, project=plan.project, is_tidied=plan.context.whole is not None)
+    code = code._replace(keeps_model=plan.keep_model, keeps_inputs=plan.keep_inputs)
+    return code._replace(project=plan.project, is_tidied=plan.context.whole is not None)
 
 
 def _scored_model(plan: FilePlan, texts: Mapping[TextKey, str]) -> LocatedModel | None:

@@ -92,6 +92,8 @@ class OwnerChoices(NamedTuple):
             return None
         if weights == "balanced_subsample" and family not in (families.FOREST, families.EXTRA_TREES):
             return None
+        if name == "class_weight" and family is families.BOOSTING and not _suits_histogram_boosting(weights):
+            return None
         if name == "class_weight":
             return {name: code}
         if weights == "balanced":
@@ -134,6 +136,11 @@ def choices_of(call: EstimatorCall, text: str, hers: Collection[str] | None = No
     # A number in the first place is a size or a penalty, as in KNeighborsClassifier(5).
     hidden += [ast.unparse(value) for value in call.node.args if not _is_size(value, call)]
     return OwnerChoices(call, text, stated, tuple(hidden))
+
+
+def _suits_histogram_boosting(weights: object) -> bool:
+    """It looks up the weights by the numbers that it gives the classes, from 0."""
+    return weights == "balanced" or (isinstance(weights, dict) and set(weights) == set(range(len(weights))))
 
 
 def _is_size(value: ast.expr, call: EstimatorCall) -> bool:

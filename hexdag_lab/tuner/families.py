@@ -12,6 +12,12 @@ StartingPoint = Mapping[str, KnobValue]
 ModelTask = Literal["classifier", "regressor"]
 
 
+class Code(str):
+    """A value that is written as it is, such as `(1, 2)`."""
+
+    __slots__ = ()
+
+
 class Knob(NamedTuple):
     """The range of one argument. It has whole numbers if `low` is one.
 
@@ -51,6 +57,8 @@ class Family(NamedTuple):
     Attributes:
         starts: The arguments that a practitioner would try first.
         large_starts: Those for a large table, if they differ.
+        class_starts: Those for classes in a large table. Their labels say less, so they are more cautious.
+        word_starts: Those for a sparse matrix, as of words.
         aliases: The names of each argument that has several. The first wins over the others.
         takes_targets: Whether it predicts several columns at once.
         if_new: Arguments that it gets in the place of another model.
@@ -66,6 +74,8 @@ class Family(NamedTuple):
     knobs: Mapping[str, Knob]
     starts: tuple[StartingPoint, ...] = ({},)
     large_starts: tuple[StartingPoint, ...] = ()
+    class_starts: tuple[StartingPoint, ...] = ()
+    word_starts: tuple[StartingPoint, ...] = ()
     aliases: tuple[str, ...] = ()
     if_new: Mapping[str, int] = {}
     offers: str = ""
@@ -124,7 +134,7 @@ _SMALL_LIGHTGBM = {"learning_rate": 0.04, "n_estimators": 400, "num_leaves": 8, 
 BOOSTING = Family(
     "gradient boosting", "sklearn.ensemble", "HistGradientBoostingClassifier", "HistGradientBoostingRegressor",
     {
-        "learning_rate": Knob(0.02, 0.2, 0.1), "max_iter": Knob(60, 600, 100), "max_leaf_nodes": Knob(3, 64, 31),
+        "learning_rate": Knob(0.02, 0.2, 0.1), "max_iter": Knob(20, 1000, 100), "max_leaf_nodes": Knob(3, 64, 31),
         "min_samples_leaf": Knob(3, 60, 20), "max_features": _share(0.2), "max_depth": _written(2, 16, None),
     },
     starts=({}, _SMALL_TREES),
@@ -132,6 +142,10 @@ BOOSTING = Family(
         {},
         {"learning_rate": 0.06, "max_iter": 500, "max_leaf_nodes": 48, "min_samples_leaf": 8, "max_features": 0.5},
         _SMALL_TREES,
+    ),
+    class_starts=(
+        {"learning_rate": 0.05, "max_iter": 200, "max_leaf_nodes": 20, "max_features": 0.4},
+        {"learning_rate": 0.04, "max_iter": 200, "max_leaf_nodes": 6, "min_samples_leaf": 40, "max_features": 0.3},
     ),
     losses=Losses("loss", "squared_error", "absolute_error", "gamma"), rounds="max_iter",
     offers="predict_proba decision_function staged_predict random_state class_weight",
@@ -141,6 +155,7 @@ FOREST = Family(
     "a random forest", "sklearn.ensemble", "RandomForestClassifier", "RandomForestRegressor", _FOREST,
     offers=f"{_TREES} estimators_ oob_score_ class_weight", always={"n_estimators": 200}, takes_missing=True,
     takes_targets=True, large_starts=({"max_features": 0.3},),
+    class_starts=({"min_samples_leaf": 3},), word_starts=({"max_features": "sqrt"},),
 )  # fmt: skip
 EXTRA_TREES = FOREST._replace(
     title="extra trees",
@@ -152,23 +167,27 @@ EXTRA_TREES = FOREST._replace(
 CLASSIC_BOOSTING = Family(
     "gradient boosting", "sklearn.ensemble", "GradientBoostingClassifier", "GradientBoostingRegressor",
     {
-        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 600, 100), "max_depth": Knob(2, 9, 3),
-        "subsample": _share(0.5), "min_samples_leaf": Knob(1, 40, 1), "max_features": Knob(0.1, 1.0, None),
+        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(20, 1500, 100), "max_depth": Knob(2, 10, 3),
+        "subsample": _share(0.5), "min_samples_leaf": Knob(1, 40, 1), "max_features": Knob(0.02, 1.0, None),
     },
     large_starts=(  # it sorts each feature at each split, so a share of them saves most of its time
         {"learning_rate": 0.06, "n_estimators": 400, "max_depth": 8, "min_samples_leaf": 10, "max_features": 0.3},
         {"n_estimators": 150, "max_depth": 4, "min_samples_leaf": 10, "max_features": 0.3},
     ),
+    class_starts=({"learning_rate": 0.06, "n_estimators": 200, "max_depth": 4, "max_features": 0.3},),
+    word_starts=({"n_estimators": 400, "max_depth": 7, "min_samples_leaf": 3, "max_features": 0.1},),
     losses=Losses("loss", "squared_error", "huber"), rounds="n_estimators",
     offers=f"{_TREES} decision_function estimators_ staged_predict train_score_",
 )  # fmt: skip
 LOGISTIC = Family(
     "logistic regression", "sklearn.linear_model", "LogisticRegression", "", {"C": Knob(0.003, 100.0, 1.0)},
     offers=f"{_LINEAR} predict_proba class_weight", always={"max_iter": 1000}, needs_scaling=True,
+    starts=({}, {"C": 0.03}), word_starts=({"C": 10.0}, {"C": 2.0}),
 )  # fmt: skip
 RIDGE = Family(
     "ridge regression", "sklearn.linear_model", "", "Ridge", {"alpha": Knob(0.01, 1000.0, 1.0)},
-    offers=_LINEAR, needs_scaling=True, takes_targets=True,
+    offers=_LINEAR, needs_scaling=True, takes_targets=True, starts=({}, {"alpha": 30.0}),
+    word_starts=({}, {"alpha": 4.0}),
 )  # fmt: skip
 KERNEL = Family(
     "a support vector machine", "sklearn.svm", "SVC", "SVR",
@@ -178,7 +197,7 @@ KERNEL = Family(
 LIGHTGBM = Family(
     "LightGBM", "lightgbm", "LGBMClassifier", "LGBMRegressor",
     {
-        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(60, 3000, 100), "num_leaves": Knob(3, 96, 31),
+        "learning_rate": Knob(0.01, 0.2, 0.1), "n_estimators": Knob(20, 3000, 100), "num_leaves": Knob(3, 96, 31),
         "min_child_samples": Knob(3, 80, 20), "colsample_bytree": _share(0.2), "max_depth": _written(2, 16, -1),
     },
     starts=(_SMALL_LIGHTGBM,),
@@ -189,6 +208,11 @@ LIGHTGBM = Family(
         },
         _SMALL_LIGHTGBM,
     ),
+    class_starts=(
+        {"learning_rate": 0.04, "n_estimators": 250, "num_leaves": 20, "colsample_bytree": 0.5},
+        {"learning_rate": 0.03, "n_estimators": 250, "num_leaves": 6, "min_child_samples": 40, "colsample_bytree": 0.3},
+    ),
+    word_starts=({"learning_rate": 0.06, "n_estimators": 500, "min_child_samples": 5, "colsample_bytree": 0.3},),
     aliases=(
         "num_iterations n_estimators num_iteration n_iter num_tree num_trees num_round num_rounds nrounds "
         "num_boost_round max_iter",
@@ -230,7 +254,8 @@ CATBOOST = Family(
     takes_missing=True, takes_categories=True, takes_targets=True,
 )  # fmt: skip
 
-_SELF_TUNED = RIDGE._replace(knobs={}, offers=f"{_LINEAR} alpha_")
+_PENALIZED = RIDGE._replace(starts=({},), word_starts=())
+_SELF_TUNED = _PENALIZED._replace(knobs={}, offers=f"{_LINEAR} alpha_")
 _LASSO = {"alpha": Knob(0.0001, 100.0, 1.0)}
 FAMILIES = (
     BOOSTING, FOREST, EXTRA_TREES, CLASSIC_BOOSTING, LOGISTIC, RIDGE, KERNEL, LIGHTGBM, XGBOOST, CATBOOST,
@@ -239,11 +264,12 @@ FAMILIES = (
     _SELF_TUNED._replace(title="a cross-validated elastic net", regressor="ElasticNetCV", takes_targets=False),
     LOGISTIC._replace(
         title="cross-validated logistic regression", classifier="LogisticRegressionCV", knobs={"Cs": Knob(5, 30, 10)},
-        offers=f"{LOGISTIC.offers} C_ Cs_",
+        offers=f"{LOGISTIC.offers} C_ Cs_", starts=({},), word_starts=(),
     ),
     Family(
         "a decision tree", "sklearn.tree", "DecisionTreeClassifier", "DecisionTreeRegressor",
         {"max_depth": Knob(2, 20, None), "min_samples_leaf": Knob(1, 50, 1)},
+        starts=({"max_depth": 8, "min_samples_leaf": 10},),
         offers=f"{_TREES} class_weight tree_ get_depth get_n_leaves", takes_missing=True, takes_targets=True,
     ),
     Family(
@@ -252,8 +278,10 @@ FAMILIES = (
     ),
     Family("linear regression", "sklearn.linear_model", "", "LinearRegression", {}, offers=_LINEAR, takes_targets=True),
     RIDGE._replace(title="a ridge classifier", classifier="RidgeClassifier", regressor=""),
-    RIDGE._replace(title="the lasso", regressor="Lasso", knobs=_LASSO),
-    RIDGE._replace(title="an elastic net", regressor="ElasticNet", knobs={**_LASSO, "l1_ratio": _share(0.05, 0.5)}),
+    _PENALIZED._replace(title="the lasso", regressor="Lasso", knobs=_LASSO),
+    _PENALIZED._replace(
+        title="an elastic net", regressor="ElasticNet", knobs={**_LASSO, "l1_ratio": _share(0.05, 0.5)}
+    ),
     Family(
         "a linear model", "sklearn.linear_model", "SGDClassifier", "SGDRegressor", {"alpha": Knob(1e-6, 0.1, 0.0001)},
         offers=f"{_LINEAR} random_state", needs_scaling=True,
@@ -266,6 +294,7 @@ FAMILIES = (
     Family(
         "nearest neighbors", "sklearn.neighbors", "KNeighborsClassifier", "KNeighborsRegressor",
         {"n_neighbors": Knob(1, 50, 5), "weights": _choice("uniform", "distance")},
+        starts=({"n_neighbors": 15, "weights": "distance"},),
         offers="predict_proba kneighbors", needs_scaling=True, takes_targets=True,
     ),
     Family(
@@ -275,7 +304,7 @@ FAMILIES = (
     *(
         Family(
             "naive Bayes", "sklearn.naive_bayes", name, "", {"alpha": Knob(0.005, 10.0, 1.0)},
-            offers="predict_proba feature_log_prob_",
+            offers="predict_proba feature_log_prob_", word_starts=({"alpha": 0.2},),
         )
         for name in ("MultinomialNB", "BernoulliNB", "ComplementNB")
     ),
@@ -296,6 +325,10 @@ ATTRIBUTES = frozenset(name for family in FAMILIES for name in family.offers.spl
 
 # Seeds and the machine are no part of a model, and the size of a split would change what is measured.
 _NOT_TUNED = re.compile(r"(^|_)(seed|random|rng|jobs|workers|threads|verbose|test|val|valid|folds?|splits|cv)(_|$)")
+
+
+#: The number of their trees is found on the training rows.
+FINDS_ROUNDS = (BOOSTING, CLASSIC_BOOSTING, LIGHTGBM)
 
 
 def weight_knobs(family: Family, metric: str) -> dict[str, Knob]:

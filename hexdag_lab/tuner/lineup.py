@@ -2,18 +2,45 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from importlib.util import find_spec
 from typing import NamedTuple
 
 from ..core.votes.plan_parts import ModelInput
 from . import families
 from .choices import OwnerChoices
-from .families import Family, Knob, ModelTask, StartingPoint
+from .families import Family, Knob, KnobValue, ModelTask, StartingPoint
 from .usage import ModelUsage
 
 MAX_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too long
 MIN_LIGHTGBM_ROWS = 1_000  #: below which its speed is not worth a new import
 MIN_LARGE_ROWS = 3_000  #: from which many deep trees pay, and a fit's time counts
+MAX_SINGLE_THREAD_ROWS = 50_000  #: up to which LightGBM gains little from further threads
+
+
+class RoundsQuestion(NamedTuple):
+    """A class of boosting and its settings, for which the number of trees is to be found."""
+
+    model: str
+    arguments: tuple[tuple[str, KnobValue], ...]
+
+
+class SearchFacts(NamedTuple):
+    """What the study has shown so far.
+
+    Attributes:
+        is_hers_fast: Whether an experiment with her own model takes little of the time.
+        failed: The classes that have only failed.
+        too_slow: Those that have only run out of time.
+        rounds: The numbers of trees that were found for this code.
+        was_made_sparse: Whether the code has lost a step that its present model needs.
+    """
+
+    is_hers_fast: bool = False
+    failed: frozenset[str] = frozenset()
+    too_slow: frozenset[str] = frozenset()
+    rounds: Mapping[RoundsQuestion, int] = {}
+    was_made_sparse: bool = False
 
 
 class Lineup(NamedTuple):
@@ -38,24 +65,49 @@ class Lineup(NamedTuple):
     choices: OwnerChoices
     keeps_model: bool = False
     unlisted: frozenset[str] = frozenset()
+    facts: SearchFacts = SearchFacts()
 
     def models(self) -> list[str]:
-        """Return the names of the classes, the most promising first."""
-        others = [families.FOREST, families.LOGISTIC, families.RIDGE, families.EXTRA_TREES]
-        if self.task == "classifier" and self.rows <= MAX_KERNEL_ROWS and (self.is_scaled or self._allows_pipeline):
-            others.append(families.KERNEL)
-        suited = filter(self._suits, [*self._boosting(), *others, self.hers])
-        names = (family.class_for(self.task) for family in (*suited, self.present))
-        return list(dict.fromkeys(filter(None, names)))
+        """Return the names of the classes: the `quick_models` first, and of each kind the most promising."""
+        slow = [families.FOREST, families.EXTRA_TREES]
+        if self.data.is_sparse:  # deep trees are slow on words, and a linear model tells classes better
+            slow = [families.EXTRA_TREES] if self.task == "regressor" else []
+        if self.facts.too_slow.intersection(self._names(slow)):  # the one costs about as much as the other
+            slow = [family for family in slow if family.class_for(self.task) in self.facts.too_slow]
+        is_small = self.rows <= MAX_KERNEL_ROWS and not self.data.is_sparse
+        if self.task == "classifier" and is_small and (self.is_scaled or self._allows_pipeline):
+            slow.append(families.KERNEL)
+        suited = list(filter(self._suits, [*slow, self.hers]))
+        present = [] if self.facts.was_made_sparse else [self.present]
+        return list(dict.fromkeys([*self.quick_models(), *self._names([*suited, *present])]))
+
+    def quick_models(self) -> list[str]:
+        """Return the classes that are cheap and often the best."""
+        linear = list(filter(self._suits, [families.LOGISTIC, families.RIDGE]))
+        is_hers_quick = self.facts.is_hers_fast and self.hers is self.present and not self.facts.was_made_sparse
+        hers = [self.hers] if is_hers_quick else []
+        boosting = list(filter(self._suits, self._boosting()))
+        if self.data.is_sparse and (self.task == "classifier" or self.present.has("coef_")):
+            return self._names([*linear, *hers, *boosting])
+        return self._names([*boosting, *hers, *linear])
+
+    def _names(self, some: list[Family]) -> list[str]:
+        return list(dict.fromkeys(filter(None, (family.class_for(self.task) for family in some))))
 
     def _boosting(self) -> list[Family]:
-        own = families.BOOSTING if self._suits(families.BOOSTING) else families.CLASSIC_BOOSTING
+        """A family that has failed stays in the list, and its nearest relative joins it."""
+        own = [families.BOOSTING] if self._suits(families.BOOSTING) else []
+        if not own or self._has_failed(families.BOOSTING):
+            own.append(families.CLASSIC_BOOSTING)
         if not (self.rows >= MIN_LIGHTGBM_ROWS and find_spec("lightgbm") and self._suits(families.LIGHTGBM)):
-            return [own]
-        if "lightgbm" not in self.unlisted:
+            return own
+        if "lightgbm" not in self.unlisted and not self._has_failed(families.LIGHTGBM):
             return [families.LIGHTGBM]
         # It has to beat what she can have without it. The classic boosting is too slow to go first.
-        return [own, families.LIGHTGBM] if own is families.BOOSTING else [families.LIGHTGBM, own]
+        return [*own, families.LIGHTGBM] if own[0] is families.BOOSTING else [families.LIGHTGBM, *own]
+
+    def _has_failed(self, family: Family) -> bool:
+        return family.class_for(self.task) in self.facts.failed
 
     def obstacles(self) -> list[str]:
         """Return her arguments because of which no other kind of model is tried."""
@@ -67,8 +119,7 @@ class Lineup(NamedTuple):
 
     def starts(self, family: Family) -> tuple[StartingPoint, ...]:
         """Return the arguments to try first with a family."""
-        is_large = self.rows >= MIN_LARGE_ROWS and family.large_starts
-        first, *others = family.large_starts if is_large else family.starts
+        first, *others = (self._with_rounds(family, start) for start in self._usual_starts(family))
         if family is families.CLASSIC_BOOSTING:  # its other losses take several times as long
             return first, *others
         if not self.rows:  # in a graph, the name of the objective says little about its metric
@@ -76,6 +127,39 @@ class Lineup(NamedTuple):
         # The loss often matters more than all other settings.
         with_losses = [{**first, name: loss} for name, knob in self.losses(family).items() for loss in knob.choices]
         return *(with_losses or [dict(first)]), *others
+
+    def _usual_starts(self, family: Family) -> tuple[StartingPoint, ...]:
+        if self.data.is_sparse and family.word_starts:
+            return family.word_starts
+        if self.rows < MIN_LARGE_ROWS:
+            return family.starts
+        if self.task == "classifier" and family.class_starts:
+            return family.class_starts
+        return family.large_starts or family.starts
+
+    def _with_rounds(self, family: Family, start: StartingPoint) -> StartingPoint:
+        found = self.facts.rounds.get(self._question(family, start))
+        return start if found is None else {**start, family.rounds: found}
+
+    def _question(self, family: Family, start: StartingPoint) -> RoundsQuestion:
+        arguments = tuple((name, value) for name, value in start.items() if name != family.rounds)
+        return RoundsQuestion(family.class_for(self.task), arguments)
+
+    def open_question(self, family: Family, values: StartingPoint) -> RoundsQuestion | None:
+        """Return what to find out before some values are tried, if they are a start with a guessed number of trees."""
+        if family not in families.FINDS_ROUNDS or self.data.targets > 1 or family.rounds not in values:
+            return None
+        for start in self._usual_starts(family):
+            question = self._question(family, start)
+            if family.rounds in start and start.items() <= values.items() and question not in self.facts.rounds:
+                return question
+        return None
+
+    def arguments_if_new(self, family: Family) -> Mapping[str, int]:
+        """Return the arguments that a family gets in the place of another model."""
+        if "n_jobs" in family.if_new and 0 < self.rows <= MAX_SINGLE_THREAD_ROWS:
+            return {**family.if_new, "n_jobs": 1}
+        return family.if_new
 
     def losses(self, family: Family) -> dict[str, Knob]:
         """Return the argument with the losses to try, if there are several."""
@@ -104,6 +188,8 @@ class Lineup(NamedTuple):
         if self.usage.is_searched or self.keeps_model or self.choices.obstacles(family):
             return False
         if self.data.is_sparse and not family.takes_sparse:
+            return False
+        if family is families.LIGHTGBM and not self.data.suits_lightgbm:
             return False
         if self.data.has_categories and self.hers.takes_categories and not family.takes_categories:
             return False

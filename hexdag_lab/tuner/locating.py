@@ -5,11 +5,22 @@ from __future__ import annotations
 import ast
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
-from typing import NamedTuple
+from typing import NamedTuple, Protocol, TypeVar
 
 from ..core.dag.code.slicing import leading_to
 from .families import BY_CLASS
 from .reading import EstimatorCall, TextKey, called_name, estimator_calls, statements_in
+
+
+class _PlacedCall(Protocol):
+    @property
+    def place(self) -> TextKey: ...
+
+    @property
+    def node(self) -> ast.Call: ...
+
+
+_Call = TypeVar("_Call", bound=_PlacedCall)
 
 
 class LocatedModel(NamedTuple):
@@ -34,7 +45,7 @@ def scored_calls(
     """Return the estimators to tune, with the model last. `score` is the text of the metric's call."""
     calls = estimator_calls(texts, imports)
     if model is None:
-        return _reaching_score(calls, texts, score)
+        return reaching_score(calls, texts, score)
     if model.name not in BY_CLASS and (members := _members_of(model.name, calls, texts)) is not None:
         return members
 
@@ -45,7 +56,7 @@ def scored_calls(
     if successor is not None and all(call.label in old_labels for call in calls):
         return [successor]
     # Another agent has renamed the model, or has made a new one, which it may score in place of hers.
-    reaching = _reaching_score(calls, texts, score)
+    reaching = reaching_score(calls, texts, score)
     newcomers = [call for call in reaching if call.label not in old_labels]
     if successor is not None and (successor in reaching or not newcomers):
         return [successor]
@@ -77,8 +88,8 @@ def _successor(hers: EstimatorCall, old: Sequence[EstimatorCall], new: Sequence[
     return next((call for call in reversed(after) if ast.dump(call.node) not in others), None)
 
 
-def _reaching_score(calls: Sequence[EstimatorCall], texts: Mapping[TextKey, str], score: str) -> list[EstimatorCall]:
-    """All calls count where the score is not in sight, and so do those in modules."""
+def reaching_score(calls: Sequence[_Call], texts: Mapping[TextKey, str], score: str) -> list[_Call]:
+    """Return the calls that lead to the score. All count where that is not in sight, and so do those in modules."""
     statements = _statements(texts)
     spelled = "".join(map(ast.unparse, statements_in(score)))
     ends = [index for index, statement in enumerate(statements) if spelled and spelled in ast.unparse(statement)]

@@ -1,4 +1,4 @@
-"""Chooses the tuner's next candidate from the scores so far: first a few strong models, then Optuna on the best."""
+"""Chooses the tuner's next candidate from the scores so far: first the cheap and likely, then Optuna on the best."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import optuna
 from optuna.distributions import BaseDistribution, CategoricalDistribution, FloatDistribution, IntDistribution
 
 from .families import BY_CLASS, Knob, KnobValue
-from .space import Attempted, Candidate, KnobKey, SearchSpace
+from .space import WORDS, Attempted, Candidate, KnobKey, SearchSpace
 from .writing import spelled
 
 OPEN_ROUNDS = 4  #: rounds in which each of the three best models is tuned, before the best gets most turns
@@ -20,8 +20,11 @@ RANDOM_TRIALS = 4  #: scores of a model that Optuna needs before it learns from 
 MOST_FAILURES = 6  #: by which a model's failures may outnumber its scores, before it is given up
 MOST_DRAWS = 20  #: that give only what was tried already, after which a model has nothing left
 MAX_LAG = 2.0  #: standard errors behind the best, beyond which a model waits until the others are tuned
+RETRY_MARGIN = 2.0  #: the time of a stopped candidate may be only a lower bound
 MAX_SLOWDOWN = 2.0
 MIN_COMPARED_SECONDS = 10.0  #: shorter times say more about the machine's load than about the settings
+_PENALTY_FACTORS = (0.3, 3.0)
+_TREE_FACTORS = (0.6, 1.7, 1.25)
 _STUDY_NAME = "hexdag-lab-tuner"
 
 # Optuna announces each new study. This hides only ours, and leaves the owner's settings of its log alone.
@@ -29,31 +32,73 @@ logging.getLogger("optuna.storages._in_memory").addFilter(lambda record: _STUDY_
 
 
 def next_candidate(
-    space: SearchSpace, history: Sequence[Attempted], seed: int, *, noise: float | None = None
+    space: SearchSpace, history: Sequence[Attempted], seed: int, *, noise: float | None = None, allowed: float = inf
 ) -> tuple[Candidate, str] | None:
     """Return what to try next, and the reason. The same history and seed give the same answer.
 
-    `noise` is the standard error of a difference between two kinds of model."""
+    `noise` is the standard error of a difference between two kinds of model, and `allowed` the seconds that it has."""
+    # A quicker best leaves more time, since its verdict needs less. What was too slow then gets another try.
+    history = [past for past in history if not (past.is_too_slow and RETRY_MARGIN * past.seconds < allowed)]
     by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}
     lagging = _lagging(by_model, noise)
-    for model, attempts in by_model.items():
-        if model in lagging and _has_come_again(attempts):
-            continue
-        is_retry = len(attempts) == 1 and attempts[0].deserves_retry
-        if attempts and all(past.has_failed for past in attempts) and not is_retry:
-            continue
-        tried = [past.candidate for past in attempts if not past.is_earlier]
-        for start in _openings(space, model, attempts):
-            if is_retry or start not in tried:
-                return start, _first_reason(space, start, is_retry=is_retry)
+    for start in _waiting_starts(space, by_model, lagging):
+        attempts = by_model[start.model]
+        if _expected_seconds(start, attempts) <= allowed:
+            return start, _first_reason(space, start, is_retry=_is_retry(attempts)) + _of_words(space, start)
     for model in _in_turn(space, by_model, lagging):
+        attempts = by_model[model]
         knobs = space.knobs(model)
-        candidate = _refine(knobs, by_model[model], noise or 0.0) or _suggested(
-            model, knobs, by_model[model], f"{seed} {len(history)}"
-        )
+        candidate = _refine(knobs, attempts, noise or 0.0, allowed)
+        candidate = candidate or _suggested(model, knobs, attempts, f"{seed} {len(history)}", allowed)
         if candidate is not None:
-            return candidate, _tuning_reason(space, candidate, by_model[model])
+            return candidate, _tuning_reason(space, candidate, attempts) + _of_words(space, candidate)
     return None
+
+
+def _waiting_starts(
+    space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]], lagging: set[str]
+) -> Iterator[Candidate]:
+    """Yield the first start of each quick model, the other starts of the leader, and then those of the rest."""
+    waiting = {}
+    for model, attempts in by_model.items():
+        is_retry = _is_retry(attempts)
+        has_failed = bool(attempts) and all(past.has_failed for past in attempts) and not is_retry
+        if not has_failed and not (model in lagging and _has_come_again(attempts)):
+            tried = [past.candidate for past in attempts if not past.is_earlier]
+            waiting[model] = [start for start in _openings(space, model, attempts) if is_retry or start not in tried]
+    unchanged = space.unchanged()
+    is_new = {
+        model: all(past.is_earlier or past.candidate == unchanged for past in attempts)
+        for model, attempts in by_model.items()
+    }
+    for model in space.quick_models():
+        if is_new[model]:
+            yield from waiting.get(model, [])[:1]
+    leader = max(by_model, key=lambda model: _best_gain(by_model[model]))
+    if leader in space.quick_models():
+        yield from waiting.get(leader, [])
+    for model, starts in waiting.items():
+        if is_new[model]:
+            yield from starts[:1]
+    for model, starts in waiting.items():
+        if model not in lagging or _is_retry(by_model[model]):
+            yield from starts
+
+
+def _is_retry(attempts: Sequence[Attempted]) -> bool:
+    return len(attempts) == 1 and attempts[0].deserves_retry
+
+
+def _expected_seconds(candidate: Candidate, attempts: Sequence[Attempted]) -> float:
+    """Estimate from the quickest try of its model on this code, and the number of trees. 0 without one."""
+    rounds = BY_CLASS[candidate.model][0].rounds if candidate.model else ""
+
+    def count_trees(one: Candidate) -> float:
+        numbers = [value for (_, name), value in one.values.items() if name == rounds and isinstance(value, int)]
+        return numbers[-1] if numbers else 1
+
+    measured = (past for past in attempts if past.seconds and not past.is_earlier and not past.has_failed)
+    return min((past.seconds * count_trees(candidate) / count_trees(past.candidate) for past in measured), default=0.0)
 
 
 def _lagging(by_model: Mapping[str, Sequence[Attempted]], noise: float | None) -> set[str]:
@@ -109,7 +154,7 @@ def _gains(attempts: Sequence[Attempted]) -> list[float]:
 
 
 def _is_hopeless(attempts: Sequence[Attempted]) -> bool:
-    failures = sum(past.has_failed for past in attempts)
+    failures = sum(past.has_failed or past.is_too_slow for past in attempts)
     return 0 < failures == len(attempts) or failures >= len(_gains(attempts)) + MOST_FAILURES
 
 
@@ -122,17 +167,20 @@ def _best_for_its_time(scored: Sequence[Attempted], noise: float) -> Candidate:
     return max((past for past in close if past.seconds <= limit), key=lambda past: past.gain or 0.0).candidate
 
 
-def _refine(knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], noise: float) -> Candidate | None:
-    """Take one step from the best settings of boosting. Optuna needs more scores for that than a short search has."""
+def _refine(
+    knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], noise: float, allowed: float
+) -> Candidate | None:
+    """Take one step from the best settings of boosting or a linear model. Optuna needs more scores than that."""
     current = [past for past in attempts if not past.is_earlier]
     scored = [past for past in current if past.gain is not None]
     if not scored:
         return None
     best = _best_for_its_time(scored, noise)
-    if not best.model or not BY_CLASS[best.model][0].rounds:
+    if not best.model or not (BY_CLASS[best.model][0].rounds or BY_CLASS[best.model][0].has("coef_")):
         return None
     tried = [past.candidate for past in current]
-    steps = [step for step in _steps_from(best, knobs) if step not in tried]
+    untried = (step for step in _steps_from(best, knobs, tried) if step not in tried)
+    steps = [step for step in untried if _expected_seconds(step, scored) <= allowed]
 
     def times_beaten(step: Candidate) -> int:
         """How many worse settings lie in about that direction."""
@@ -143,18 +191,21 @@ def _refine(knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], noise:
     return min(steps, key=times_beaten, default=None)
 
 
-def _steps_from(best: Candidate, knobs: Mapping[KnobKey, Knob]) -> Iterator[Candidate]:
+def _steps_from(best: Candidate, knobs: Mapping[KnobKey, Knob], tried: Sequence[Candidate]) -> Iterator[Candidate]:
     """Yield the settings with more trees at a lower rate, and those in which one argument differs."""
     rounds = BY_CLASS[best.model][0].rounds
-    names = [name for _, name in knobs if name != rounds]
-    for factors in [{rounds: 2, "learning_rate": 0.7}, *({name: factor} for factor in (0.6, 1.7) for name in names)]:
+    names = [name for (_, name), knob in knobs.items() if name != rounds and not knob.choices]
+    slower = [{rounds: 2, "learning_rate": 0.7}] if rounds else []
+    singles = [{name: factor} for factor in (_TREE_FACTORS if rounds else _PENALTY_FACTORS) for name in names]
+    for factors in [*slower, *singles]:
         values = dict(best.values)
         for key, value in best.values.items():
             if key[1] in factors and isinstance(value, int | float):
                 values[key] = knobs[key].rounded(value * factors[key[1]])
         yield best._replace(values=values)
     for key, knob in knobs.items():
-        yield from (best._replace(values={**best.values, key: choice}) for choice in knob.choices)
+        untried = (choice for choice in knob.choices if all(other.values[key] != choice for other in tried))
+        yield from (best._replace(values={**best.values, key: choice}) for choice in untried)
 
 
 def _direction(start: Candidate, end: Candidate) -> set[tuple[KnobKey, KnobValue]]:
@@ -167,7 +218,9 @@ def _direction(start: Candidate, end: Candidate) -> set[tuple[KnobKey, KnobValue
     return direction
 
 
-def _suggested(model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], seed: str) -> Candidate | None:
+def _suggested(
+    model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], seed: str, allowed: float
+) -> Candidate | None:
     """Ask Optuna for values that were not tried yet. A failure counts as the worst score."""
     ranges = {str(setting): _distribution(knob) for setting, knob in knobs.items()}
     number = zlib.crc32(seed.encode())
@@ -175,7 +228,7 @@ def _suggested(model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Att
     search = optuna.create_study(study_name=_STUDY_NAME, direction="maximize", sampler=sampler)
     worst = min(_gains(attempts), default=0.0) - 1
     for past in attempts:
-        if past.gain is not None or past.has_failed:
+        if past.gain is not None or past.has_failed or past.is_too_slow:
             values = {str(setting): _within(knob, past.candidate.values[setting]) for setting, knob in knobs.items()}
             gain = worst if past.gain is None else past.gain
             search.add_trial(optuna.create_trial(params=values, distributions=ranges, value=gain))
@@ -184,7 +237,8 @@ def _suggested(model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Att
             search.sampler = optuna.samplers.RandomSampler(seed=number)
         drawn = search.ask(ranges).params
         candidate = Candidate(model, {setting: knob.rounded(drawn[str(setting)]) for setting, knob in knobs.items()})
-        if all(past.candidate != candidate or past.is_earlier for past in attempts):
+        is_new = all(past.candidate != candidate or past.is_earlier for past in attempts)
+        if is_new and _expected_seconds(candidate, attempts) <= allowed:
             return candidate
     return None
 
@@ -232,4 +286,9 @@ def _replaced_title(space: SearchSpace, new_title: str) -> str:
 
 
 def _listed(values: Mapping[KnobKey, KnobValue]) -> str:
-    return ", ".join(f"{name}={spelled(value)}" for (_, name), value in values.items())
+    return ", ".join(f"{name}={spelled(value)}" for (where, name), value in values.items() if where != WORDS)
+
+
+def _of_words(space: SearchSpace, candidate: Candidate) -> str:
+    call = space.new_vectorizer(candidate)
+    return f"; with {call}" if call else ""

@@ -11,15 +11,17 @@ from typing import NamedTuple
 from ..core.dag.code.syntax import name_nodes
 from ..core.runs.change_summary import ModelChange, ModelName
 from ..core.votes.plan_parts import ModelInput, ProjectFacts
-from . import families, writing
+from . import families, vectorizers, writing
 from .choices import OwnerChoices, choices_of
 from .families import Family, Knob, KnobValue
-from .lineup import Lineup
+from .lineup import Lineup, RoundsQuestion, SearchFacts
 from .locating import LocatedModel, remembered_calls, scored_calls
 from .reading import EstimatorCall, TextKey, grid_keys, imported_names, literal, nodes_in, statements_in
 from .usage import OwnSearch, usage_of, with_loaders
+from .vectorizers import Vectorizers
 
 UNKNOWN = "auto"  #: the value of an argument that depends on the task, or comes with `**params`; it is never written
+WORDS = -1  #: stands for her vectorizers, among the indices of estimators
 _MODULES = {
     "make_pipeline": "sklearn.pipeline",
     "SimpleImputer": "sklearn.impute",
@@ -43,6 +45,7 @@ class TunedCode(NamedTuple):
         keeps_model: Whether no other kind of model may be tried.
         project: What the rest of her project expects.
         is_tidied: Whether its study tidies each change, and so removes unused imports itself.
+        keeps_inputs: Whether other code of hers prepares the model's input too.
     """
 
     texts: Mapping[TextKey, str]
@@ -56,6 +59,7 @@ class TunedCode(NamedTuple):
     keeps_model: bool = False
     project: ProjectFacts = ProjectFacts()
     is_tidied: bool = False
+    keeps_inputs: bool = False
 
 
 class Candidate(NamedTuple):
@@ -64,14 +68,22 @@ class Candidate(NamedTuple):
     model: str
     values: Mapping[KnobKey, KnobValue]
 
+    @property
+    def words(self) -> dict[str, KnobValue]:
+        """The settings of her vectorizers."""
+        return {name: value for (where, name), value in self.values.items() if where == WORDS}
+
 
 class Attempted(NamedTuple):
     """A candidate that was submitted.
 
     Attributes:
         gain: Over the baseline, so that higher is better. None while it runs, and if it has failed.
+            If it has lost on the first fold, an estimate.
         deserves_retry: It has failed because of the data, which the tuner has since learned about.
         is_earlier: It was tried on other code, as before the features changed. Its gain is an estimate for this code.
+        seconds: What it took, or would have taken, on all folds.
+        is_too_slow: It was stopped, because it needs more time than it was allowed.
     """
 
     candidate: Candidate
@@ -80,6 +92,7 @@ class Attempted(NamedTuple):
     deserves_retry: bool = False
     is_earlier: bool = False
     seconds: float = 0.0
+    is_too_slow: bool = False
 
 
 class SearchSpace:
@@ -88,8 +101,11 @@ class SearchSpace:
     Others can take the place of the scored model. Estimators whose results it gets are only tuned.
     """
 
-    def __init__(self, code: TunedCode, data: ModelInput) -> None:
+    def __init__(self, code: TunedCode, data: ModelInput, facts: SearchFacts = SearchFacts()) -> None:  # noqa: B008
         self._code = code
+        self._facts = facts
+        self._vectorizers = Vectorizers(code.texts, code.score)
+        self._word_knobs = {} if code.keeps_inputs else self._vectorizers.knobs(stays_sparse=data.is_sparse)
         self._imports = imported_names(node for text in code.above for node in statements_in(text))
         self._calls = self._calls_in(code.texts)
         self._keys = grid_keys(code.texts.values(), code.above)
@@ -133,6 +149,7 @@ class SearchSpace:
             metric=code.metric,
             choices=self._choices(model),
             keeps_model=code.keeps_model,
+            facts=self._facts,
             unlisted=frozenset({"lightgbm"}.difference(listed) if listed else ()),
         )
 
@@ -160,6 +177,24 @@ class SearchSpace:
         """Return the classes that suit the task, the data and the code around them, the most promising first."""
         return self._lineup.models() if self._lineup else [""]
 
+    def quick_models(self) -> list[str]:
+        """Return those of the `models` that get their turns before the others."""
+        return self._lineup.quick_models() if self._lineup else []
+
+    def open_question(self, candidate: Candidate) -> RoundsQuestion | None:
+        """Return what to find out on the training rows before a candidate is tried."""
+        if self._lineup is None:
+            return None
+        values = {name: value for (where, name), value in candidate.values.items() if where == len(self._calls) - 1}
+        return self._lineup.open_question(families.BY_CLASS[candidate.model][0], values)
+
+    def made_sparse(self) -> TunedCode | None:
+        """Return the code with a sparse matrix of words, if it has a dense one only for the sake of its model."""
+        if not self._calls or self._model.family.takes_sparse or self._code.keeps_model:
+            return None
+        texts = vectorizers.made_sparse(self._code.texts, self._model)
+        return None if texts is None else self._code._replace(texts=texts)
+
     def restrictions(self) -> list[str]:
         """Return what the code needs from its model, apart from what a pipeline passes on."""
         return self._lineup.restrictions() if self._lineup else []
@@ -176,13 +211,17 @@ class SearchSpace:
 
     def summary_of(self, candidate: Candidate) -> ModelChange:
         """Return what a candidate changes in this code."""
-        arguments = tuple((name, writing.spelled(value)) for (_, name), value in candidate.values.items())
+        settings = candidate.values.items()
+        arguments = tuple((name, writing.spelled(value)) for (where, name), value in settings if where != WORDS)
         if not candidate.model:
             return ModelChange(arguments=arguments)
         old, new = (ModelName(model, families.BY_CLASS[model][0].title) for model in (self.own, candidate.model))
-        return ModelChange(
-            old, new, arguments, adds_scaling=any("Scaler" in step for step in self.steps(new.estimator))
-        )
+        adds_scaling = any("Scaler" in step for step in self.steps(new.estimator))
+        return ModelChange(old, new, arguments, adds_scaling, tunes_vectorizer=bool(self.new_vectorizer(candidate)))
+
+    def new_vectorizer(self, candidate: Candidate) -> str:
+        """Return the class and the changed settings of a candidate's vectorizer; "" if it stays as it is."""
+        return self._vectorizers.describe(candidate.words)
 
     def _is_in_grid(self, family: Family, argument: str) -> bool:
         return self.is_searched and not self._keys.isdisjoint(family.spellings(argument))
@@ -208,7 +247,7 @@ class SearchSpace:
                 knobs |= {(index, name): knob for name, knob in offered if not knob.only_if_written}
             elif not call.is_opaque:
                 knobs |= self._own_knobs(index, knobs)
-        return knobs
+        return knobs | {(WORDS, name): knob for name, knob in self._word_knobs.items() if model}
 
     def _knobs_of(self, family: Family, call: EstimatorCall) -> dict[str, Knob]:
         knobs = dict(family.knobs)
@@ -262,12 +301,15 @@ class SearchSpace:
     ) -> Candidate | None:
         """Return the candidate that a version of the code is; None if it has other estimators."""
         calls = remembered_calls(tuple(texts.items()), tuple(self._imports.items()), self._code.score, self._code.model)
-        if len(calls) != len(self._calls):
+        words = Vectorizers(texts, self._code.score) if self._vectorizers.calls else self._vectorizers
+        if len(calls) != len(self._calls) or len(words.calls) != len(self._vectorizers.calls):
             return None
         model = calls[-1].name if self.own else ""
         values = {}
         for (where, name), knob in self.knobs(model).items():
-            if isinstance(where, int):
+            if where == WORDS:
+                value: object = words.value_of(name) or ...
+            elif isinstance(where, int):
                 value = literal(calls[where].arguments.get(name))
             else:
                 value = params.get(where, {}).get(name, ...)
@@ -288,7 +330,13 @@ class SearchSpace:
         defaults = {name: knob.default for name, knob in family.knobs.items()}
         index = len(self._calls) - 1
         starts = ({**defaults, **start} for start in self._lineup.starts(family))
-        return [self.completed(model, {(index, name): value for name, value in start.items()}) for start in starts]
+        words: dict[KnobKey, KnobValue] = {(WORDS, name): value for name, value in self._first_words(family).items()}
+        return [self.completed(model, words | {(index, name): start[name] for name in start}) for start in starts]
+
+    def _first_words(self, family: Family) -> Mapping[str, KnobValue]:
+        if family.has("coef_"):
+            return {**vectorizers.FIRST_SETTINGS, "sublinear_tf": families.Code("True")}
+        return vectorizers.FIRST_SETTINGS
 
     def completed(self, model: str, values: Mapping[KnobKey, KnobValue]) -> Candidate:
         """Return the candidate with those of some values that can be written here. The others stay as they are."""
@@ -317,14 +365,28 @@ class SearchSpace:
     def texts_for(self, candidate: Candidate) -> dict[TextKey, str]:
         """Return the texts that a candidate changes."""
         texts = {}
+        words = candidate.words
         for place, text in self._code.texts.items():
             indices = [index for index, call in enumerate(self._calls) if call.place == place]
-            new = writing.edited(text, [edit for index in indices for edit in self._edits(index, candidate)])
+            edits = [edit for index in indices for edit in self._edits(index, candidate)]
+            new = writing.edited(text, [*edits, *self._vectorizers.edits(place, words)])
             if self.own and place == self._model.place:
                 new = self._tidied(new, candidate.model)
             if new != text:
                 texts[place] = self._wrapped(place, new, indices)
+        if words.get("vectorizer") == vectorizers.TFIDF:
+            texts |= self._with_tfidf_import(texts)
         return texts
+
+    def _with_tfidf_import(self, changed: Mapping[TextKey, str]) -> dict[TextKey, str]:
+        texts = {**self._code.texts, **changed}
+        modules: dict[str, str] = {vectorizers.TFIDF: vectorizers.MODULE}
+        for place in dict.fromkeys(call.place for call in self._vectorizers.calls):
+            line = min(call.node.lineno for call in Vectorizers({place: texts[place]}, "").calls)
+            texts[place] = writing.with_imports(texts, place, line, modules, self._imports)
+            if not self._code.is_tidied:
+                texts[place] = writing.without_import(texts[place], vectorizers.COUNTS, self._used_outside(place))
+        return {place: text for place, text in texts.items() if text != self._code.texts[place]}
 
     def _wrapped(self, place: TextKey, text: str, indices: Iterable[int]) -> str:
         """Break up long lines: first the pipeline around an estimator, then its own arguments."""
@@ -350,10 +412,10 @@ class SearchSpace:
             arguments = {self._winning_name(call, name): code for name, code in arguments.items()}
         elif is_replaced or arguments:
             arguments = self._with_usual(arguments, family, written, call)
-        if is_replaced:
-            arguments |= {name: writing.spelled(value) for name, value in family.if_new.items()}
+        if is_replaced and self._lineup:
+            arguments |= {name: str(value) for name, value in self._lineup.arguments_if_new(family).items()}
             name = ast.unparse(call.node.func) if candidate.model == self.own else candidate.model
-            edits = [writing.with_class(text, call, name, arguments)]
+            edits = [writing.with_call(text, call.node, name, arguments)]
             if self._search and candidate.model != self.own:
                 edits += writing.without_grid(text, self._search)
         else:
@@ -393,32 +455,20 @@ class SearchSpace:
             modules["make_pipeline"] = _MODULES["make_pipeline"]
         if model != self.own:
             modules[model] = families.BY_CLASS[model][0].module
-        known = self._imports_before(call)
-        line = call.node.lineno
-        for name, module in sorted(modules.items(), key=lambda item: item[::-1]):
-            if known.get(name) != f"{module}.{name}":
-                longer = writing.with_import(text, module, name, line)
-                text, line = longer, line + longer.count("\n") - text.count("\n")
+        texts = {**self._code.texts, call.place: text}
+        text = writing.with_imports(texts, call.place, call.node.lineno, modules, self._imports)
         if not self._is_replaced(model):
             return text
         for node, name in sorted(self._model_params()):
             text = writing.without_parameter(text, str(node), name)
         if self._code.is_tidied:  # the tidying knows all her code, and may keep her model too
             return text
-        others = [other for place, other in self._code.texts.items() if place != call.place]
-        others += [*self._code.above, *self._code.below]
-        used = {node.id for other in others for node in nodes_in(other) if isinstance(node, ast.Name)}
+        used = self._used_outside(call.place)
         if self._search:
             text = writing.without_import(text, ast.unparse(self._search.call.func), used)
         return writing.without_import(text, ast.unparse(call.node.func), used)
 
-    def _imports_before(self, call: EstimatorCall) -> dict[str, str]:
-        """Cells share their imports. Modules and the texts of nodes do not."""
-        texts = self._code.texts
-        own = imported_names(part for part in statements_in(texts[call.place]) if part.lineno < call.node.lineno)
-        if isinstance(call.place, str):
-            is_node = call.place in self._code.params
-            return self._imports | own if is_node else own
-        cells = (text for place, text in texts.items() if isinstance(place, int) and place < call.place)
-        earlier = imported_names(part for text in cells for part in statements_in(text) if not part.col_offset)
-        return self._imports | earlier | own
+    def _used_outside(self, place: TextKey) -> set[str]:
+        others = [other for key, other in self._code.texts.items() if key != place]
+        others += [*self._code.above, *self._code.below]
+        return {node.id for other in others for node in nodes_in(other) if isinstance(node, ast.Name)}

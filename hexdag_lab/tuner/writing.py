@@ -11,8 +11,8 @@ from ..core.dag.text_edits import TIMED, margin_at
 from ..core.dag.text_edits import TextEdit as TextEdit
 from ..core.dag.text_edits import edited as edited
 from ..core.dag.text_edits import span as span
-from .families import KnobValue
-from .reading import EstimatorCall, nodes_in, statements_in
+from .families import Code, KnobValue
+from .reading import EstimatorCall, TextKey, called_name, imported_names, nodes_in, statements_in
 from .usage import OwnSearch
 
 WIDTH = 100  #: of a line, beyond which the arguments of a changed call get lines of their own
@@ -20,6 +20,8 @@ WIDTH = 100  #: of a line, beyond which the arguments of a changed call get line
 
 def spelled(value: KnobValue) -> str:
     """Return a value as code."""
+    if isinstance(value, Code):
+        return str(value)
     return f'"{value}"' if isinstance(value, str) else repr(value)
 
 
@@ -54,10 +56,16 @@ def _overriding(text: str, unpacked: ast.expr, arguments: Mapping[str, str]) -> 
     return [TextEdit(start, start, "{**"), TextEdit(end, end, items + "}")]
 
 
-def with_class(text: str, call: EstimatorCall, name: str, arguments: Mapping[str, str]) -> TextEdit:
-    """Return the edit that constructs another estimator in place of a call."""
-    written = ", ".join(f"{keyword}={code}" for keyword, code in arguments.items())
-    return TextEdit(*span(text, call.node), f"{name}({written})")
+def with_call(text: str, call: ast.Call, function: str, arguments: Mapping[str, str]) -> TextEdit:
+    """Return the edit that puts another call in the place of one. If each argument had a line, each gets one."""
+    written = [f"{keyword}={code}" for keyword, code in arguments.items()]
+    start, end = span(text, call)
+    lines = {keyword.lineno for keyword in call.keywords}
+    if not written or len(lines) < max(2, len(call.keywords)) or call.lineno in lines:
+        return TextEdit(start, end, f"{function}({', '.join(written)})")
+    margin = margin_at(text, span(text, call.keywords[0])[0])
+    rows = "".join(f"\n{margin}{argument}," for argument in written)
+    return TextEdit(start, end, f"{function}({rows}\n{margin_at(text, start)})")
 
 
 def without_grid(text: str, search: OwnSearch) -> list[TextEdit]:
@@ -78,6 +86,8 @@ def wrapped(text: str, call: EstimatorCall) -> str:
         if not isinstance(outer, ast.Call | ast.List) or not outer.lineno == outer.end_lineno == number:
             continue
         items = _items(outer)
+        if _only_names_precede(outer, call):  # the model's own arguments then need fewer lines
+            continue
         if items and (outer is call.node or any(call.node in ast.walk(item) for item in items)):
             start, end = span(text, outer)
             if isinstance(outer, ast.Call):
@@ -91,6 +101,12 @@ def wrapped(text: str, call: EstimatorCall) -> str:
             broken = "".join(f"\n{margin}    {row}" for row in rows) + f"\n{margin}"
             return edited(text, [TextEdit(start + 1, end - 1, broken)])
     return text
+
+
+def _only_names_precede(outer: ast.Call | ast.List, call: EstimatorCall) -> bool:
+    if not isinstance(outer, ast.Call) or called_name(outer) != "make_pipeline" or not call.node.keywords:
+        return False
+    return outer.args[-1:] == [call.node] and all(isinstance(step, ast.Name) for step in outer.args[:-1])
 
 
 def _fill_lines(arguments: Sequence[str], width: int) -> list[str]:
@@ -139,6 +155,25 @@ def without_parameter(text: str, function: str, name: str) -> str:
     if is_first_of_several:
         return edited(text, [TextEdit(spans[index][0], spans[index + 1][0], "")])
     return edited(text, [TextEdit(spans[index - 1][1], spans[index][1], "")]) if index else text
+
+
+def with_imports(
+    texts: Mapping[TextKey, str], place: TextKey, line: int, modules: Mapping[str, str], above: Mapping[str, str]
+) -> str:
+    """Return one of some texts with the imports that it lacks at a line. `modules` has that of each name."""
+    text = texts[place]
+    known = imported_names(part for part in statements_in(text) if part.lineno < line)
+    if isinstance(place, int):  # cells share their imports
+        cells = (other for key, other in texts.items() if isinstance(key, int) and key < place)
+        known = imported_names(part for cell in cells for part in statements_in(cell) if not part.col_offset) | known
+    if isinstance(place, int) or not place.endswith(".py"):
+        known = {**above, **known}
+    for name, module in sorted(modules.items(), key=lambda item: item[::-1]):
+        if known.get(name) != f"{module}.{name}":
+            longer = with_import(text, module, name, line)
+            line += longer.count("\n") - text.count("\n")
+            text = longer
+    return text
 
 
 def with_import(text: str, module: str, name: str, before_line: int) -> str:

@@ -165,4 +165,4 @@ def test_with_keep_model_hers_is_only_tuned():
 @pytest.mark.parametrize(("listed", "first"), [("lightgbm", [LIGHTGBM]), ("sklearn", [BOOSTING, LIGHTGBM])])
 def test_a_library_that_is_not_listed_gets_a_rival_that_needs_none(listed, first):
     models = space_of("Ridge()", project=ProjectFacts((listed,))).models()
-    assert models[: len(first) + 1] == [*first, "RandomForestRegressor"]
+    assert models[: len(first) + 1] == [*first, "Ridge"]

@@ -144,7 +144,7 @@ def test_after_new_features_each_kind_comes_again_with_its_best_settings():
     starts = [start for model in space.models() for start in space.starts(model)]
     tuned = [space.completed(model, {(0, "min_samples_leaf"): 7, (0, "alpha"): 7}) for model in space.models()]
     history = [Attempted(candidate, float(candidate in tuned), is_earlier=True) for candidate in starts + tuned]
-    for expected in [tuned[0], starts[0], *tuned[1:]]:
+    for expected in [*tuned[:2], starts[0], *tuned[2:]]:
         assert next_candidate(space, history, 0)[0] == expected
         history.append(Attempted(expected, 2.0))
 

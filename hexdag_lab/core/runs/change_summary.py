@@ -66,12 +66,14 @@ class ModelChange(ChangeSummary):
         new: The model after. It equals `old` if that was only tuned.
         arguments: The name and the code of each argument that was set.
         adds_scaling: Whether the features are now scaled for it.
+        tunes_vectorizer: Whether the texts now become numbers in another way.
     """
 
     old: ModelName | None = None
     new: ModelName | None = None
     arguments: tuple[tuple[str, str], ...] = ()
     adds_scaling: bool = False
+    tunes_vectorizer: bool = False
 
     def __post_init__(self) -> None:
         _check_all(ModelName, tuple(model for model in (self.old, self.new) if model is not None))
@@ -85,11 +87,14 @@ class ModelChange(ChangeSummary):
         old, new = self.old, self.new
         if old is None or new is None:
             return self.short_title
+        if old == new and self.tunes_vectorizer:
+            return f"{self.short_title} and the vectorizer"
         if old == new:
             return f"{self.short_title}, on scaled features" if self.adds_scaling else self.short_title
         # Two classes are called "gradient boosting".
         replaced = old.estimator if old.words == new.words else old.words
-        return f"{self.short_title} instead of {replaced}"
+        title = f"{self.short_title} instead of {replaced}"
+        return f"{title}, and tune the vectorizer" if self.tunes_vectorizer else title
 
     @property
     def short_title(self) -> str:
@@ -105,7 +110,8 @@ class ModelChange(ChangeSummary):
         if not isinstance(later, ModelChange):
             return None
         is_still_scaled = self.adds_scaling and later.new == self.new
-        return replace(later, old=self.old, adds_scaling=later.adds_scaling or is_still_scaled)
+        merged = replace(later, old=self.old, adds_scaling=later.adds_scaling or is_still_scaled)
+        return replace(merged, tunes_vectorizer=self.tunes_vectorizer or later.tunes_vectorizer)
 
 
 @record

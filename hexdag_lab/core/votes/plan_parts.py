@@ -41,6 +41,7 @@ class ModelInput:
         has_weights: Whether the rows are weighted.
         targets: The number of label columns.
         has_positive_labels: Whether all labels are numbers above 0, as prices are.
+        suits_lightgbm: False for what LightGBM refuses: a sparse matrix of whole numbers, some types and some names.
     """
 
     has_gaps: bool = False
@@ -49,6 +50,7 @@ class ModelInput:
     has_weights: bool = False
     targets: int = 1
     has_positive_labels: bool = False
+    suits_lightgbm: bool = True
 
 
 @record

@@ -163,7 +163,11 @@ class Preparation:
         if inner is None:
             return of_pipeline
         return replace(
-            of_pipeline, has_gaps=inner.has_gaps, is_sparse=inner.is_sparse, has_categories=inner.has_categories
+            of_pipeline,
+            has_gaps=inner.has_gaps,
+            is_sparse=inner.is_sparse,
+            has_categories=inner.has_categories,
+            suits_lightgbm=inner.suits_lightgbm,
         )
 
     # -- the inputs

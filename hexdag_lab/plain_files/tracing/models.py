@@ -391,7 +391,18 @@ def describe_input(features: Any, labels: Any, keywords: Collection[str]) -> Mod
         has_weights=any(name.endswith("sample_weight") for name in keywords),
         targets=int(shape[1]) if len(shape) > 1 else 1,
         has_positive_labels=values.dtype.kind in "iuf" and bool((values > 0).all()),
+        suits_lightgbm=_suits_lightgbm(features),
     )
+
+
+def _suits_lightgbm(features: Any) -> bool:
+    if hasattr(features, "toarray"):
+        return bool(features.dtype.kind == "f")
+    if not isinstance(features, pd.DataFrame):
+        return True
+    names = [str(name).replace(" ", "_") for name in features.columns]
+    has_plain_names = len(set(names)) == len(names) and not re.search(r'[][{}":,]', "".join(names))
+    return has_plain_names and not any(isinstance(dtype, pd.ArrowDtype) for dtype in features.dtypes)
 
 
 def _has_column(result: Any, array: Array) -> bool:
