@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from difflib import ndiff
 from typing import Any
 
 from ..agents import Agent
@@ -16,7 +17,7 @@ from ..core.machine.studies.team import MAX_TEXT_LENGTH
 from ..core.runs.experiment import STOPPED
 from ..core.runs.run import NodeState
 from ..core.votes.file_plan import FilePlan
-from ..lab.study.built_in import BuiltInExperiments
+from ..lab.study.built_in import BuiltInExperiments, time_budget
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from ..lab.study.turns import built_in_teammates
@@ -27,7 +28,10 @@ from .recipe import FeatureRecipe
 from .writing import write_recipe
 
 MAX_FEATURES = 6  #: in one proposal
+MAX_LINES = 16  #: that it adds to one proposal. With the tuner's model, the diff then has about 20
 MAX_SEARCHES = 3
+MIN_FREE_LINES = 3  #: for a further search to be worth its time
+MAX_SEARCH_SHARE = 0.1  #: of the time that is left, for a further search
 MAX_TRIALS = 3  #: experiments with the result of one search
 MAX_ROLES_LENGTH = 40_000  #: characters, so that the cell of a search is accepted
 _SEARCH = """from hexdag_lab.feature_finder.search import find_features
@@ -37,8 +41,9 @@ print(find_features(_pipeline, {roles!r}, {limit}).to_json())"""
 class FeatureFinder(Agent):
     """An agent that adds a few lines of pandas to your features. It needs no key.
 
-    It tries parts of dates, unused columns, differences, ratios, products, lengths of texts and marks for gaps on the
-    training rows, and adds those that help to the team's best code. It works in the study of a notebook or script.
+    It tries parts of dates, unused columns, differences, ratios, products and marks for gaps on the training rows, and
+    TF-IDF and target encoding as steps of your model. It adds those that help to the team's best code. It works in the
+    study of a notebook or script.
 
     Args:
         id: Its name in the study.
@@ -123,8 +128,9 @@ def write_features(search: Experiment, regions: Regions, names: Collection[str])
 def _report_obstacle(study: Study, search: Experiment) -> None:
     if search.error:
         study.report_error(f"its search for features has failed: {search.error}")
-    elif obstacle := _recipe_of(search).obstacle:
-        study.note(shortened(f"I cannot add features: {obstacle}", MAX_TEXT_LENGTH))
+    elif (recipe := _recipe_of(search)).obstacle:
+        what = "all features" if recipe.features else "features"
+        study.note(shortened(f"I cannot add {what}: {recipe.obstacle}", MAX_TEXT_LENGTH))
 
 
 def _regions(experiment: Experiment) -> Regions:
@@ -149,7 +155,8 @@ def _next_trial(study: Study, search: Experiment) -> dict[str, Any] | None:
     trials = _trials_of(study, search)
     if len(trials) >= MAX_TRIALS or _count_adopted(study, search):
         return None
-    for recipe, base in _options(study, search, trials):
+    for whole, base in _options(study, search, trials):
+        recipe = _shortened_to(whole, _regions(base), _lines_left(study, base))
         regions = write_recipe(_regions(base), recipe)
         if recipe.features and regions and regions not in map(_regions, _own_experiments(study)):
             cells = {key: text for key, text in regions.items() if isinstance(key, int)}
@@ -157,6 +164,24 @@ def _next_trial(study: Study, search: Experiment) -> dict[str, Any] | None:
             about = {"base": base.id, "reason": recipe.reason(), "summary": recipe.summary()}
             return {"cells": cells, "files": files, **about}
     return None
+
+
+def _lines_left(study: Study, base: Experiment) -> int:
+    lineage = map(study.experiment, (record.id for record in study_of(study.feed.state).lineage(base.id)))
+    own = (experiment for experiment in lineage if experiment.by == study.agent and experiment.parent is not None)
+    return MAX_LINES - sum(_count_new_lines(_regions(one.parent), _regions(one)) for one in own if one.parent)
+
+
+def _count_new_lines(old: Regions, new: Regions) -> int:
+    differences = (ndiff(old.get(key, "").splitlines(), text.splitlines()) for key, text in new.items())
+    return sum(line.startswith("+") and bool(line[1:].strip()) for lines in differences for line in lines)
+
+
+def _shortened_to(recipe: FeatureRecipe, regions: Regions, lines: int) -> FeatureRecipe:
+    """Leave out the last choices, until the others fit into some lines."""
+    while recipe.features and _count_new_lines(regions, write_recipe(regions, recipe) or regions) > lines:
+        recipe = recipe._replace(features=recipe.features[:-1])
+    return recipe
 
 
 def _options(
@@ -181,6 +206,10 @@ def _is_worth_searching(study: Study, searches: Sequence[Experiment]) -> bool:
     failure = searches[-1].record.failure
     if _recipe_of(searches[-1]).site is None:
         return failure is not None and failure.kind == STOPPED  # the study was extended
+    if _lines_left(study, study.best) < MIN_FREE_LINES:
+        return False
+    if searches[-1].seconds > MAX_SEARCH_SHARE * time_budget(study).left:
+        return False
     return bool(_count_adopted(study, searches[-1])) or _model_kinds(study.best) not in map(_model_kinds, searches)
 
 

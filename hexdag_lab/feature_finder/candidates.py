@@ -9,8 +9,8 @@ from itertools import combinations, permutations
 
 import pandas as pd
 
-from .categories import MIN_CATEGORY_ROWS, text_features
-from .dates import date_format, has_dates
+from .categories import MIN_CATEGORY_ROWS, has_texts, text_features
+from .dates import date_format, has_date_objects, has_dates
 from .dialect import Dialect
 from .recipe import FRAME, Feature, quote
 
@@ -35,9 +35,9 @@ def is_id(values: pd.Series) -> bool:
     if values.dtype.kind in "mM" or values.astype(str).nunique() <= 0.95 * len(values):
         return False
     if values.dtype.kind in "iuf":
-        is_dense = (values % 1 == 0).all() and values.max() - values.min() < 4 * len(values)
+        is_dense = is_whole(values) and float(values.max()) - float(values.min()) < 4 * len(values)
         return bool(is_dense or values.is_monotonic_increasing or values.is_monotonic_decreasing)
-    return not has_dates(values) and not _is_prose(values)
+    return not (has_dates(values) or has_date_objects(values) or _is_prose(values))
 
 
 def make_candidates(rows: pd.DataFrame, unused: Sequence[str], dialect: Dialect) -> Iterator[Feature]:
@@ -51,13 +51,13 @@ def make_candidates(rows: pd.DataFrame, unused: Sequence[str], dialect: Dialect)
             yield Feature(f"{name}_missing", f"{column}.isna().astype(int)", (name,))
         if values.dtype.kind in "biuf":
             yield from _of_number(values, dialect, is_unused=name in unused)
-            if values.nunique() > 2 and not _is_code(values):
+            if values.nunique() > 2 and not is_code(values):
                 numbers.append(name)
         elif values.dtype.kind == "m":
             yield Feature(f"{name}_seconds", f"{column}.dt.total_seconds()", (name,))
         elif date := _as_date(values, dialect):
             dates[name] = date
-        elif name in unused and _has_categories(values):
+        elif name in unused and has_texts(values):
             yield from text_features(values, dialect)
     if isinstance(rows.index, pd.DatetimeIndex):
         name = str(rows.index.name or "date")
@@ -66,13 +66,14 @@ def make_candidates(rows: pd.DataFrame, unused: Sequence[str], dialect: Dialect)
     yield from _of_pairs(rows[numbers[:MAX_PAIRED]], dialect)
 
 
-def _has_categories(values: pd.Series) -> bool:
-    return pd.api.types.infer_dtype(values.dropna().astype(object)) in ("string", "boolean") and not has_dates(values)
+def is_whole(values: pd.Series) -> bool:
+    """Return whether a column has only whole numbers. Arrow has no `%`."""
+    return bool((values.dropna().to_numpy(float) % 1 == 0).all())
 
 
-def _is_code(values: pd.Series) -> bool:
-    """Whether its numbers are names, as postcodes are. Arithmetic on them means nothing."""
-    return bool(_CODE_NAME.search(str(values.name)) and (values.dropna() % 1 == 0).all())
+def is_code(values: pd.Series) -> bool:
+    """Return whether its numbers are names, as postcodes are. Arithmetic on them means nothing."""
+    return bool(_CODE_NAME.search(str(values.name))) and is_whole(values)
 
 
 def _is_year(values: pd.Series) -> bool:
@@ -84,14 +85,15 @@ def _is_year(values: pd.Series) -> bool:
 def _operand(values: pd.Series, dialect: Dialect) -> str:
     """Small and unsigned integers would overflow."""
     column = dialect.column(str(values.name))
-    return column if str(values.dtype).lower() in ("int64", "float64", "float32") else f"{column}.astype(float)"
+    is_wide = str(values.dtype).lower().removesuffix("[pyarrow]") in ("int64", "float64", "float32", "double")
+    return column if is_wide else f"{column}.astype(float)"
 
 
 def _of_number(values: pd.Series, dialect: Dialect, *, is_unused: bool) -> Iterator[Feature]:
     name = str(values.name)
     if is_unused:
         yield Feature(name, "", (name,))
-    if values.nunique() > 2 and not (_is_code(values) or _is_year(values)):
+    if values.nunique() > 2 and not (is_code(values) or _is_year(values)):
         yield Feature(f"{name}_squared", f"{_operand(values, dialect)} ** 2", (name,))
         if dialect.numpy and values.min() >= 0:
             yield Feature(f"log_{name}", f"{dialect.numpy}.log1p({dialect.column(name)})", (name,))
@@ -120,6 +122,8 @@ def _of_pairs(rows: pd.DataFrame, dialect: Dialect) -> Iterator[Feature]:
 def _as_date(values: pd.Series, dialect: Dialect) -> str:
     """The code for a column as dates; "" if it has none."""
     arguments = [dialect.column(str(values.name))]
+    if has_date_objects(values):
+        return f"{dialect.pandas}.to_datetime({arguments[0]})" if dialect.pandas else ""
     if values.dtype.kind == "M":
         return arguments[0]
     pattern = date_format(values)
@@ -169,9 +173,15 @@ def _is_prose(values: pd.Series) -> bool:
     return bool(texts.str.contains(" ").mean() > 0.5 or texts.str.len().std() > 3)
 
 
-def fill_gaps(feature: Feature, median: float, dialect: Dialect) -> Feature:
-    """Return a feature without missing values, which her model may refuse, and her `dropna` would remove."""
-    value = round(median) if abs(median) >= 100 or median.is_integer() else float(f"{median:.3g}")
+def fill_gaps(feature: Feature, values: pd.Series, dialect: Dialect) -> Feature:
+    """Return a feature without missing values, which her model may refuse, and her `dropna` would remove.
+
+    `values` are its own in the training rows."""
+    median = float(values.dropna().astype(float).median())
+    is_rounded = values.dtype.kind in "biu" or abs(median) >= 100 or median.is_integer()  # Int64 refuses 1.5
+    value = round(median) if is_rounded else float(f"{median:.3g}")
+    if values.dtype.kind == "b":
+        value = bool(value)
     comment = "; ".join(filter(None, (feature.comment, f"{value} is the median of the training rows")))
     feature = feature._replace(comment=comment)
     if not feature.expression:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pandas as pd
 
+from .dates import has_dates
 from .dialect import Dialect
 from .recipe import FRAME, Feature, quote
 
@@ -29,6 +30,11 @@ def text_features(values: pd.Series, dialect: Dialect) -> Iterator[Feature]:
     if is_free_text(values):
         yield Feature(f"{name}_length", f"{column}.str.len()", (name,))
         yield Feature(f"{name}_words", f"{column}.str.split().str.len()", (name,))
+
+
+def has_texts(values: pd.Series) -> bool:
+    """Return whether a column has words or names, and not numbers or dates."""
+    return pd.api.types.infer_dtype(values.dropna().astype(object)) in ("string", "boolean") and not has_dates(values)
 
 
 def is_free_text(values: pd.Series) -> bool:

@@ -23,6 +23,11 @@ def has_dates(values: pd.Series) -> bool:
     return bool(_readings(values))
 
 
+def has_date_objects(values: pd.Series) -> bool:
+    """Return whether a column has days without a time, as Parquet and databases give them."""
+    return bool(pd.api.types.infer_dtype(values.dropna().astype(object)) == "date")
+
+
 def date_format(values: pd.Series) -> str | None:
     """Return the one format that fits a column's texts; None if none does, or several do."""
     readings = _readings(values)

@@ -17,6 +17,7 @@ class FitInput(NamedTuple):
         features: What the last step of her pipeline gets.
         estimator: That step.
         groups: For each row, its group or its block of time.
+        index: That of her labels or her frame; None if neither has one.
     """
 
     given: Any
@@ -24,6 +25,13 @@ class FitInput(NamedTuple):
     labels: Any
     estimator: Any
     groups: Any
+    index: Any = None
+
+    @property
+    def has_classes(self) -> bool:
+        """Whether her model is a classifier."""
+        kind = type(self.estimator)
+        return hasattr(kind, "predict_proba") or hasattr(kind, "decision_function")
 
 
 class OwnerPipeline(Protocol):
@@ -48,3 +56,6 @@ class OwnerPipeline(Protocol):
 
     def reaches_score(self, regions: Regions) -> bool:
         """Return whether other code fits and predicts without an error."""
+
+    def keeps_working(self, regions: Regions) -> bool:
+        """Return whether every statement of her file that works today also does with other code."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from typing import NamedTuple
+from collections.abc import Mapping
+from typing import Any, Literal, NamedTuple
 
 from ..core.base.wording import listed
 from ..core.dag.regions import RegionKey
@@ -23,6 +24,7 @@ class Feature(NamedTuple):
         comment: Says where a number in its code comes from.
         group: If it makes several columns, as an encoder does, the variable that has their names; else "".
         weight: By how much it has lowered the loss of the screening; None if it was not screened.
+        step: What a fitted step of her model makes of its source; "" for a line of pandas.
     """
 
     name: str
@@ -33,6 +35,7 @@ class Feature(NamedTuple):
     comment: str = ""
     group: str = ""
     weight: float | None = None
+    step: Literal["", "words", "characters", "means"] = ""
 
     def as_target(self, mark: str) -> str:
         """Return what names its column in an assignment."""
@@ -51,12 +54,55 @@ class FeatureSite(NamedTuple):
     frames: tuple[str, ...]
 
 
+class ModelPlace(NamedTuple):
+    """Her model, by the `label` of its `EstimatorCall`. `number` counts those with the same."""
+
+    region: RegionKey
+    label: tuple[str, ...]
+    number: int
+
+
+class StepRoute(NamedTuple):
+    """How raw columns get from her table to the fitted steps.
+
+    Attributes:
+        source: The site whose frame has them.
+        target: Where they are joined to her frames; None if they stay in her table, and join some `lists`.
+        labels: If her model gets no frame: the labels of the matrices at `target`, beside which the results are put.
+        suffix: For their names, if she has encoded columns under these.
+        imports: The libraries' names above the code that may change.
+        taken: Her variables whose names the new ones might have.
+        cleaning: The calls that make plain texts of the columns.
+        target_encoder: Its code, for her labels and her scikit-learn.
+        other_steps: What her other columns need beside a sparse matrix.
+        needs_dense: Whether her code fails on a sparse matrix, whichever the model is.
+        is_beside_sparse: Whether her own matrix is sparse.
+        has_numpy: Whether she has `np` at the target.
+    """
+
+    source: FeatureSite
+    target: FeatureSite | None = None
+    model: ModelPlace | None = None
+    lists: tuple[str, ...] = ()
+    labels: tuple[str, ...] = ()
+    suffix: str = ""
+    imports: Mapping[str, str] = {}
+    taken: tuple[str, ...] = ()
+    cleaning: str = ""
+    target_encoder: str = ""
+    other_steps: tuple[str, ...] = ()
+    needs_dense: bool = False
+    is_beside_sparse: bool = False
+    has_numpy: bool = False
+
+
 class FeatureRecipe(NamedTuple):
     """Features in the order in which they were chosen. Without a site, `obstacle` may say why there is none."""
 
     site: FeatureSite | None = None
     features: tuple[Feature, ...] = ()
     obstacle: str = ""
+    route: StepRoute | None = None
 
     def reason(self) -> str:
         """Return the reason of its experiment."""
@@ -73,11 +119,17 @@ class FeatureRecipe(NamedTuple):
     @classmethod
     def from_json(cls, text: str) -> FeatureRecipe:
         """Read what `to_json` has written. Raises `ValueError` or `TypeError`."""
-        site, rows, obstacle = json.loads(text)
-        features = tuple(
-            Feature(name, code, tuple(sources), tuple(lists), *more) for name, code, sources, lists, *more in rows
-        )
-        return cls(site and FeatureSite(site[0], site[1], tuple(site[2])), features, obstacle)
+        site, rows, obstacle, *later = _with_tuples(json.loads(text))
+        route = None
+        if later and later[0]:
+            source, target, model, *more = later[0]
+            places = FeatureSite(*source), target and FeatureSite(*target), model and ModelPlace(*model)
+            route = StepRoute(*places, *more)
+        return cls(site and FeatureSite(*site), tuple(Feature(*row) for row in rows), obstacle, route)
+
+
+def _with_tuples(value: Any) -> Any:
+    return tuple(map(_with_tuples, value)) if isinstance(value, list) else value
 
 
 def quote(value: object, mark: str) -> str:

@@ -7,7 +7,7 @@ import io
 import re
 import time
 import warnings
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from functools import cache
 
@@ -16,14 +16,16 @@ import pandas as pd
 from sklearn.tree import DecisionTreeRegressor
 from threadpoolctl import threadpool_limits
 
-from ..core.base.wording import shortened
+from ..core.base.wording import listed, shortened
 from .candidates import ID_NAME, fill_gaps, is_id, make_candidates, other_clocks
-from .categories import spellings
+from .categories import MAX_CATEGORIES, has_texts, is_free_text, spellings
+from .fitted_steps import steps_for, what_it_tells
 from .pipeline import FitInput, OwnerPipeline
 from .reading import predictions_of_new_rows
 from .recipe import Feature, FeatureRecipe
 from .screening import Matrix, Screening, TrainingSample, as_matrix, as_targets, association
 from .sites import MIN_ROWS, SeenSite, SiteWatcher
+from .step_routes import StepRouter
 from .wiring import Wiring, take_rows
 from .writing import write_recipe
 
@@ -35,8 +37,11 @@ MAX_SEPARATION = 0.9  #: the same for classes: the share of their variance that 
 MIN_UNSCREENED_ROWS = 3_000
 MAX_UNSCREENED = 2
 MAX_ENCODERS = 2  #: of one search, since each takes three lines
+MAX_STEP_COLUMNS = 12  #: that are screened for fitted steps
+MAX_VECTORIZERS = 3
 WIRING_SECONDS = 30.0
 NO_ROUTE = "a new column does not reach the model. Choose the columns by name, in code that may change"
+NO_STEP_ROUTE = "the words and categories of {} would help, but a fitted step cannot get them, or would break your code"
 
 
 def find_features(pipeline: OwnerPipeline, roles: Mapping[str, str], limit: int) -> FeatureRecipe:
@@ -75,34 +80,115 @@ class _Search:
         self._roles = {_plain_name(name): role for name, role in roles.items()}
         self._roles |= dict.fromkeys(_own_features(unchanged, roles), "used")
         self._roles |= roles
+        self._watcher = SiteWatcher(pipeline)
+        self._sites: list[SeenSite] = []
+        self._has_new_rows = False
 
     def _columns(self, seen: SeenSite, *roles: str) -> list[str]:
         names = (name for name in seen.frames[0].columns if isinstance(name, str))
         return [name for name in names if self._roles.get(name, self._roles.get(_plain_name(name))) in roles]
 
     def run(self, limit: int) -> FeatureRecipe:
-        sites = [seen for seen in SiteWatcher(self._pipeline).sites() if self._columns(seen, "used", "unused")]
-        if not sites:
-            return FeatureRecipe()
+        self._sites = self._watcher.sites()
+        if not self._table_sites():
+            return self._search_beside_matrix(self._watcher.column_sites(), limit) or FeatureRecipe()
         for call, functions in predictions_of_new_rows(self._pipeline.later):
-            sites = [seen for seen in sites if seen.callers & functions]
-            if not sites:
+            self._has_new_rows = True
+            self._sites = [seen for seen in self._sites if seen.callers & functions]
+            if not self._table_sites():
                 fix = "Prepare those rows and the table with one function"
                 text = f"`{shortened(call, 60)}` below the score would lack the new columns"
                 return FeatureRecipe(obstacle=f"{text}. {fix}")
         deadline = time.monotonic() + WIRING_SECONDS
-        for seen in sorted(sites, key=self._merit)[::-1]:
+        sites = sorted(self._table_sites(), key=self._merit)[::-1]
+        for seen in sites:
             wiring = Wiring(self._pipeline, seen, self._unchanged)
             positions = wiring.trace()
-            if positions is not None:
-                recipe = FeatureRecipe(seen.site, self._screen(seen, wiring, positions, limit))
-                if not recipe.features or (wiring.delivers(recipe.features) and self._serves_test_rows(seen, recipe)):
-                    return recipe
+            if positions is not None and (recipe := self._search_at(seen, wiring, positions, limit)):
+                return recipe
             if time.monotonic() > deadline:
                 return FeatureRecipe(
                     obstacle=f"{WIRING_SECONDS:.0f} seconds were too few to get a new column to the model"
                 )
-        return FeatureRecipe(obstacle=NO_ROUTE)
+        if recipe := self._search_beside_matrix([*self._watcher.column_sites(), *self._sites], limit):
+            return recipe
+        has_only_words = hasattr(self._unchanged.given, "tocsr")  # she has no list of columns that she could mend
+        return FeatureRecipe(obstacle="" if has_only_words else NO_ROUTE)
+
+    def _table_sites(self) -> list[SeenSite]:
+        return [seen for seen in self._sites if self._columns(seen, "used", "unused")]
+
+    def _search_at(self, seen: SeenSite, wiring: Wiring | None, positions: Matrix, limit: int) -> FeatureRecipe | None:
+        """Without a `wiring`, only fitted steps are screened. None if the lines do not reach the model."""
+        # In the table's order, and each row once, although she may have oversampled.
+        _, taken = np.unique(positions, return_index=True)
+        taken = taken[np.sort(np.random.default_rng(0).permutation(len(taken))[:MAX_ROWS])]
+        rows = seen.frames[0].iloc[positions[taken]]
+        sample = self._sample(taken)
+        source = self._source_of_steps(seen)
+        steps = self._evaluate_steps(source, rows if source is seen else source.frames[0].reindex(rows.index), sample)
+
+        recipe = FeatureRecipe(seen.site, self._screen(seen, wiring, rows, sample, steps, limit))
+        chosen = [feature for feature in recipe.features if feature.step]
+        lines = recipe._replace(features=tuple(feature for feature in recipe.features if not feature.step))
+        if chosen:
+            stack = None if self._has_new_rows else self._watcher.stack_site(source.callers)
+            index = seen.frames[0].index[positions]
+            router = StepRouter(self._pipeline, source, self._sites, stack, self._unchanged, index)
+            if routed := router.find(chosen, lines):
+                return routed._replace(features=recipe.features)
+            names = listed(list(dict.fromkeys(step.sources[0] for step in chosen)))
+            features = self._screen(seen, wiring, rows, sample, {}, limit)
+            lines = FeatureRecipe(seen.site, features, NO_STEP_ROUTE.format(names))
+        if wiring is None or not lines.features:
+            return lines
+        return lines if wiring.delivers(lines.features) and self._serves_test_rows(seen, lines) else None
+
+    def _search_beside_matrix(self, sites: Sequence[SeenSite], limit: int) -> FeatureRecipe | None:
+        """Her model may get only her own vectorizer's matrix. The index of the labels still tells its rows."""
+        seen = max(reversed(sites), key=self._merit, default=None)
+        if seen is None or any(predictions_of_new_rows(self._pipeline.later)):
+            return None
+        frame, index = seen.frames[0], self._unchanged.index
+        if index is None or not frame.index.is_unique or not index.isin(frame.index).all():
+            return None
+        recipe = self._search_at(seen, None, frame.index.get_indexer(index), limit)
+        return recipe if recipe and (recipe.features or recipe.obstacle) else None
+
+    def _source_of_steps(self, seen: SeenSite) -> SeenSite:
+        """Further up, a column that she encodes as numbers may still have its words."""
+
+        def count_texts(site: SeenSite) -> int:
+            frame = site.frames[0]
+            return sum(frame[name].dtype.kind not in "biufmM" for name in self._columns(site, "used", "unused"))
+
+        index = seen.frames[0].index
+        above = [site for site in self._table_sites() if site.callers == seen.callers]
+        with_same_rows = [site for site in above if index.is_unique and site.frames[0].index.equals(index)]
+        sources: list[SeenSite] = [seen, *reversed(with_same_rows)]
+        return max(sources, key=count_texts)
+
+    def _evaluate_steps(self, source: SeenSite, rows: pd.DataFrame, sample: TrainingSample) -> dict[Feature, Matrix]:
+        if self._unchanged.labels.ndim > 1 and self._unchanged.labels.shape[1] > 1:
+            return {}
+        unused = self._columns(source, "unused")
+        steps: list[Feature] = []
+        for name in (*unused, *self._columns(source, "used")):
+            if len({step.sources for step in steps}) < MAX_STEP_COLUMNS and not self._is_encoded(rows[name], unused):
+                can_add_indicators = bool(source.dialect.fitted)
+                steps += steps_for(rows[name], is_unused=name in unused, can_add_indicators=can_add_indicators)
+        candidates = {}
+        for step in steps:
+            with suppress(ValueError):  # no word is in two texts
+                candidates[step] = what_it_tells(step, rows[step.sources[0]], sample)
+        return candidates
+
+    def _is_encoded(self, values: pd.Series, unused: Sequence[str]) -> bool:
+        """Whether a fitted step may have the column already: hers, or that of an earlier search."""
+        code = "".join(map(ast.unparse, self._pipeline.statements)) + "".join(self._pipeline.regions.values())
+        if "TargetEncoder(" in code or ("TfidfVectorizer(" in code and "column_transformer(" in code):
+            return True
+        return values.name not in unused and "Vectorizer(" in code and has_texts(values) and is_free_text(values)
 
     def _merit(self, seen: SeenSite) -> tuple[int, ...]:
         """The best site is the last at which her table still has the unused columns, and is not yet divided."""
@@ -119,19 +205,27 @@ class _Search:
             return True
         return self._pipeline.reaches_score(write_recipe(self._pipeline.regions, recipe) or {})
 
-    def _screen(self, seen: SeenSite, wiring: Wiring, positions: Matrix, limit: int) -> tuple[Feature, ...]:
-        # In the table's order, and each row once, although she may have oversampled.
-        _, taken = np.unique(positions, return_index=True)
-        taken = taken[np.sort(np.random.default_rng(0).permutation(len(taken))[:MAX_ROWS])]
-        rows = seen.frames[0].iloc[positions[taken]]
-        sample = self._sample(taken)
-
+    def _screen(
+        self,
+        seen: SeenSite,
+        wiring: Wiring | None,
+        rows: pd.DataFrame,
+        sample: TrainingSample,
+        steps: Mapping[Feature, Matrix],
+        limit: int,
+    ) -> tuple[Feature, ...]:
         @cache
         def finish(feature: Feature) -> Feature | None:
+            if feature.step or wiring is None:
+                return feature
             return next(filter(None, map(wiring.connect, _ways_to_write(feature, seen, rows))), None)
 
-        features = self._features(seen, rows, sample.targets)
-        screening = Screening(sample, self._evaluate(features, seen, rows, sample.targets))
+        features = [] if wiring is None else self._features(seen, rows, sample.targets)
+        # A count, or indicators for the commonest of many categories, would say less than the step, in more lines.
+        averaged = [step.sources[0] for step in steps if step.step == "means"]
+        large = {name for name in averaged if name in rows and rows[name].nunique() > MAX_CATEGORIES}
+        features = [feature for feature in features if not _is_weaker_encoding(feature, large)]
+        screening = Screening(sample, {**steps, **self._evaluate(features, seen, rows, sample.targets)})
         chosen = screening.select(limit, lambda feature: finish(feature) is not None)
         weights = screening.weigh(chosen)
         if len(rows) >= MIN_UNSCREENED_ROWS and not (sample.is_linear or sample.is_ordered):
@@ -140,13 +234,15 @@ class _Search:
             chosen += [clock for clock in clocks if screening.is_new(clock) and clock not in chosen]
         finished = [done._replace(weight=weights.get(one)) for one in chosen[:limit] if (done := finish(one))]
         too_many = [feature for feature in finished if feature.group][MAX_ENCODERS:]
+        too_many += [feature for feature in finished if feature.step in ("words", "characters")][MAX_VECTORIZERS:]
+        stepped = {feature.sources for feature in finished if feature.step}
+        too_many += [feature for feature in finished if feature.name in rows and feature.sources in stepped]
         return tuple(feature for feature in finished if feature not in too_many)
 
     def _sample(self, taken: Matrix) -> TrainingSample:
         fit = self._unchanged
         kind = type(fit.estimator)
-        are_classes = hasattr(kind, "predict_proba") or hasattr(kind, "decision_function")
-        targets = as_targets(fit.labels[taken], are_classes=are_classes)
+        targets = as_targets(fit.labels[taken], are_classes=fit.has_classes)
         features = fit.features
         if hasattr(features, "tocsc"):
             features = features.tocsc()
@@ -174,11 +270,16 @@ class _Search:
         for feature in features:
             if not feature.expression or feature.name not in taken:
                 taken.add(feature.name)
-                with suppress(TypeError, ValueError, AttributeError, SyntaxError):  # such as dates in mixed time zones
+                # Such as dates in mixed time zones, or an operation that Arrow lacks.
+                with suppress(TypeError, ValueError, AttributeError, SyntaxError, NotImplementedError):
                     columns[feature] = pd.Series(seen.dialect.evaluate(feature, rows))
                     candidates[feature] = as_matrix(columns[feature])
         telling = _sources_of_label(columns, rows, unused, targets)
         return {feature: values for feature, values in candidates.items() if telling.isdisjoint(feature.sources)}
+
+
+def _is_weaker_encoding(feature: Feature, columns: Container[str]) -> bool:
+    return feature.sources[0] in columns and (bool(feature.setup) or not feature.expression)
 
 
 def _sources_of_label(
@@ -225,8 +326,9 @@ def _make_safe(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Feature 
         return None
     if values.dtype.kind not in "biuf":
         return None if feature.expression else feature
-    if values.isin([np.inf, -np.inf]).any():
+    if np.isinf(values.to_numpy(float, na_value=np.nan)).any():
         return None
     if values.isna().any():
-        return fill_gaps(feature, float(pd.Series(seen.dialect.evaluate(feature, rows)).median()), seen.dialect)
+        known = pd.Series(seen.dialect.evaluate(feature, rows))
+        return fill_gaps(feature, known, seen.dialect) if known.notna().any() else None
     return feature

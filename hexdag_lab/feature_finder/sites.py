@@ -17,10 +17,10 @@ from ..core.dag.code.syntax import name_nodes
 from ..core.dag.regions import RegionKey
 from ..tuner.writing import edited
 from .dialect import Dialect
-from .pipeline import OwnerPipeline
+from .pipeline import FitInput, OwnerPipeline
+from .placing import insert_above
 from .reading import keyed_statements, quotation_mark, whole_uses
 from .recipe import FeatureSite
-from .writing import insert_above
 
 MIN_ROWS = 40
 _HOOK = "_hexdag_note_frames"
@@ -43,6 +43,27 @@ class SeenSite(NamedTuple):
     shown: frozenset[str]
 
 
+class StackSite(NamedTuple):
+    """The last statement before the fit. The variables of its site are her matrices, with the training rows first.
+
+    Attributes:
+        labels: For each matrix, the variable of its labels.
+        index: That of the training labels.
+    """
+
+    site: FeatureSite
+    labels: tuple[str, ...]
+    index: pd.Index
+    has_numpy: bool
+
+
+class _PassedStatement(NamedTuple):
+    region: RegionKey
+    key: str
+    variables: Mapping[str, Any]
+    has_numpy: bool
+
+
 class SiteWatcher:
     """Runs her code with a call above each statement."""
 
@@ -50,8 +71,11 @@ class SiteWatcher:
         self._pipeline = pipeline
         self._statements = {region: keyed_statements(text) for region, text in pipeline.regions.items()}
         self._seen: dict[FeatureSite, SeenSite] = {}
+        self._column_sites: dict[str, SeenSite] = {}
         self._names = frozenset(name.id for name in name_nodes(*pipeline.statements, *pipeline.later))
         self._shown: set[str] = set()
+        self._last: dict[frozenset[str], _PassedStatement] = {}
+        self._fit: FitInput | None = None
 
     def sites(self) -> list[SeenSite]:
         """Return the sites in the order in which they are passed."""
@@ -61,15 +85,51 @@ class SiteWatcher:
             watched[region] = edited(text, [insert_above(text, node, [call]) for node, call in calls.items()])
         setattr(builtins, _HOOK, self._note)  # her modules see it too
         try:
-            self._pipeline.run_to_fit(watched)
+            self._fit = self._pipeline.run_to_fit(watched)
         finally:
             delattr(builtins, _HOOK)
         return list(self._seen.values())
+
+    def column_sites(self) -> list[SeenSite]:
+        """Return for each frame the last statement that takes single columns of it. Call `sites` first."""
+        return list(self._column_sites.values())
+
+    def stack_site(self, callers: frozenset[str]) -> StackSite | None:
+        """Return where her matrices can get further columns, within some functions. Call `sites` first."""
+        if self._fit is None or callers not in self._last:
+            return None
+        given = self._fit.given
+        region, key, variables, has_numpy = self._last[callers]
+        statement = self._statements[region][key]
+        training = [name for name, value in variables.items() if value is given and self._is_used(name, statement)]
+        series = {name: value for name, value in variables.items() if isinstance(value, pd.Series)}
+        labels = [name for name, value in series.items() if np.array_equal(value, self._fit.labels)]
+        if not training or not labels or len(getattr(given, "shape", ())) != 2:
+            return None
+        first = series[labels[0]]
+        pairs = {training[0]: labels[0]}
+        for name, value in variables.items():
+            is_alike = type(value) is type(given) and value.shape[1:] == given.shape[1:]
+            if not is_alike or value.shape[0] == len(first) or not self._is_scored(name, statement):
+                continue
+            own = [other for other, one in series.items() if (one.name, len(one)) == (first.name, value.shape[0])]
+            if len(own) != 1:  # a validation set may be as large as the test set
+                return None
+            pairs[name] = own[0]
+        return StackSite(FeatureSite(region, key, tuple(pairs)), tuple(pairs.values()), first.index, has_numpy)
+
+    def _is_scored(self, variable: str, start: ast.stmt) -> bool:
+        dumps = list(map(ast.dump, self._pipeline.statements))
+        if ast.dump(start) not in dumps:
+            return True
+        return variable in read_by(self._pipeline.statements[dumps.index(ast.dump(start)) :])
 
     def _note(self, region: RegionKey, key: str) -> None:
         stack = [frame for frame, _ in traceback.walk_stack(sys._getframe(1))]
         variables = dict(stack[0].f_locals)
         statement = self._statements[region][key]
+        callers = frozenset(frame.f_code.co_name for frame in stack)
+        self._last[callers] = _PassedStatement(region, key, variables, stack[0].f_globals.get("np") is np)
         frames = {name: value for name, value in variables.items() if _is_frame(value)}
         used = [name for name in whole_uses(statement) if name in frames]
         for name in used:
@@ -82,8 +142,11 @@ class SiteWatcher:
             fitted = name if stack[0].f_code.co_name == "<module>" else ""
             dialect = self._dialect(stack[0].f_globals | variables, fitted)
             copies = [frames[variable].copy(deep=False) for variable in site.frames]
-            callers = frozenset(frame.f_code.co_name for frame in stack)
             self._seen[site] = SeenSite(site, statement, copies, dialect, callers, frozenset(self._shown))
+        for name in sorted(read_by([statement]).intersection(frames).difference(used)):
+            site = FeatureSite(region, key, (name,))
+            copies = [frames[name].copy(deep=False)]
+            self._column_sites[name] = SeenSite(site, statement, copies, Dialect(fitted=name), callers, frozenset())
         if used and not isinstance(statement, ast.Assign | ast.Return):
             self._shown.update(name.id for name in name_nodes(statement))
 

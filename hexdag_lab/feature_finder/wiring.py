@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import combinations, pairwise
+from itertools import combinations, islice, pairwise
 from typing import Any
 
 import numpy as np
@@ -66,6 +66,10 @@ class Wiring:
             if self.delivers([connected]):
                 return connected
         return None
+
+    def routes_for_texts(self, most: int) -> list[tuple[str, ...]]:
+        """Return the first few sets of lists that may have to name a raw column."""
+        return list(islice(self._routes(is_numeric=False), most))
 
     def delivers(self, features: Sequence[Feature]) -> bool:
         """Return whether some features reach the model as numbers."""

@@ -10,12 +10,41 @@ from ..core.dag.code.syntax import lines_of, name_nodes, root_of
 from ..core.dag.regions import RegionKey
 from ..tuner.reading import nodes_in, statements_in
 from ..tuner.writing import WIDTH, TextEdit, edited, span
-from .reading import ColumnList, Regions, column_lists, dropped_by, keyed_statements, margin_of, quotation_mark, text_in
-from .recipe import FRAME, Feature, FeatureRecipe, FeatureSite
+from .placing import insert_above
+from .reading import ColumnList, Regions, column_lists, dropped_by, keyed_statements, quotation_mark, text_in
+from .recipe import FRAME, Feature, FeatureRecipe, FeatureSite, StepRoute, quote
+from .step_writing import write_steps
 
 
 def write_recipe(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, str] | None:
     """Return the regions with the features; None if the statement or a list that these need is gone."""
+    steps = [feature for feature in recipe.features if feature.step]
+    columns = [feature for feature in recipe.features if not feature.step]
+    if steps and recipe.route is not None:
+        # First, since it finds statements by their text, and a kept column changes the one that drops it.
+        with_steps = write_steps(regions, recipe.route, steps)
+        if with_steps is None:
+            return None
+        regions = with_steps
+        columns += _kept_for(steps, recipe.route, quotation_mark(regions))
+        if not columns:
+            return with_steps
+    return _write_columns(regions, recipe._replace(features=tuple(columns)))
+
+
+def _kept_for(steps: Sequence[Feature], route: StepRoute, mark: str) -> Iterator[Feature]:
+    """Yield the raw columns of some steps, if they reach the model within her own frame."""
+    if route.target is not None:
+        return
+    for name in dict.fromkeys(step.sources[0] for step in steps):
+        yield Feature(name, "", (name,), route.lists)
+        has_words = any(step.step != "means" for step in steps if name in step.sources)
+        if has_words or "astype" in route.cleaning:
+            cleaning = route.cleaning.replace('"', mark)
+            yield Feature(name, f"{FRAME}[{quote(name, mark)}]{cleaning}", (name,))
+
+
+def _write_columns(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, str] | None:
     site = recipe.site
     if site is None:
         return None
@@ -104,27 +133,6 @@ def _assignments(regions: Regions, site: FeatureSite, features: Sequence[Feature
 def _assignment(feature: Feature, mark: str) -> str:
     line = f"{FRAME}[{feature.as_target(mark)}] = {feature.expression}"
     return f"{line}  # {feature.comment}" if feature.comment else line
-
-
-def insert_above(text: str, statement: ast.stmt, new_lines: Sequence[str]) -> TextEdit:
-    """Return the edit that puts lines above a statement and its comment, and next to her own new columns."""
-    lines = lines_of(text)
-    index = statement.lineno - 1
-    margin = margin_of(lines[index])
-    while index and _is_comment(lines[index - 1]):
-        index -= 1
-    last_filled = len(lines_of("".join(lines[:index]).rstrip()))
-    for node in nodes_in(text):
-        match node:
-            case ast.Assign(targets=[ast.Subscript()]) if node.end_lineno == last_filled:
-                index = last_filled
-    offset = sum(map(len, lines[:index]))
-    return TextEdit(offset, offset, "".join(f"{margin}{line}\n" for line in new_lines))
-
-
-def _is_comment(line: str) -> bool:
-    line = line.replace(" ", "").lstrip()
-    return line.startswith("#") and not line.startswith(("#%%", "#In[", "#|", "#@"))  # these head a cell
 
 
 def _extend(text: str, columns: ColumnList, items: Sequence[str]) -> TextEdit:

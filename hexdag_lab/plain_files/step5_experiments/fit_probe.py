@@ -8,6 +8,7 @@ from collections.abc import Sequence
 import numpy as np
 import pandas as pd
 
+from ...core.dag.code.slicing import bound_by
 from ...feature_finder.pipeline import FitInput
 from ...feature_finder.reading import Regions
 from ..tracing.models import wrapped_by
@@ -15,6 +16,7 @@ from ..values.labels import Array
 from .inputs import ProgramInput
 from .probes import InputProbe
 from .program import DealtFit, EditedProgram
+from .rehearsal import Rehearsal
 from .replay import ProgramReplay
 
 
@@ -54,8 +56,9 @@ class FitProbe:
         estimator = probe.call.receiver
         while (inner := wrapped_by(estimator)) is not None:
             estimator = inner
-        labels = np.asarray(probe.call.argument(1, "y"))
-        return FitInput(probe.call.argument(0, "X"), probe.features, labels, estimator, self._groups(len(labels)))
+        rows, labels = probe.call.argument(0, "X"), probe.call.argument(1, "y")
+        index = next((part.index for part in (labels, rows) if isinstance(part, pd.Series | pd.DataFrame)), None)
+        return FitInput(rows, probe.features, np.asarray(labels), estimator, self._groups(len(labels)), index)
 
     def _groups(self, count: int) -> Array:
         table = self._given.table
@@ -75,3 +78,24 @@ class FitProbe:
         except Exception:  # her code does not take the change
             return False
         return True
+
+    def keeps_working(self, regions: Regions) -> bool:
+        """Return whether every statement of her file that works today also does with other code."""
+        try:
+            code = self._edit(regions)
+            changed = _bound_from_first_change(self.statements, [part.node for part in code.statements[: code.end]])
+            failing = self._rehearse(code, changed)
+            return not failing or failing <= self._rehearse(self._edit(self.regions), changed)
+        except Exception:  # her code does not take the change
+            return False
+
+    def _rehearse(self, code: EditedProgram, changed: set[str]) -> set[str]:
+        given = self._given
+        return Rehearsal(given.program, code, given.starts[0], self._fit, self._root).failing_statements(changed)
+
+
+def _bound_from_first_change(old: Sequence[ast.stmt], new: Sequence[ast.stmt]) -> set[str]:
+    """Return the variables that may differ after an edit. If only a module has changed, all may."""
+    pairs = enumerate(zip(old, new, strict=False))
+    first = next((index for index, (before, after) in pairs if ast.dump(before) != ast.dump(after)), 0)
+    return {name for node in new[first:] for name in bound_by(node)}

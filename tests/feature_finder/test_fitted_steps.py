@@ -1,0 +1,159 @@
+"""How words and large categories reach her model, as steps that are fitted on the training rows."""
+
+import re
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from hexdag_lab.feature_finder.fitted_steps import steps_for
+from hexdag_lab.feature_finder.writing import write_recipe
+from tests.feature_finder.scripts import BY_LIST, IN_FUNCTION, ROWS, SPLIT, TRANSFORMER, Script, orders
+
+FIT = "model.fit(X_train, y_train).score(X_test, y_test)\n"
+RIDGE = "model = Ridge(alpha=0.1)\n"
+DROP = 'df = df.drop(columns=["day", "c", "shop", "size", "note", "store"])\n'
+DUMMIES = 'X = pd.get_dummies(df.drop(columns="y"))\n'
+NAMED = 'from sklearn.pipeline import Pipeline\nmodel = Pipeline([("s", StandardScaler()), ("r", Ridge())])\n'
+SCALED = "scaler = StandardScaler()\nX_train = scaler.fit_transform(X_train)\nX_test = scaler.transform(X_test)\n"
+COUNTED = f"""X = df["day"]
+{SPLIT}from sklearn.feature_extraction.text import CountVectorizer
+counter = CountVectorizer(max_features=5)
+X_train, X_test = counter.fit_transform(X_train), counter.transform(X_test)
+"""
+BOOSTING = "from sklearn.ensemble import HistGradientBoostingRegressor as Boosting\nmodel = Boosting(max_iter=40)\n"
+PLAIN_WORDS = ["the", "our", "new", "old", "printer", "screen", "desk", "today", "again", "please"]
+
+
+def tickets(words=("smoke", "later"), plain=PLAIN_WORDS, space=" ", effect=1):
+    rng = np.random.default_rng(1)
+    is_urgent, store = rng.integers(2, size=ROWS), rng.permutation(ROWS) % 40
+    notes = [space.join(rng.permutation([*rng.choice(plain, 8), words[urgent]])) for urgent in is_urgent]
+    table = orders(lambda table: effect * (4 * is_urgent + 2 * rng.normal(size=40)[store]))
+    return table.assign(note=notes, store=[f"s{number:02}" for number in store])
+
+
+WAYS = {
+    "list": (BY_LIST + RIDGE, 'X = df[["a", "b", "note", "store"]]'),
+    "drop": (DROP + 'X = df.drop(columns="y")\n' + SPLIT + RIDGE, 'df = df.drop(columns=["day", "c", "shop", "size"])'),
+    "dummies": (DROP + DUMMIES + SPLIT + RIDGE, "X = X.join(texts)"),
+    "her transformer": (TRANSFORMER + SPLIT, "(StandardScaler(), numbers),\n    (TfidfVectorizer("),
+    "her pipeline": (BY_LIST + "model = make_pipeline(StandardScaler(), Ridge())\n", "remainder=StandardScaler()"),
+    "named steps": (BY_LIST + NAMED, 'Pipeline([("encoder", encoder), ("r", Ridge())])'),
+    "scaled": (BY_LIST + SCALED + RIDGE + FIT, "X_test = hstack([X_test, encoder.transform(texts.loc[y_test.index])])"),
+    "her vectorizer": (COUNTED + RIDGE + FIT, "encoder.fit_transform(texts.loc[y_train.index], y_train)"),
+    "function": (f"{IN_FUNCTION}X = prepare(df)\n{SPLIT}{RIDGE}", "make_pipeline(encoder, Ridge(alpha=0.1))"),
+    "dense model": (BY_LIST + BOOSTING, "sparse_threshold=0"),
+    "dense and scaled": (BY_LIST + SCALED + BOOSTING + FIT, "X_train = np.hstack(["),
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_words_and_a_large_category_reach_the_model_in_a_few_lines(way):
+    text, expected = WAYS[way]
+    script = Script(text, tickets())
+    recipe = script.search(day="used", c="hidden")
+    assert {feature.name for feature in recipe.features if feature.step} == {"note_tfidf", "store_target_mean"}
+    regions = write_recipe(script.regions, recipe)
+    assert script.score(regions) > script.score(script.regions) + 0.6
+    assert expected in regions[1].replace('"store", "note"', '"note", "store"')
+    assert len(regions[1].splitlines()) - len(text.splitlines()) <= 16
+    assert not re.search(r"smoke|printer|s0\d", regions[1] + recipe.to_json())
+
+
+@pytest.mark.parametrize("kept", ["note_tfidf", "store_target_mean"])
+def test_each_step_works_without_the_other_and_with_another_model(kept):
+    script = Script(WAYS["dummies"][0], tickets())
+    recipe = script.search()
+    recipe = recipe._replace(features=tuple(feature for feature in recipe.features if feature.name == kept))
+    for model in (RIDGE, BOOSTING, "model = make_pipeline(StandardScaler(), Ridge())\n"):
+        without = {1: script.regions[1].replace(RIDGE, model)}
+        regions = write_recipe(without, recipe)
+        assert script.score(regions) > script.score(without) + 0.2
+        assert ("Tfidf" in regions[1], "TargetEncoder" in regions[1]) == (kept == "note_tfidf", kept != "note_tfidf")
+
+
+def test_the_predictions_repeat_and_do_not_depend_on_the_test_labels():
+    script = Script(WAYS["dummies"][0], tickets())
+    regions = write_recipe(script.regions, script.search())
+
+    def predictions(table):
+        names = Script(regions[1], table).names(regions)
+        return names["model"].fit(names["X_train"], names["y_train"]).predict(names["X_test"]), names["y_test"].index
+
+    before, tested = predictions(script.table)
+    other = script.table.copy()
+    other.loc[tested, "y"] = 0.0
+    assert np.array_equal(before, predictions(other)[0])
+
+
+@pytest.mark.parametrize("dtype", [object, "string", "category"])
+@pytest.mark.parametrize("way", ["list", "dummies"])
+def test_empty_texts_and_categories_that_only_the_test_rows_have_are_taken(way, dtype):
+    table = tickets()
+    tested = Script(WAYS[way][0], table).names({1: WAYS[way][0]})["y_test"].index
+    table.loc[::20, "note"] = None
+    table.loc[1::20, "note"] = ""
+    table.loc[tested[:3], "store"] = ["new", "newer", None]
+    script = Script(WAYS[way][0], table.astype({"note": dtype, "store": dtype}))
+    assert script.score(write_recipe(script.regions, script.search())) > 0.7
+
+
+@pytest.mark.parametrize(
+    ("words", "plain", "space"),
+    [
+        (("пожар", "потом"), ["наш", "новый", "стол", "экран"], " "),
+        (("火災", "後で"), ["新しい", "画面", "今日", "机"], ""),
+    ],
+)
+def test_other_alphabets_have_words_too(words, plain, space):
+    script = Script(BY_LIST + RIDGE, tickets(words, plain, space))
+    assert script.score(write_recipe(script.regions, script.search())) > 0.85
+
+
+def test_columns_without_an_effect_get_no_step():
+    assert Script(BY_LIST + RIDGE, tickets(effect=0)).search().features == ()
+
+
+def test_rows_that_have_lost_their_index_do_not_get_the_texts_of_others():
+    text = WAYS["dummies"][0].replace("X = pd", "df = df.sample(frac=1, random_state=0).reset_index(drop=True)\nX = pd")
+    script = Script(text, tickets())
+    recipe = script.search()
+    assert "join" not in write_recipe(script.regions, recipe)[1]
+
+
+@pytest.mark.parametrize(
+    ("name", "values", "is_unused", "steps"),
+    [
+        ("title", [f"Police Officer {number % 50}" for number in range(400)], True, ["means", "words"]),
+        ("review", [f"good value {number}" for number in range(400)], True, ["words"]),
+        ("zipcode", np.arange(400) % 50, True, ["means"]),
+        ("store_id", np.arange(400) % 50, True, ["means"]),
+        ("user_id", np.arange(400) % 50, False, ["means"]),
+        ("patient_id", np.arange(400) % 50, True, []),
+        ("reference", [f"A{number:06}" for number in range(100_000)], True, []),
+        ("ticket_id", [f"ticket no {number}" for number in range(400)], True, []),
+        ("amount", np.arange(400) % 50, True, []),
+        ("colour", ["red", "green"] * 200, True, []),
+        ("empty", [None] * 400, True, []),
+    ],
+)
+def test_which_steps_suit_a_column(name, values, is_unused, steps):
+    found = steps_for(pd.Series(values, name=name), is_unused=is_unused, can_add_indicators=True)
+    assert [feature.step for feature in found] == steps
+
+
+@pytest.mark.parametrize("backend", ["numpy_nullable", "pyarrow"])
+def test_nullable_and_arrow_columns_get_their_features(backend):
+    pytest.importorskip("pyarrow")
+    table = tickets().assign(count=np.arange(ROWS) % 4, day=lambda table: pd.to_datetime(table["day"]))
+    table["y"] += 2 * table["count"] + 4 * (table["day"].dt.day_of_week >= 5)
+    table["day"] = table["day"].dt.date
+    table = table.convert_dtypes(dtype_backend=backend)
+    if backend == "pyarrow":
+        table["day"] = table["day"].astype("date32[pyarrow]")
+    table.loc[::50, "count"] = None
+    script = Script(BY_LIST + RIDGE, table)
+    recipe = script.search()
+    assert {"count", "day", "note", "store"} <= {name for feature in recipe.features for name in feature.sources}
+    assert script.score(write_recipe(script.regions, recipe)) > 0.8

@@ -1,0 +1,65 @@
+"""Whole studies in which words and a large category matter, down to the file that she runs afterwards."""
+
+import subprocess
+import sys
+
+import pytest
+
+import hexdag_lab as hx
+from tests.feature_finder.test_fitted_steps import tickets
+
+pytestmark = pytest.mark.slow
+
+HEAD = """import pandas as pd
+from sklearn.linear_model import LinearRegression, Ridge
+from sklearn.metrics import mean_absolute_error
+from sklearn.model_selection import cross_val_score, train_test_split
+from sklearn.preprocessing import StandardScaler
+
+df = pd.read_csv("tickets.csv")
+df = df.drop(columns=["note", "store"])
+X = pd.get_dummies(df.drop(columns="y"))
+"""
+SPLIT = 'X_train, X_test, y_train, y_test = train_test_split(X, df["y"], random_state=0)\n'
+SCORE = "model = Ridge().fit(X_train, y_train)\nprint(mean_absolute_error(y_test, model.predict(X_test)))\n"
+SCALED = "scaler = StandardScaler()\nX_train = scaler.fit_transform(X_train)\nX_test = scaler.transform(X_test)\n"
+SCRIPTS = {
+    "plain": SPLIT + SCORE,
+    "scaled": SPLIT + SCALED + SCORE,
+    "another model below": SPLIT + SCORE + "other = LinearRegression().fit(X_train, y_train)\n",
+    "cross-validated": 'print(-cross_val_score(Ridge(), X, df["y"], scoring="neg_mean_absolute_error").mean())\n',
+}
+
+
+def studied(lab, folder, script):
+    tickets()[["a", "size", "note", "store", "y"]].to_csv(folder / "tickets.csv", index=False)
+    path = folder / "job.py"
+    path.write_text(HEAD + script)
+    study = hx.improve(path, lab=lab, agents=[hx.FeatureFinder()], experiments=1, folds=1)
+    return study, study.wait(), path
+
+
+@pytest.fixture
+def lab(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with hx.Lab(store="memory://", pool="inline", owner="dana") as lab:
+        yield lab
+
+
+@pytest.mark.parametrize("way", SCRIPTS)
+def test_the_pulled_file_has_the_steps_and_prints_the_gain(lab, tmp_path, way):
+    study, proposal, path = studied(lab, tmp_path, SCRIPTS[way])
+    assert proposal.evidence.verdict == "better", proposal.evidence.why
+    assert {column for part in proposal.parts for column in part.columns} >= {"note", "store"}
+    proposal.vote("dana", "approve")
+    proposal.wait()
+    study.run.pull(path)
+    printed = subprocess.run([sys.executable, path], capture_output=True, text=True, check=True).stdout
+    assert float(printed) < 0.5 * abs(study.plan.value)
+    assert not [finding for finding in hx.check(path, lab=lab).findings if finding.state == "failed"]
+
+
+def test_steps_that_would_break_a_later_line_are_left_out_and_she_is_told(lab, tmp_path):
+    study, proposal, _ = studied(lab, tmp_path, SPLIT + SCORE + "pd.Series(model.coef_, index=X.columns)\n")
+    assert proposal is None or "Tfidf" not in proposal.diff
+    assert any("would break your code" in note.text for note in study.notes)
