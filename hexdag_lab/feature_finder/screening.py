@@ -138,8 +138,7 @@ class Screening:
             if not can_write(feature):
                 continue
             with_feature = self._residuals([*chosen, feature])
-            is_further_step = feature.step and any(other.step for other in chosen)
-            if (self._adds_detail if is_further_step else self._helps)(residuals, with_feature):
+            if self._helps(residuals, with_feature):
                 chosen.append(feature)
                 residuals = with_feature
                 queue = self._rank(untried, chosen, residuals)
@@ -158,8 +157,7 @@ class Screening:
         for feature in chosen[:-1]:
             others = [other for other in chosen if other != feature]
             without = self._residuals(others)
-            stays = self._helps(without, residuals, standard_errors=1.0)
-            if not stays and not (feature.step and self._adds_detail(without, residuals)):
+            if not self._helps(without, residuals, standard_errors=1.0):
                 chosen = others
                 residuals = without
         return chosen
@@ -212,14 +210,8 @@ class Screening:
         return np.asarray((np.abs(residuals) ** power).sum(axis=1))
 
     def _helps(self, before: Matrix, after: Matrix, standard_errors: float = MIN_STANDARD_ERRORS) -> bool:
-        return self._is_lower(self._losses(before), self._losses(after), standard_errors)
-
-    def _adds_detail(self, before: Matrix, after: Matrix) -> bool:
-        """A step gives her model far more than the one column that it has here, and a further one costs little."""
-        return self._helps(before, after, 1.0) or self._is_lower((before**2).sum(axis=1), (after**2).sum(axis=1), 1.0)
-
-    def _is_lower(self, losses: Matrix, new_losses: Matrix, standard_errors: float) -> bool:
-        gains = losses - new_losses
+        losses = self._losses(before)
+        gains = losses - self._losses(after)
         if not self._sample.is_ordered:
             gains = np.bincount(pd.factorize(self._sample.groups[self._scored])[0], gains)
         noise = gains.std() * np.sqrt(len(gains))

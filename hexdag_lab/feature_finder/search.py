@@ -142,7 +142,22 @@ class _Search:
             lines = FeatureRecipe(seen.site, features, NO_STEP_ROUTE.format(names))
         if wiring is None or not lines.features:
             return lines
+        if moved := self._beside_her_features(seen, lines):
+            return moved
         return lines if wiring.delivers(lines.features) and self._serves_test_rows(seen, lines) else None
+
+    def _beside_her_features(self, seen: SeenSite, recipe: FeatureRecipe) -> FeatureRecipe | None:
+        """A part of the index's date can be made in any frame, so it need not join a list such as `WEATHER`."""
+        frame = seen.frames[0]
+        if not all(feature.lists and frame.columns.intersection(feature.sources).empty for feature in recipe.features):
+            return None
+        features = tuple(feature._replace(lists=()) for feature in recipe.features)
+        for other in self._sites:
+            has_same_rows = other.callers == seen.callers and other.frames[0].index.equals(frame.index)
+            if has_same_rows and Wiring(self._pipeline, other, self._unchanged).delivers(features):
+                moved = recipe._replace(site=other.site, features=features)
+                return moved if self._serves_test_rows(other, moved) else None
+        return None
 
     def _search_beside_matrix(self, sites: Sequence[SeenSite], limit: int) -> FeatureRecipe | None:
         """Her model may get only her own vectorizer's matrix. The index of the labels still tells its rows."""

@@ -40,7 +40,7 @@ from .locating import LocatedModel
 from .reading import TextKey, literal, statements_in
 from .space import Attempted, SearchSpace, TunedCode
 
-_Texts = Mapping[TextKey, str]
+_CodeTexts = Mapping[TextKey, str]
 
 # scikit-learn raises plain ValueErrors and TypeErrors for these, so only their words tell them apart.
 _MISSING = re.compile(r"Input X contains NaN")
@@ -265,7 +265,9 @@ def _nothing_to_tune(space: SearchSpace, plan: FilePlan | None, nodes: Sequence[
     return f"The tuner finds nothing to tune: {lack}. Let other code change, or add an agent that writes code."
 
 
-def write_model(plan: FilePlan, hers: _Texts, before: _Texts, after: _Texts, texts: _Texts) -> _Texts | None:
+def write_model(
+    plan: FilePlan, hers: _CodeTexts, before: _CodeTexts, after: _CodeTexts, texts: _CodeTexts
+) -> _CodeTexts | None:
     """Return `texts` with the model and settings that the tuner has written from `before` to `after`.
 
     It serves a smaller proposal, whose model may have lost its pipeline. None if there is no such model."""

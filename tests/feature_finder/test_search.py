@@ -222,3 +222,14 @@ def test_a_date_that_has_paid_offers_its_other_counts_of_days():
 def test_a_function_still_leaves_the_frame_of_its_caller_alone(function):
     text = Script(f"{function}X = prepare(df)\n{SPLIT}", orders(weekend)).improve()
     assert text.startswith('def prepare(rows):\n    rows = rows.copy()\n    rows["day_weekend"] = ')
+
+
+def test_a_part_of_the_index_does_not_join_her_list_of_columns():
+    table = orders(weekend)
+    table.index = pd.to_datetime(table.pop("day"))
+    text = 'WEATHER = ["a", "b"]\nX = df[WEATHER].copy()\nX = X.dropna()\n'
+    tree = "model = DecisionTreeRegressor(random_state=0)\n"
+    assert (
+        'df[WEATHER].copy()\nX["day_day_of_week"] = X.index.day_of_week\n'
+        in Script(text + SPLIT + tree, table).improve()
+    )
