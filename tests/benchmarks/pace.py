@@ -32,9 +32,11 @@ from tests.benchmarks.page import machine
 
 CHECKOUT = Path(__file__).parents[2]
 #: As text, because it also runs with release 0.3.
-STUDY = """import json, time, hexdag_lab as hx
+STUDY = """import json, sys, time, hexdag_lab as hx
 assert hx.__file__.startswith({checkout!r}), hx.__file__
 with hx.Lab(workers={workers}) as lab:
+    if core := sys.modules.get("hexdag_lab.core.machine.studies.experiments"):
+        core.with_limits = lambda study, new: new  # the loop that it is compared with runs all folds, too
     study = hx.improve({notebook!r}, lab=lab, agents=[hx.Tuner()], experiments={experiments})
     study.feed.wait(lambda state: state.study.ended or state.study.full, 3600)
     experiments = [experiment.wait() for experiment in study.experiments]
