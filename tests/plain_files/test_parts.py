@@ -1,14 +1,21 @@
 """She leaves out parts of a proposal, and answers whether she knows a column when she predicts."""
 
+import re
+
+import numpy as np
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.change_summary import AddedFeature, FeatureChange, ModelChange, ModelName
 from hexdag_lab.core.votes.evidence import Evidence, Gain
 from hexdag_lab.core.votes.proposed_parts import parts_to_leave_out, proposed_parts
+from hexdag_lab.feature_finder.agent import FeatureFinding
+from hexdag_lab.lab import Study
+from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.tuner.agent import Tuning
 from hexdag_lab.views.model.card_model import revision_notes
-from tests.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, write_script
+from tests.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS
 
 RIDGE, TREES = ModelName("Ridge", "ridge regression"), ModelName("Trees", "trees")
@@ -164,3 +171,45 @@ def test_a_study_that_goes_on_leaves_a_denied_column_alone_until_she_answers_yes
         hx.history(path, lab=lab).answer("c", True)
         assert hx.improve(path, lab=lab) == study
         assert not both.set_aside
+
+
+def write_notes(folder):
+    """The cost also depends on a word of the note, and on the ward, of which there are many."""
+    table = visits()
+    rng = np.random.default_rng(1)
+    words = rng.choice(["urgent", "routine"], len(table))
+    table["note"] = [f"{word} visit about case {number}" for number, word in enumerate(words)]
+    wards = rng.integers(40, size=len(table))
+    table["ward"] = [f"w{ward}" for ward in wards]
+    table["cost"] += 4 * (words == "urgent") + 2 * rng.normal(size=40)[wards] - 1.2 * table.pop("c")
+    return write_script(folder, READ + XY + SPLIT + MODEL, table.drop(columns=["day", "patient"]))
+
+
+@slow
+def test_a_fitted_step_comes_out_also_after_the_tuner_has_changed_the_model_in_its_pipeline(tmp_path):
+    path = write_notes(tmp_path)
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        # They take their turns here, so that the order is certain.
+        study = hx.improve(path, lab=lab, agents=[hx.Agent(name, "executor") for name in ("ann", "bob")], folds=1)
+        ann, bob = (Study(connection_of(lab), study.id, name) for name in ("ann", "bob"))
+        wrapped = ann.submit(**FeatureFinding()(ann)).wait(60)
+        tuned = wrapped
+        while "Ridge()" in "".join(tuned.cells.values()):
+            tuned = bob.submit(**Tuning()(bob)).wait(60)
+        assert tuned.parent == wrapped
+        first = study.propose(tuned)
+        model = first.parts[-1].title
+
+        without_note = study.answer({"note": False})
+        assert ("Tfidf" in first.diff, "Tfidf" in without_note.diff, "TargetEncoder" in without_note.diff) == (
+            True,
+            False,
+            True,
+        )
+        only_model = study.propose(without=without_note.parts[:-1])
+        assert [part.title for part in only_model.parts] == [model]
+        assert not re.search("ward|note|ncoder", only_model.diff)
+        only_model.vote("dana", "approve")
+        only_model.wait(60)
+        study.run.pull(path)
+        assert her_score(path) == pytest.approx(only_model.evidence.holdout_after)
