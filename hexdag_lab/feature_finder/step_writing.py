@@ -30,7 +30,7 @@ _MODULES = {
 }
 
 
-class _Entry(NamedTuple):
+class _TransformerEntry(NamedTuple):
     """One step of a column transformer, as code."""
 
     name: str
@@ -113,13 +113,13 @@ class _StepWriter:
 
     # -- the transformer
 
-    def _entries(self) -> Iterator[_Entry]:
+    def _entries(self) -> Iterator[_TransformerEntry]:
         for step in self._words:
             column = quote(step.sources[0] + self._route.suffix, self._mark)
-            yield _Entry(step.name, self._vectorizer(step), column)
+            yield _TransformerEntry(step.name, self._vectorizer(step), column)
         if self._means:
             columns = ", ".join(quote(name + self._route.suffix, self._mark) for name in self._means)
-            yield _Entry("target_mean", self._route.target_encoder.replace('"', self._mark), f"[{columns}]")
+            yield _TransformerEntry("target_mean", self._route.target_encoder.replace('"', self._mark), f"[{columns}]")
 
     def _vectorizer(self, step: Feature) -> str:
         arguments = [f"analyzer={quote('char', self._mark)}"] if step.step == "characters" else []

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from math import inf
+from functools import partial
 from pathlib import Path
 from textwrap import dedent
 from typing import Any
@@ -20,10 +19,6 @@ from ..core.dag.code.source.text_nodes import own_params, undecorated
 from ..core.dag.code.syntax import Function, written_defaults
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec, part_of
-from ..core.machine.studies.evolve_studies import study_of
-from ..core.runs.change_summary import ModelChange
-from ..core.runs.experiment import ExperimentRecord
-from ..core.runs.run import NodeState
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.plan_parts import ModelInput
 from ..core.votes.study import StudyTerms
@@ -35,22 +30,14 @@ from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
 from .families import BY_CLASS
-from .lineup import RoundsQuestion, SearchFacts
+from .history import MISSING_VALUES, SPARSE_INPUT, facts_of, history_of, look_for_rounds
 from .locating import LocatedModel
 from .reading import TextKey, literal, statements_in
-from .space import Attempted, SearchSpace, TunedCode
+from .space import SearchSpace, TunedCode
 
 _CodeTexts = Mapping[TextKey, str]
 
-# scikit-learn raises plain ValueErrors and TypeErrors for these, so only their words tell them apart.
-_MISSING = re.compile(r"Input X contains NaN")
-_SPARSE = re.compile(r"dense data is required|Cannot center sparse", re.IGNORECASE)
 _DENSE = re.compile("toarray|todense|TruncatedSVD|sparse_threshold=0")
-_FIND_ROUNDS = """import json
-from hexdag_lab.tuner.rounds import find_rounds
-print(json.dumps([{model!r}, {arguments!r}, find_rounds(_pipeline, {model!r}, dict({arguments!r}), {seconds:.2f})]))"""
-FAST_SHARE = 1 / 40  #: of the study's time, up to which an experiment with her own model is fast
-ROUNDS_SHARE = 0.4  #: of a candidate's time, that its first settings may take; their successors have more trees
 
 
 class Tuner(Agent):
@@ -114,14 +101,13 @@ class Tuning(BuiltInExperiments):
         # Later ones may be compared with a model of their own kind.
         noise = next((experiment.noise for experiment in own if experiment.noise), None)
         allowed = time_budget(study).allowed
-        chosen = next_candidate(space, _history(study, own, base, space), self.seed, noise=noise, allowed=allowed)
+        history = history_of(study, own, base, space, partial(_changeable, terms=terms, shipping=study.shipping))
+        chosen = next_candidate(space, history, self.seed, noise=noise, allowed=allowed)
         if chosen is None:
             return None
         candidate, reason = chosen
         question = space.open_question(candidate)
-        if question and terms.plan is not None and _can_find_rounds(study, base):
-            seconds = ROUNDS_SHARE * allowed / terms.plan.folds
-            study.look(_FIND_ROUNDS.format(**question._asdict(), seconds=seconds), base=base).wait()
+        if question and look_for_rounds(study, base, question, allowed):
             return self(study) if study.open else None
         texts = space.texts_for(candidate)
         about = {"base": base.id, "reason": reason, "summary": space.summary_of(candidate)}
@@ -136,7 +122,7 @@ def _space_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> Sear
     terms = study.terms
     errors = [experiment.error or "" for experiment in own]
     code = _code_of(base.dag, study.baseline.dag, terms, study.shipping)
-    facts = _facts_of(study, base, own)
+    facts = facts_of(study, base, own)
     space = SearchSpace(code, _model_input(terms.plan, code, errors), facts)
     if sparse_code := space.made_sparse():
         data = _model_input(terms.plan, sparse_code, errors)
@@ -146,98 +132,11 @@ def _space_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> Sear
     return space
 
 
-def _facts_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> SearchFacts:
-    by_class: dict[str, list[ExperimentRecord]] = {}
-    for record in (experiment.record for experiment in own):
-        if isinstance(record.summary, ModelChange) and record.summary.new is not None:
-            by_class.setdefault(record.summary.new.estimator, []).append(record)
-    answers = filter(None, (_answer_of(look) for look in _looks_at(study, base)))
-    return SearchFacts(
-        is_hers_fast=study.terms.baseline_seconds <= FAST_SHARE * study.terms.seconds,
-        failed=frozenset(name for name, records in by_class.items() if all(map(_has_failed, records))),
-        too_slow=frozenset(name for name, records in by_class.items() if all(map(_is_too_slow, records))),
-        rounds=dict(answers),
-    )
-
-
-def _has_failed(record: ExperimentRecord) -> bool:
-    return record.state is NodeState.FAILED and record.early_stop is None
-
-
-def _is_too_slow(record: ExperimentRecord) -> bool:
-    return record.early_stop is not None and record.early_stop.cause == "time"
-
-
-def _needed_seconds(record: ExperimentRecord) -> float:
-    if record.early_stop is None:
-        return record.seconds
-    at_least = record.time_limit if _is_too_slow(record) else None  # it may have been stopped within its first fold
-    return max(record.early_stop.needed_seconds, at_least or 0.0)
-
-
-def _looks_at(study: Study, base: Experiment) -> list[Experiment]:
-    return [look for look in study.own_looks() if look.record.parent == base.id]
-
-
-def _answer_of(look: Experiment) -> tuple[RoundsQuestion, int] | None:
-    try:
-        model, arguments, rounds = json.loads(look.output.strip().rpartition("\n")[2])
-        return RoundsQuestion(model, tuple(map(tuple, arguments))), int(rounds)
-    except (ValueError, TypeError):  # it has failed or was stopped, or her model has no `fit`
-        return None
-
-
-def _can_find_rounds(study: Study, base: Experiment) -> bool:
-    """After one look in vain, the usual numbers serve."""
-    return not study_of(study.feed.state).full and all(map(_answer_of, _looks_at(study, base)))
-
-
 def _has_lost_her_model(space: SearchSpace, base: Experiment, plan: FilePlan | None) -> bool:
     """Whether another agent has replaced the model that the tuner is to keep."""
     if plan is None or not plan.keep_model or base.parent is None:
         return False
     return plan.model.class_name in BY_CLASS and space.own != plan.model.class_name
-
-
-def _history(study: Study, own: Sequence[Experiment], base: Experiment, space: SearchSpace) -> list[Attempted]:
-    """The tuner's experiments as candidates in the code of `base`."""
-    terms = study.terms
-    gains = {
-        experiment.id: terms.gain(terms.baseline.mean, experiment.score)
-        for experiment in (study.baseline, *study.experiments)
-        if experiment.score is not None and not experiment.set_aside
-    }
-    for experiment in own:
-        stop = experiment.record.early_stop
-        if stop is not None and stop.cause == "lost" and stop.estimate is not None:
-            gains[experiment.id] = terms.gain(terms.baseline.mean, stop.estimate)
-    # Scores on other features are on another level. They are shifted, so that the best of them equals `base`.
-    levels: dict[str, float] = {}
-    for experiment in own:
-        parent = experiment.record.parent
-        levels[parent] = max(levels.get(parent, -inf), gains.get(parent, -inf), gains.get(experiment.id, -inf))
-
-    unchanged = space.unchanged()
-    history = [] if unchanged is None else [Attempted(unchanged, gains.get(base.id))]
-    for experiment in own:
-        candidate = space.candidate_in(*_changeable(experiment.dag, terms, study.shipping))
-        if candidate is None:
-            continue
-        gain = gains.get(experiment.id)
-        if gain is not None and experiment.record.libraries and not base.record.libraries:
-            gain -= experiment.noise or 0.0  # it has to win by that much, so its rivals get their turns
-        is_earlier = experiment.record.parent != base.id
-        if is_earlier:
-            candidate = space.completed(*candidate)
-        if is_earlier and gain is not None:
-            gain += gains.get(base.id, 0.0) - levels[experiment.record.parent]
-        error = experiment.error or ""
-        record = experiment.record
-        has_failed = _has_failed(record) or bool(experiment.discarded) or record.is_set_aside
-        is_about_data = bool(_MISSING.search(error) or _SPARSE.search(error))
-        seconds = _needed_seconds(record)
-        history.append(Attempted(candidate, gain, has_failed, is_about_data, is_earlier, seconds, _is_too_slow(record)))
-    return history
 
 
 def _warnings(code: TunedCode, plan: FilePlan | None, nodes: Sequence[str]) -> Iterator[str]:
@@ -302,8 +201,8 @@ def _model_input(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> M
     data = ModelInput() if plan is None else plan.model.input
     text = "\n".join(code.texts.values())
     is_vectorized = "Vectorizer(" in text and not _DENSE.search(text)
-    has_gaps = (data.has_gaps and "SimpleImputer()" not in text) or any(map(_MISSING.search, errors))
-    is_sparse = data.is_sparse or is_vectorized or any(map(_SPARSE.search, errors))
+    has_gaps = (data.has_gaps and "SimpleImputer()" not in text) or any(map(MISSING_VALUES.search, errors))
+    is_sparse = data.is_sparse or is_vectorized or any(map(SPARSE_INPUT.search, errors))
     is_positive = data.has_positive_labels and "TransformedTargetRegressor" not in text
     return replace(data, has_gaps=has_gaps, is_sparse=is_sparse, has_positive_labels=is_positive)
 

@@ -12,7 +12,7 @@ StartingPoint = Mapping[str, KnobValue]
 ModelTask = Literal["classifier", "regressor"]
 
 
-class Code(str):
+class Verbatim(str):
     """A value that is written as it is, such as `(1, 2)`."""
 
     __slots__ = ()
@@ -57,7 +57,7 @@ class Family(NamedTuple):
     Attributes:
         starts: The arguments that a practitioner would try first.
         large_starts: Those for a large table, if they differ.
-        class_starts: Those for classes in a large table. Their labels say less, so they are more cautious.
+        class_starts: Those for classes. Their labels say less, so they are more cautious.
         word_starts: Those for a sparse matrix, as of words.
         aliases: The names of each argument that has several. The first wins over the others.
         takes_targets: Whether it predicts several columns at once.

@@ -14,6 +14,7 @@ from .usage import ModelUsage
 
 MAX_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too long
 MIN_LIGHTGBM_ROWS = 1_000  #: below which its speed is not worth a new import
+MIN_STOPPING_ROWS = 500  #: below which too few are left to find the number of trees
 MIN_LARGE_ROWS = 3_000  #: from which many deep trees pay, and a fit's time counts
 MAX_SINGLE_THREAD_ROWS = 50_000  #: up to which LightGBM gains little from further threads
 
@@ -131,11 +132,13 @@ class Lineup(NamedTuple):
     def _usual_starts(self, family: Family) -> tuple[StartingPoint, ...]:
         if self.data.is_sparse and family.word_starts:
             return family.word_starts
-        if self.rows < MIN_LARGE_ROWS:
-            return family.starts
-        if self.task == "classifier" and family.class_starts:
+        if self.task == "classifier" and family.class_starts and self.rows >= MIN_STOPPING_ROWS:
             return family.class_starts
-        return family.large_starts or family.starts
+        if family.large_starts and self.rows >= MIN_LARGE_ROWS:
+            return family.large_starts
+        if family is families.BOOSTING and self.rows >= MIN_STOPPING_ROWS:
+            return tuple({family.rounds: family.knobs[family.rounds].default, **start} for start in family.starts)
+        return family.starts
 
     def _with_rounds(self, family: Family, start: StartingPoint) -> StartingPoint:
         found = self.facts.rounds.get(self._question(family, start))
@@ -147,7 +150,7 @@ class Lineup(NamedTuple):
 
     def open_question(self, family: Family, values: StartingPoint) -> RoundsQuestion | None:
         """Return what to find out before some values are tried, if they are a start with a guessed number of trees."""
-        if family not in families.FINDS_ROUNDS or self.data.targets > 1 or family.rounds not in values:
+        if family not in families.FINDS_ROUNDS or self.data.targets > 1 or self.rows < MIN_STOPPING_ROWS:
             return None
         for start in self._usual_starts(family):
             question = self._question(family, start)

@@ -119,12 +119,22 @@ def _openings(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> 
     earlier = [past for past in attempts if past.is_earlier and past.gain is not None]
     if not earlier or not model:
         return starts
+    earlier = [past._replace(candidate=_as_start(past.candidate, starts)) for past in earlier]
     tried = [past.candidate for past in earlier]
     latest = [past for index, past in enumerate(earlier) if past.candidate not in tried[index + 1 :]]
     best = max(latest, key=lambda past: past.gain or 0.0).candidate
     # The last start is the most cautious one, which new features do not help more than the others.
     again = [start for start in starts[:-1] if tried.count(start) == 1]
     return [best, *(start for start in starts if start not in tried), *again]
+
+
+def _as_start(candidate: Candidate, starts: Sequence[Candidate]) -> Candidate:
+    """Return the start from which a candidate differs only in its number of trees, which new features change."""
+    rounds = BY_CLASS[candidate.model][0].rounds
+    for start in starts:
+        if all(value == start.values[key] for key, value in candidate.values.items() if key[1] != rounds):
+            return start
+    return candidate
 
 
 def _in_turn(space: SearchSpace, by_model: Mapping[str, Sequence[Attempted]], lagging: set[str]) -> list[str]:

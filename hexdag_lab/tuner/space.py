@@ -335,7 +335,7 @@ class SearchSpace:
 
     def _first_words(self, family: Family) -> Mapping[str, KnobValue]:
         if family.has("coef_"):
-            return {**vectorizers.FIRST_SETTINGS, "sublinear_tf": families.Code("True")}
+            return {**vectorizers.FIRST_SETTINGS, "sublinear_tf": families.Verbatim("True")}
         return vectorizers.FIRST_SETTINGS
 
     def completed(self, model: str, values: Mapping[KnobKey, KnobValue]) -> Candidate:

@@ -7,16 +7,16 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from . import writing
-from .families import Code, Knob, KnobValue
+from .families import Knob, KnobValue, Verbatim
 from .locating import reaching_score
 from .pipelines import column_transformer_of, pipeline_around
 from .reading import EstimatorCall, TextKey, called_name, literal, nodes_in
 
 MODULE = "sklearn.feature_extraction.text"
-COUNTS = Code("CountVectorizer")
-TFIDF = Code("TfidfVectorizer")
-WORD_PAIRS = Code("(1, 2)")
-CHARACTERS = Code("(2, 5)")  #: within words, which forgives misspellings and endings
+COUNTS = Verbatim("CountVectorizer")
+TFIDF = Verbatim("TfidfVectorizer")
+WORD_PAIRS = Verbatim("(1, 2)")
+CHARACTERS = Verbatim("(2, 5)")  #: within words, which forgives misspellings and endings
 _CHARACTER_ANALYZER = "char_wb"
 #: By argument, its default, and the values to try, in that order.
 _SETTINGS = {
@@ -31,9 +31,9 @@ _OWN_TOKENS = frozenset({"analyzer", "tokenizer", "token_pattern"})
 FIRST_SETTINGS: Mapping[str, KnobValue] = {
     "vectorizer": TFIDF,
     "ngram_range": WORD_PAIRS,
-    "min_df": Code("2"),
-    "stop_words": Code("None"),
-    "max_features": Code("None"),
+    "min_df": Verbatim("2"),
+    "stop_words": Verbatim("None"),
+    "max_features": Verbatim("None"),
 }
 
 
@@ -48,14 +48,14 @@ class VectorizerCall(NamedTuple):
         """Its keywords."""
         return {str(keyword.arg): keyword.value for keyword in self.node.keywords}
 
-    def setting(self, name: str) -> Code | None:
+    def setting(self, name: str) -> Verbatim | None:
         """Return the code of a setting; None if it is computed, or means something else in this call."""
         arguments = self.arguments
         if name == "vectorizer":
-            return Code(called_name(self.node))
+            return Verbatim(called_name(self.node))
         if name in arguments and literal(arguments[name]) is ...:
             return None
-        code = Code(ast.unparse(arguments[name]) if name in arguments else _SETTINGS[name][0])
+        code = Verbatim(ast.unparse(arguments[name]) if name in arguments else _SETTINGS[name][0])
         if name == "sublinear_tf" and called_name(self.node) != TFIDF:
             return None
         if name != "ngram_range":
@@ -89,10 +89,10 @@ class Vectorizers:
         for name, values in choices.items():
             present = self.value_of(name)
             if present is not None and set(values) - {present}:
-                knobs[name] = Knob(0, 0, present, choices=tuple(map(Code, dict.fromkeys((*values, present)))))
+                knobs[name] = Knob(0, 0, present, choices=tuple(map(Verbatim, dict.fromkeys((*values, present)))))
         return knobs
 
-    def value_of(self, name: str) -> Code | None:
+    def value_of(self, name: str) -> Verbatim | None:
         """Return a setting, if all calls have the same."""
         values = {call.setting(name) for call in self.calls}
         return values.pop() if len(values) == 1 else None

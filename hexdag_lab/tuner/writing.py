@@ -11,7 +11,7 @@ from ..core.dag.text_edits import TIMED, margin_at
 from ..core.dag.text_edits import TextEdit as TextEdit
 from ..core.dag.text_edits import edited as edited
 from ..core.dag.text_edits import span as span
-from .families import Code, KnobValue
+from .families import KnobValue, Verbatim
 from .reading import EstimatorCall, TextKey, called_name, imported_names, nodes_in, statements_in
 from .usage import OwnSearch
 
@@ -20,7 +20,7 @@ WIDTH = 100  #: of a line, beyond which the arguments of a changed call get line
 
 def spelled(value: KnobValue) -> str:
     """Return a value as code."""
-    if isinstance(value, Code):
+    if isinstance(value, Verbatim):
         return str(value)
     return f'"{value}"' if isinstance(value, str) else repr(value)
 
@@ -86,7 +86,8 @@ def wrapped(text: str, call: EstimatorCall) -> str:
         if not isinstance(outer, ast.Call | ast.List) or not outer.lineno == outer.end_lineno == number:
             continue
         items = _items(outer)
-        if _only_names_precede(outer, call):  # the model's own arguments then need fewer lines
+        is_long = len(margin_at(line, 0)) + 4 + len(text[slice(*span(text, call.node))]) >= WIDTH
+        if is_long and _only_names_precede(outer, call):  # its arguments need lines of their own anyway
             continue
         if items and (outer is call.node or any(call.node in ast.walk(item) for item in items)):
             start, end = span(text, outer)
