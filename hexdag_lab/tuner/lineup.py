@@ -148,9 +148,13 @@ class Lineup(NamedTuple):
         arguments = tuple((name, value) for name, value in start.items() if name != family.rounds)
         return RoundsQuestion(family.class_for(self.task), arguments)
 
+    def finds_rounds(self, family: Family) -> bool:
+        """Return whether the number of a family's trees is found on the training rows."""
+        return family in families.FINDS_ROUNDS and self.data.targets == 1 and self.rows >= MIN_STOPPING_ROWS
+
     def open_question(self, family: Family, values: StartingPoint) -> RoundsQuestion | None:
         """Return what to find out before some values are tried, if they are a start with a guessed number of trees."""
-        if family not in families.FINDS_ROUNDS or self.data.targets > 1 or self.rows < MIN_STOPPING_ROWS:
+        if not self.finds_rounds(family):
             return None
         for start in self._usual_starts(family):
             question = self._question(family, start)

@@ -7,6 +7,7 @@ import re
 import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from math import inf, sqrt
+from statistics import median
 
 import optuna
 from optuna.distributions import BaseDistribution, CategoricalDistribution, FloatDistribution, IntDistribution
@@ -90,7 +91,7 @@ def _is_retry(attempts: Sequence[Attempted]) -> bool:
 
 
 def _expected_seconds(candidate: Candidate, attempts: Sequence[Attempted]) -> float:
-    """Estimate from the quickest try of its model on this code, and the number of trees. 0 without one."""
+    """Estimate from the tries of its model on this code, and the number of trees. 0 without one."""
     rounds = BY_CLASS[candidate.model][0].rounds if candidate.model else ""
 
     def count_trees(one: Candidate) -> float:
@@ -98,7 +99,8 @@ def _expected_seconds(candidate: Candidate, attempts: Sequence[Attempted]) -> fl
         return numbers[-1] if numbers else 1
 
     measured = (past for past in attempts if past.seconds and not past.is_earlier and not past.has_failed)
-    return min((past.seconds * count_trees(candidate) / count_trees(past.candidate) for past in measured), default=0.0)
+    per_tree = [past.seconds / count_trees(past.candidate) for past in measured]
+    return median(per_tree) * count_trees(candidate) if per_tree else 0.0
 
 
 def _lagging(by_model: Mapping[str, Sequence[Attempted]], noise: float | None) -> set[str]:
@@ -119,7 +121,8 @@ def _openings(space: SearchSpace, model: str, attempts: Sequence[Attempted]) -> 
     earlier = [past for past in attempts if past.is_earlier and past.gain is not None]
     if not earlier or not model:
         return starts
-    earlier = [past._replace(candidate=_as_start(past.candidate, starts)) for past in earlier]
+    if space.finds_rounds(model):
+        earlier = [past._replace(candidate=_as_start(past.candidate, starts)) for past in earlier]
     tried = [past.candidate for past in earlier]
     latest = [past for index, past in enumerate(earlier) if past.candidate not in tried[index + 1 :]]
     best = max(latest, key=lambda past: past.gain or 0.0).candidate

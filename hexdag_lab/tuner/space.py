@@ -181,6 +181,10 @@ class SearchSpace:
         """Return those of the `models` that get their turns before the others."""
         return self._lineup.quick_models() if self._lineup else []
 
+    def finds_rounds(self, model: str) -> bool:
+        """Return whether the starts of a model get their number of trees from the training rows."""
+        return self._lineup is not None and self._lineup.finds_rounds(families.BY_CLASS[model][0])
+
     def open_question(self, candidate: Candidate) -> RoundsQuestion | None:
         """Return what to find out on the training rows before a candidate is tried."""
         if self._lineup is None:
