@@ -122,6 +122,7 @@ RENAMES = {
         "«dec_reg→ridge_reg» = ‹DecisionTreeRegressor→Ridge›()\n«dec_rmse→ridge_rmse» = score(«dec_reg→ridge_reg»)",
         "decision = «dec_reg→ridge_reg».predict(T) > 0\nprint('Decision:', decision)\ndec_sales = decision.sum()",
     ),
+    "capitals": (f"«Forest_Clf→LGBM_Clf» = {FOREST}\n«bestForest→bestLgbm» = «Forest_Clf→LGBM_Clf».score(T)",),
     "a wrapped model": (f"rf = ‹→{WRAP}›RandomForestClassifier()‹→)›\nprint('Random Forest', rf.score(T))",),
     "a new model in a wrap": (f"«rf→lgbm» = ‹→{WRAP}›{FOREST}‹→)›\nprint('«RF→LightGBM»', «rf→lgbm».score(T))",),
     "a vectorizer": (
@@ -230,6 +231,18 @@ def test_a_comment_just_above_the_lines_that_may_change_is_rewritten(tmp_path):
     plan = SimpleNamespace(file="a.py", context=CodeContext(whole=whole), columns=[], metric="accuracy_score")
     edits = tidy(plan, {4: old}, {4: old}, {4: new}, Tidying(), is_built_in=True).edits
     assert (edits[3][1], edits[4][1]) == ("# Fit a LightGBM\n", "m = LGBMClassifier()\n")
+
+
+def test_an_import_joins_her_group_of_its_package(tmp_path):
+    top = "import numpy as np\n\n# scikit-learn\n«→from sklearn.linear_model import Ridge\n»"
+    model = "«‹→from sklearn.linear_model import Ridge\n\n›→»‹SVR→Ridge›().score(T)"
+    tidied(tmp_path, f"{top}from sklearn.metrics import r2_score", model)
+
+
+def test_comments_that_explain_her_class_or_a_dropped_argument_are_listed(tmp_path):
+    comments = "# DecisionTreeRegressor → one tree\n# max_depth=4 → against overfitting\n# random_state: to repeat it"
+    model = f"{comments}\nm = ‹DecisionTreeRegressor(max_depth=4, →Ridge(›random_state=1)\nm.score(T)"
+    assert [finding.line for finding in findings_in(tidied(tmp_path, model).findings)] == [1, 2]
 
 
 def test_nothing_changes_outside_the_cells_that_she_has_named(tmp_path):

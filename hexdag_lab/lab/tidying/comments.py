@@ -15,6 +15,7 @@ from .replacement import ReplacedModel
 
 MAX_WORDS = 18  #: a longer comment says something about the old model that another name would make untrue
 _CLAIM = re.compile(r"(?i)\d%|\d\.\d|\b(because|since|are|is|has|handles?|works?|gives?|gave|performs?)\b")
+_DEFINITION = re.compile(r"#+\s*\w+(Classifier|Regressor|Regression)\s*(→|->|=>|:| - )\s*\w")
 _OLD_CODE = re.compile(r"#+\s*(from \S+ import|import |[\w.,\[\]'\" ]+ ?= ?\S|[\w.]+\()")
 
 
@@ -47,11 +48,24 @@ def rename_comments(
         own += edits_at(model, comment.value, comment.start, found)
         of_comment = [(comment.text, edit) for edit in own]
         is_label = len(comment.value.split()) <= MAX_WORDS and not _CLAIM.search(comment.value)
+        is_label &= not _DEFINITION.match(comment.value)
         if is_about_new and is_label and are_allowed(of_comment, is_inert=True):
             edits += of_comment
         elif found and (is_about_new or not model.namesakes):
             kept.append(comment)
     return edits, kept
+
+
+def comments_on_arguments(model: ReplacedModel, hers: ast.Call) -> Iterator[CodeComment]:
+    """Yield the comments at the new model that explain an argument which only her model had."""
+    text, call = model.new.text, model.new.call
+    dropped = {keyword.arg for keyword in hers.keywords} - {keyword.arg for keyword in call.keywords}
+    for comment in _comments_in(text):
+        if dropped.isdisjoint(re.findall(r"\w+_\w+|\w+(?==)", comment.value)):
+            continue
+        is_old_code = re.search(r"\w\(", comment.value) and _OLD_CODE.match(comment.value)
+        if _statement_at(comment) is text.statement_of(call) and not is_old_code:
+            yield comment
 
 
 def _is_within(offset: int, words: list[re.Match[str]]) -> bool:

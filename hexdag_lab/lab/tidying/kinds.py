@@ -11,6 +11,7 @@ _ROLE = re.compile(r"(Classifier|Regressor)?(CV)?$")
 #: What may stand beside a name without a separator, as in `rfmodel` and `bestrf`.
 _GLUED_AFTER = re.compile(r"(model|clf|reg|classifier|regressor|pred|predictions?|score|acc|pipe|fit)?(?![a-z])")
 _GLUED_BEFORE = re.compile(r"(?<![A-Za-z])(model|best|my|clf|pred|ypred|acc|pipe)?$")
+_ACRONYMS = ("rf", "et", "gb", "hgb", "lgbm", "svm")
 _VECTORIZER_ENDING = re.compile(r"(?i)[ _]?vect?(?:ori[sz]er)?$")
 #: What only the old model had, as in "SVM (RBF)".
 VARIANT = r" \((rbf|linear|poly|l1|l2|gini|entropy|k ?= ?\d+)( kernel)?\)"
@@ -172,7 +173,10 @@ class Renaming(NamedTuple):
 
     def _replaced(self, name: str, word: str) -> str:
         for mention in reversed(self.mentions(name)):
-            written = word.upper() if mention.text.isupper() else word
+            # `Lasso_Reg` becomes `HGB_Reg`, and `bestLasso` `bestHgb`.
+            is_acronym = word in _ACRONYMS and mention.text[0].isupper() and name[mention.end :][:1] in ("", "_")
+            is_acronym &= name[: mention.start][-1:] in ("", "_")
+            written = word.upper() if mention.text.isupper() or is_acronym else word
             written += mention.ending
             if mention.text[0].isupper():
                 written = written[0].upper() + written[1:]

@@ -16,7 +16,7 @@ from ...core.votes.file_plan import FilePlan
 from ...core.votes.finding import Finding, caution
 from . import stale
 from .code import ParsedCode, apply_edits, read_code
-from .comments import rename_comments
+from .comments import comments_on_arguments, rename_comments
 from .comparison import add_entry, compared_in, label_in_parallel
 from .flow import ModelFlow
 from .grown_plots import GrownPlot, grown_plots
@@ -123,7 +123,8 @@ def _rename(
     spots = [*stale.stale_prose(model), *stale.stale_attributes(model)]
     spots += stale.stale_code(variables.kept, (), comments)
     # If her model stays in the comparison, a search for it and a string that names it are still true.
-    without_hers = [*stale.stale_code((), labels.kept, ()), *stale.pointless_searches(model, before)]
+    explanations = comments_on_arguments(model, hers.call)
+    without_hers = [*stale.stale_code((), labels.kept, explanations), *stale.pointless_searches(model, before)]
     untidied = [*spots, *stale.stale_edits(edits), *without_hers]
     if not is_allowed:  # nothing of another agent's is rewritten
         return _RenamedCode(list(model.code), result, untidied, untidied)
