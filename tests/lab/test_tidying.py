@@ -237,6 +237,7 @@ def test_an_import_joins_her_group_of_its_package(tmp_path):
     top = "import numpy as np\n\n# scikit-learn\n«→from sklearn.linear_model import Ridge\n»"
     model = "«‹→from sklearn.linear_model import Ridge\n\n›→»‹SVR→Ridge›().score(T)"
     tidied(tmp_path, f"{top}from sklearn.metrics import r2_score", model)
+    tidied(tmp_path, f"{top}from sklearn.metrics import r2_score\nimport joblib", model)
 
 
 def test_comments_that_explain_her_class_or_a_dropped_argument_are_listed(tmp_path):

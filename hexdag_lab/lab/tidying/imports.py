@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Collection, Iterator, Sequence
-from itertools import accumulate, pairwise
+from itertools import accumulate
 from pathlib import PurePosixPath
 
 from ...core.dag.code.source import import_block
@@ -101,25 +101,18 @@ def _moved(code: list[ParsedCode], before: Sequence[ParsedCode], file: str, line
         places = [place for place in top if _has_package(place[1], package)] + places
     for index, block in places:
         text = rest[index]
-        edit = _difference(text.text, import_block.with_import(text.text, _paragraph_for(text, block, line), line))
+        edit = _difference(text.text, import_block.with_import(text.text, _relatives_in(block, line), line))
         if text.allows(edit, is_inert=True) and _is_above(text, edit, last):
             rest[index] = text.with_edits([edit])
             return rest
     return code
 
 
-def _paragraph_for(text: ParsedCode, block: Sequence[ImportStatement], line: str) -> Sequence[ImportStatement]:
-    """If she groups her imports, the new one joins the group that has its module, or else its package."""
-    lines = lines_of(text.text)
-    paragraphs = [[block[0]]]
-    for above, statement in pairwise(block):
-        if any(not between.strip() for between in lines[above.end_lineno : statement.lineno - 1]):
-            paragraphs.append([])
-        paragraphs[-1].append(statement)
-    module = line.split()[1]
-    with_module = (one for one in paragraphs if module in map(import_block.module_in, one))
-    with_package = [one for one in paragraphs if _has_package(one, module.partition(".")[0])]
-    return next(with_module, with_package[0] if len(with_package) == 1 else block)
+def _relatives_in(block: Sequence[ImportStatement], line: str) -> Sequence[ImportStatement]:
+    """However she orders and groups her imports, the new one stands with those from its package."""
+    package = line.split()[1].partition(".")[0]
+    relatives = [node for node in block if isinstance(node, ast.ImportFrom) and _has_package([node], package)]
+    return relatives if relatives and line.startswith("from ") else block
 
 
 def _is_at_top(text: ParsedCode, block: Sequence[ImportStatement]) -> bool:
