@@ -24,6 +24,7 @@ ID_NAME = re.compile(
 )
 _CODE_NAME = re.compile(r"(?i)zip|postal|phone|(^|[\W_]|post)(code|no|number)$")
 _YEAR_NAME = re.compile(r"(?i)year|yr|built|founded|birth")
+_CALENDAR_NAME = re.compile(r"(?i)(^|[\W_])(month|quarter|week|weekday|dow|day|day_?of_?\w+|hour|season)$")
 _DAYS_NAME = re.compile(r"days|lead|nights", re.IGNORECASE)
 
 
@@ -51,7 +52,8 @@ def make_candidates(rows: pd.DataFrame, unused: Sequence[str], dialect: Dialect)
             yield Feature(f"{name}_missing", f"{column}.isna().astype(int)", (name,))
         if values.dtype.kind in "biuf":
             yield from _of_number(values, dialect, is_unused=name in unused)
-            if values.nunique() > 2 and not is_code(values):
+            is_position = _CALENDAR_NAME.search(str(name)) and "per" not in str(name) and is_whole(values)
+            if values.nunique() > 2 and not is_code(values) and not is_position:  # no month per adult
                 numbers.append(name)
         elif values.dtype.kind == "m":
             yield Feature(f"{name}_seconds", f"{column}.dt.total_seconds()", (name,))

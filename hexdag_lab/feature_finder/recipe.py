@@ -68,7 +68,8 @@ class StepRoute(NamedTuple):
     Attributes:
         source: The site whose frame has them.
         target: Where they are joined to her frames; None if they stay in her table, and join some `lists`.
-        labels: If her model gets no frame: the labels of the matrices at `target`, beside which the results are put.
+        encoded: Where her training and test frames get them encoded, if her model cannot become a pipeline.
+        labels: Those of the frames there. Without `encoded`, of the matrices at `target`, which get further columns.
         suffix: For their names, if she has encoded columns under these.
         imports: The libraries' names above the code that may change.
         taken: Her variables whose names the new ones might have.
@@ -82,6 +83,7 @@ class StepRoute(NamedTuple):
 
     source: FeatureSite
     target: FeatureSite | None = None
+    encoded: FeatureSite | None = None
     model: ModelPlace | None = None
     lists: tuple[str, ...] = ()
     labels: tuple[str, ...] = ()
@@ -122,9 +124,9 @@ class FeatureRecipe(NamedTuple):
         site, rows, obstacle, *later = _with_tuples(json.loads(text))
         route = None
         if later and later[0]:
-            source, target, model, *more = later[0]
-            places = FeatureSite(*source), target and FeatureSite(*target), model and ModelPlace(*model)
-            route = StepRoute(*places, *more)
+            source, target, encoded, model, *more = later[0]
+            target, encoded = (site and FeatureSite(*site) for site in (target, encoded))
+            route = StepRoute(FeatureSite(*source), target, encoded, model and ModelPlace(*model), *more)
         return cls(site and FeatureSite(*site), tuple(Feature(*row) for row in rows), obstacle, route)
 
 

@@ -7,9 +7,8 @@ import io
 import re
 import time
 import warnings
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import redirect_stderr, redirect_stdout, suppress
-from functools import cache
 
 import numpy as np
 import pandas as pd
@@ -17,13 +16,14 @@ from sklearn.tree import DecisionTreeRegressor
 from threadpoolctl import threadpool_limits
 
 from ..core.base.wording import listed, shortened
-from .candidates import ID_NAME, fill_gaps, is_id, make_candidates, other_clocks
-from .categories import MAX_CATEGORIES, has_texts, is_free_text, spellings
+from .candidates import ID_NAME, is_id, make_candidates
+from .categories import has_texts, is_free_text
+from .choosing import FeatureChoice
 from .fitted_steps import steps_for, what_it_tells
 from .pipeline import FitInput, OwnerPipeline
 from .reading import predictions_of_new_rows
 from .recipe import Feature, FeatureRecipe
-from .screening import Matrix, Screening, TrainingSample, as_matrix, as_targets, association
+from .screening import Matrix, TrainingSample, as_matrix, as_targets, association
 from .sites import MIN_ROWS, SeenSite, SiteWatcher
 from .step_routes import StepRouter
 from .wiring import Wiring, take_rows
@@ -34,11 +34,7 @@ MAX_COLUMNS = 60  #: of her model's input, and of the columns that features are 
 MAX_SPARSE_COLUMNS = 500
 MAX_CORRELATION = 0.9995  #: with the label, beyond which a feature is the label's own formula
 MAX_SEPARATION = 0.9  #: the same for classes: the share of their variance that a few thresholds explain
-MIN_UNSCREENED_ROWS = 3_000
-MAX_UNSCREENED = 2
-MAX_ENCODERS = 2  #: of one search, since each takes three lines
 MAX_STEP_COLUMNS = 12  #: that are screened for fitted steps
-MAX_VECTORIZERS = 3
 WIRING_SECONDS = 30.0
 NO_ROUTE = "a new column does not reach the model. Choose the columns by name, in code that may change"
 NO_STEP_ROUTE = "the words and categories of {} would help, but a fitted step cannot get them, or would break your code"
@@ -128,18 +124,20 @@ class _Search:
         source = self._source_of_steps(seen)
         steps = self._evaluate_steps(source, rows if source is seen else source.frames[0].reindex(rows.index), sample)
 
-        recipe = FeatureRecipe(seen.site, self._screen(seen, wiring, rows, sample, steps, limit))
-        chosen = [feature for feature in recipe.features if feature.step]
-        lines = recipe._replace(features=tuple(feature for feature in recipe.features if not feature.step))
+        choice = FeatureChoice(seen, wiring, rows, sample, steps, self._candidates(seen, wiring, rows, sample))
+        features = choice.choose(limit, with_steps=True)
+        chosen = [feature for feature in features if feature.step]
+        lines = FeatureRecipe(seen.site, tuple(feature for feature in features if not feature.step))
         if chosen:
             stack = None if self._has_new_rows else self._watcher.stack_site(source.callers)
             index = seen.frames[0].index[positions]
-            router = StepRouter(self._pipeline, source, self._sites, stack, self._unchanged, index)
-            if routed := router.find(chosen, lines):
-                return routed._replace(features=recipe.features)
-            names = listed(list(dict.fromkeys(step.sources[0] for step in chosen)))
-            features = self._screen(seen, wiring, rows, sample, {}, limit)
-            lines = FeatureRecipe(seen.site, features, NO_STEP_ROUTE.format(names))
+            routed = StepRouter(self._pipeline, source, self._sites, stack, self._unchanged, index).find(chosen, lines)
+            names = [step.sources[0] for step in chosen if routed is None or step not in routed.features]
+            obstacle = NO_STEP_ROUTE.format(listed(list(dict.fromkeys(names)))) if names else ""
+            if routed is not None:
+                in_order = tuple(feature for feature in features if feature in routed.features)
+                return routed._replace(features=in_order, obstacle=obstacle)
+            lines = FeatureRecipe(seen.site, choice.choose(limit, with_steps=False), obstacle)
         if wiring is None or not lines.features:
             return lines
         if moved := self._beside_her_features(seen, lines):
@@ -220,39 +218,12 @@ class _Search:
             return True
         return self._pipeline.reaches_score(write_recipe(self._pipeline.regions, recipe) or {})
 
-    def _screen(
-        self,
-        seen: SeenSite,
-        wiring: Wiring | None,
-        rows: pd.DataFrame,
-        sample: TrainingSample,
-        steps: Mapping[Feature, Matrix],
-        limit: int,
-    ) -> tuple[Feature, ...]:
-        @cache
-        def finish(feature: Feature) -> Feature | None:
-            if feature.step or wiring is None:
-                return feature
-            return next(filter(None, map(wiring.connect, _ways_to_write(feature, seen, rows))), None)
-
-        features = [] if wiring is None else self._features(seen, rows, sample.targets)
-        # A count, or indicators for the commonest of many categories, would say less than the step, in more lines.
-        averaged = [step.sources[0] for step in steps if step.step == "means"]
-        large = {name for name in averaged if name in rows and rows[name].nunique() > MAX_CATEGORIES}
-        features = [feature for feature in features if not _is_weaker_encoding(feature, large)]
-        screening = Screening(sample, {**steps, **self._evaluate(features, seen, rows, sample.targets)})
-        chosen = screening.select(limit, lambda feature: finish(feature) is not None)
-        weights = screening.weigh(chosen)
-        if len(rows) >= MIN_UNSCREENED_ROWS and not (sample.is_linear or sample.is_ordered):
-            # Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides.
-            clocks = other_clocks(features, rows.columns)[:MAX_UNSCREENED]
-            chosen += [clock for clock in clocks if screening.is_new(clock) and clock not in chosen]
-        finished = [done._replace(weight=weights.get(one)) for one in chosen[:limit] if (done := finish(one))]
-        too_many = [feature for feature in finished if feature.group][MAX_ENCODERS:]
-        too_many += [feature for feature in finished if feature.step in ("words", "characters")][MAX_VECTORIZERS:]
-        stepped = {feature.sources for feature in finished if feature.step}
-        too_many += [feature for feature in finished if feature.name in rows and feature.sources in stepped]
-        return tuple(feature for feature in finished if feature not in too_many)
+    def _candidates(
+        self, seen: SeenSite, wiring: Wiring | None, rows: pd.DataFrame, sample: TrainingSample
+    ) -> dict[Feature, Matrix]:
+        if wiring is None:
+            return {}
+        return self._evaluate(self._features(seen, rows, sample.targets), seen, rows, sample.targets)
 
     def _sample(self, taken: Matrix) -> TrainingSample:
         fit = self._unchanged
@@ -293,10 +264,6 @@ class _Search:
         return {feature: values for feature, values in candidates.items() if telling.isdisjoint(feature.sources)}
 
 
-def _is_weaker_encoding(feature: Feature, columns: Container[str]) -> bool:
-    return feature.sources[0] in columns and (bool(feature.setup) or not feature.expression)
-
-
 def _sources_of_label(
     candidates: Mapping[Feature, pd.Series], rows: pd.DataFrame, unused: Sequence[str], targets: Matrix
 ) -> set[str]:
@@ -324,26 +291,3 @@ def _is_label(values: pd.Series, targets: Matrix) -> bool:
     tree = DecisionTreeRegressor(max_leaf_nodes=8, min_samples_leaf=5, random_state=0)
     column = ranks.fillna(0).to_numpy()[:, None]
     return bool(tree.fit(column, targets).score(column, targets) > MAX_SEPARATION)
-
-
-def _ways_to_write(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Iterator[Feature]:
-    if feature.expression or rows[feature.name].dtype.kind in "biuf":
-        yield from filter(None, [_make_safe(feature, seen, rows)])
-    elif all(feature.name in frame for frame in seen.frames):
-        yield from spellings(rows[feature.name], seen.frames[0][feature.name], seen.dialect)
-
-
-def _make_safe(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Feature | None:
-    """Return a feature whose line gives a finite number for every row that it will run on; None if there is none."""
-    try:
-        values = pd.concat([pd.Series(seen.dialect.evaluate(feature, frame)) for frame in seen.frames])
-    except (KeyError, TypeError, ValueError, AttributeError):
-        return None
-    if values.dtype.kind not in "biuf":
-        return None if feature.expression else feature
-    if np.isinf(values.to_numpy(float, na_value=np.nan)).any():
-        return None
-    if values.isna().any():
-        known = pd.Series(seen.dialect.evaluate(feature, rows))
-        return fill_gaps(feature, known, seen.dialect) if known.notna().any() else None
-    return feature

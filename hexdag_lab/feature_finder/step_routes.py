@@ -60,13 +60,14 @@ class StepRouter:
         self._imports = _imports_above(pipeline)
 
     def find(self, steps: Sequence[Feature], recipe: FeatureRecipe) -> FeatureRecipe | None:
-        """Return a recipe with some steps and their route added; None if there is none."""
+        """Return a recipe with the steps and their route, or only with the target encoding; else None."""
         deadline = time.monotonic() + ROUTING_SECONDS
-        has_words = any(step.step != "means" for step in steps)
-        for needs_dense in (False, True) if has_words else (False,):
-            for route in self._routes(steps, recipe):
+        means = [step for step in steps if step.step == "means"]
+        choices = [(steps, False), (steps, True)] if len(means) < len(steps) else []
+        for some, needs_dense in [*choices, (means, False)] if means else choices:
+            for route in self._routes(some, recipe):
                 routed = recipe._replace(
-                    features=(*steps, *recipe.features), route=route._replace(needs_dense=needs_dense)
+                    features=(*some, *recipe.features), route=route._replace(needs_dense=needs_dense)
                 )
                 if self._works(routed):
                     return routed
@@ -86,11 +87,12 @@ class StepRouter:
         columns = list(dict.fromkeys(step.sources[0] for step in steps))
         route = self._plain_route(columns)
         models = list(self._models())
+        stack = self._stack
         if isinstance(self._unchanged.given, pd.DataFrame):
             for model in models:
-                yield from self._kept(route._replace(model=model), columns, recipe)
-                yield from self._joined(route._replace(model=model), columns)
-        stack = self._stack
+                yield from self._carried(route._replace(model=model), columns, recipe)
+        if stack is not None and self._gives_one_column_each(steps) and (divided := self._first_divided(stack)):
+            yield from self._carried(route._replace(encoded=divided, labels=stack.labels), columns, recipe)
         if stack is not None and self._is_aligned(stack.index):
             yield route._replace(
                 model=models[0] if models else None,
@@ -99,6 +101,23 @@ class StepRouter:
                 is_beside_sparse=hasattr(self._unchanged.given, "tocsr"),
                 has_numpy=stack.has_numpy,
             )
+
+    def _gives_one_column_each(self, steps: Sequence[Feature]) -> bool:
+        has_many_classes = self._unchanged.has_classes and len(np.unique(self._unchanged.labels)) > 2
+        return not has_many_classes and all(step.step == "means" for step in steps)
+
+    def _first_divided(self, stack: StackSite) -> FeatureSite | None:
+        """Return the first place that has her training rows and her test rows as frames."""
+        sites = (seen for seen in self._sites_below() if len(seen.frames) > 1)
+        return next((seen.site for seen in sites if seen.frames[0].index.equals(stack.index)), None)
+
+    def _sites_below(self) -> list[SeenSite]:
+        below = dropwhile(lambda seen: seen is not self._source, self._sites)
+        return [seen for seen in below if seen.callers == self._source.callers]
+
+    def _carried(self, route: StepRoute, columns: Sequence[str], recipe: FeatureRecipe) -> Iterator[StepRoute]:
+        yield from self._kept(route, columns, recipe)
+        yield from self._joined(route, columns)
 
     def _plain_route(self, columns: Sequence[str]) -> StepRoute:
         names = {name.id for name in name_nodes(*self._pipeline.statements, *self._pipeline.later)}
@@ -132,24 +151,23 @@ class StepRouter:
 
     def _joined(self, route: StepRoute, columns: Sequence[str]) -> Iterator[StepRoute]:
         """The columns are set aside, and joined to the frame that she splits, or else to its parts."""
-        if not self._is_aligned(self._unchanged.given.index):
+        given = self._unchanged.given
+        is_frame = isinstance(given, pd.DataFrame)
+        if not self._is_aligned(given.index if is_frame else self._unchanged.index):
             return
-        below = dropwhile(lambda seen: seen is not self._source, self._sites)
-        later = (seen for seen in below if seen.callers == self._source.callers)
-        given = set(self._unchanged.given.columns)
-        targets = [seen for seen in later if given <= set(seen.frames[0].columns)]
+        targets = [seen for seen in self._sites_below() if not is_frame or set(given) <= set(seen.frames[0])]
         undivided = [seen for seen in targets if len(seen.frames[0]) >= self._pipeline.rows]
-        divided = [seen for seen in targets if len(seen.frames[0]) == len(self._unchanged.given)]
+        divided = [seen for seen in targets if len(seen.frames[0]) == len(self._rows)]
         for seen in [*undivided[-1:], *divided[:1], *undivided[-2::-1]][:MAX_TARGETS]:
             is_whole = len(seen.frames[0]) >= self._pipeline.rows
             frames = seen.site.frames[:1] if is_whole else seen.site.frames
             suffix = "" if seen.frames[0].columns.intersection(columns).empty else "_raw"
             yield route._replace(target=FeatureSite(seen.site.region, seen.site.statement, frames), suffix=suffix)
 
-    def _is_aligned(self, index: pd.Index) -> bool:
+    def _is_aligned(self, index: pd.Index | None) -> bool:
         """After `reset_index`, a row would get the text of another."""
         is_undivided = len(self._frame) >= self._pipeline.rows
-        return is_undivided and self._frame.index.is_unique and index.equals(self._rows)
+        return is_undivided and self._frame.index.is_unique and self._rows.equals(index)
 
 
 def _width(fit: FitInput) -> int:

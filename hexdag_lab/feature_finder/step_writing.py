@@ -75,7 +75,10 @@ class _StepWriter:
         self._edits: dict[RegionKey, list[TextEdit]] = {region: [] for region in regions}
 
     def write(self) -> dict[RegionKey, str]:
-        if self._route.labels:
+        if self._route.encoded:
+            self._carry()
+            region, line = self._encode_in_place(self._route.encoded)
+        elif self._route.labels:
             region, line = self._stack()
         else:
             self._carry()
@@ -211,6 +214,21 @@ class _StepWriter:
         if self._words and not self._is_sparse and "sparse_threshold" not in keywords:
             _, last = span(text, (transformer.keywords or transformer.args)[-1])
             self._edits[region].append(TextEdit(last, last, ", sparse_threshold=0"))
+
+    # -- in her frames
+
+    def _encode_in_place(self, site: FeatureSite) -> tuple[RegionKey, int]:
+        """Each column keeps its name and its place, so her plot of importances still fits."""
+        [entry] = self._entries()
+        variable = self._free_name("encoder")
+        training, *others = (f"{frame}[{entry.columns}]" for frame in site.frames)
+        lines = [
+            f"{variable} = {entry.transformer}",
+            f"{training} = {variable}.fit_transform({training}, {self._route.labels[0]})",
+            *(f"{columns} = {variable}.transform({columns})" for columns in others),
+        ]
+        self._insert(site, lines)
+        return site.region, first_line(keyed_statements(self._regions[site.region])[site.statement])
 
     # -- beside her matrix
 

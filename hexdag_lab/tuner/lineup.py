@@ -156,7 +156,9 @@ class Lineup(NamedTuple):
         """Return what to find out before some values are tried, if they are a start with a guessed number of trees."""
         if not self.finds_rounds(family):
             return None
-        for start in self._usual_starts(family):
+        starts = self._usual_starts(family)
+        # A cautious regressor wants so many trees that to find their number takes longer than to try it.
+        for start in starts if self.task == "classifier" else starts[:1]:
             question = self._question(family, start)
             if family.rounds in start and start.items() <= values.items() and question not in self.facts.rounds:
                 return question

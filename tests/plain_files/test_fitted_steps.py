@@ -59,7 +59,10 @@ def test_the_pulled_file_has_the_steps_and_prints_the_gain(lab, tmp_path, way):
     assert not [finding for finding in hx.check(path, lab=lab).findings if finding.state == "failed"]
 
 
-def test_steps_that_would_break_a_later_line_are_left_out_and_she_is_told(lab, tmp_path):
+def test_beside_her_plot_of_weights_the_category_keeps_its_name_and_she_is_told_of_the_words(lab, tmp_path):
     study, proposal, _ = studied(lab, tmp_path, SPLIT + SCORE + "pd.Series(model.coef_, index=X.columns)\n")
-    assert proposal is None or "Tfidf" not in proposal.diff
-    assert any("would break your code" in note.text for note in study.notes)
+    code = "".join(study.best.cells.values())
+    assert 'X_test[["store"]] = encoder.transform(X_test[["store"]])' in code
+    assert "Tfidf" not in code
+    assert proposal.evidence.verdict != "unchecked"
+    assert any("note would help" in note.text for note in study.notes)

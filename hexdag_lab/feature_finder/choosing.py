@@ -1,0 +1,106 @@
+"""`FeatureChoice`: the candidates that help, as lines that work at one site."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping
+
+import numpy as np
+import pandas as pd
+
+from .candidates import fill_gaps, other_clocks
+from .categories import MAX_CATEGORIES, spellings
+from .recipe import Feature
+from .screening import Matrix, Screening, TrainingSample
+from .sites import SeenSite
+from .wiring import Wiring
+
+MIN_UNSCREENED_ROWS = 3_000
+MAX_UNSCREENED = 2
+MAX_ENCODERS = 2  #: of one search, since each takes three lines
+MAX_VECTORIZERS = 3
+
+
+class FeatureChoice:
+    """Screens fitted steps and lines of pandas together. Without a `wiring`, there are no lines."""
+
+    def __init__(
+        self,
+        seen: SeenSite,
+        wiring: Wiring | None,
+        rows: pd.DataFrame,
+        sample: TrainingSample,
+        steps: Mapping[Feature, Matrix],
+        lines: Mapping[Feature, Matrix],
+    ) -> None:
+        self._seen = seen
+        self._wiring = wiring
+        self._rows = rows
+        self._sample = sample
+        self._lines = list(lines)
+        self._screening = Screening(sample, {**steps, **lines})
+        averaged = (step.sources[0] for step in steps if step.step == "means")
+        self._large = {name for name in averaged if name in rows and rows[name].nunique() > MAX_CATEGORIES}
+        self._finished: dict[Feature, Feature | None] = {}
+
+    def choose(self, limit: int, *, with_steps: bool) -> tuple[Feature, ...]:
+        """Return at most `limit` features, the first choice first."""
+
+        def can_write(feature: Feature) -> bool:
+            if feature.step:
+                return with_steps
+            return not (with_steps and _is_weaker_encoding(feature, self._large)) and self._finish(feature) is not None
+
+        chosen = self._screening.select(limit, can_write)
+        weights = self._screening.weigh(chosen)
+        chosen += [clock for clock in self._clocks() if clock not in chosen]
+        finished = [done._replace(weight=weights.get(one)) for one in chosen[:limit] if (done := self._finish(one))]
+        stepped = {feature.sources for feature in finished if feature.step}
+        too_many = [
+            *[feature for feature in finished if feature.group][MAX_ENCODERS:],
+            *[feature for feature in finished if feature.step in ("words", "characters")][MAX_VECTORIZERS:],
+            *[feature for feature in finished if feature.name in self._rows and feature.sources in stepped],
+        ]
+        return tuple(feature for feature in finished if feature not in too_many)
+
+    def _clocks(self) -> list[Feature]:
+        """Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides."""
+        if len(self._rows) < MIN_UNSCREENED_ROWS or self._sample.is_linear or self._sample.is_ordered:
+            return []
+        clocks = other_clocks(self._lines, self._rows.columns)[:MAX_UNSCREENED]
+        return list(filter(self._screening.is_new, clocks))
+
+    def _finish(self, feature: Feature) -> Feature | None:
+        if feature.step or self._wiring is None:
+            return feature
+        if feature not in self._finished:
+            connected = map(self._wiring.connect, _ways_to_write(feature, self._seen, self._rows))
+            self._finished[feature] = next(filter(None, connected), None)
+        return self._finished[feature]
+
+
+def _is_weaker_encoding(feature: Feature, columns: Container[str]) -> bool:
+    """A count, or indicators for the commonest of many categories, say less than target encoding."""
+    return feature.sources[0] in columns and (bool(feature.setup) or not feature.expression)
+
+
+def _ways_to_write(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Iterator[Feature]:
+    if feature.expression or rows[feature.name].dtype.kind in "biuf":
+        yield from filter(None, [_make_safe(feature, seen, rows)])
+    elif all(feature.name in frame for frame in seen.frames):
+        yield from spellings(rows[feature.name], seen.frames[0][feature.name], seen.dialect)
+
+
+def _make_safe(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Feature | None:
+    """Return a feature whose line gives a finite number for every row that it will run on; None if there is none."""
+    try:
+        values = pd.concat([pd.Series(seen.dialect.evaluate(feature, frame)) for frame in seen.frames])
+    except (KeyError, TypeError, ValueError, AttributeError):
+        return None
+    if values.dtype.kind not in "biuf":
+        return None if feature.expression else feature
+    if np.isinf(values.to_numpy(float, na_value=np.nan)).any():
+        return None
+    if values.isna().any():
+        known = pd.Series(seen.dialect.evaluate(feature, rows))
+        return fill_gaps(feature, known, seen.dialect) if known.notna().any() else None
+    return feature
