@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -223,7 +224,7 @@ def _code_of(dag: Dag, baseline: Dag, terms: StudyTerms, shipping: Shipping) -> 
 
 
 def _code_of_file(plan: FilePlan, texts: Mapping[TextKey, str], unchanged: Mapping[TextKey, str]) -> TunedCode:
-    above, below = _cells_around(plan)
+    above, below = _cells_around(plan, unchanged)
     model = _scored_model(plan, unchanged)
     code = TunedCode(texts, {}, above, below, plan.call, plan.metric, plan.train_rows, model)
     code = code._replace(keeps_model=plan.keep_model, keeps_inputs=plan.keep_inputs)
@@ -275,7 +276,7 @@ def _text_of(spec: NodeSpec, shipping: Shipping) -> str:
     return undecorated(dedent(source_of(spec, shipping)))
 
 
-def _cells_around(plan: FilePlan) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _cells_around(plan: FilePlan, texts: Mapping[TextKey, str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The code above the changeable cells, and what the file now has below them."""
     above = tuple(re.split(r"(?m)^# cell \d+\n", plan.context.above))
     try:
@@ -285,4 +286,10 @@ def _cells_around(plan: FilePlan) -> tuple[tuple[str, ...], tuple[str, ...]]:
     last = plan.may_change[1]
     if is_notebook(plan.file):
         return above, tuple(text for number, text in cells.items() if number > last)
-    return above, ("".join(cells[1].splitlines(keepends=True)[last:]),)
+    first, lines = plan.may_change[0], cells[1].splitlines(keepends=True)
+    # A function that does not lead to the score is in no block, although it may get the model.
+    functions = (
+        part for part in statements_in(cells[1]) if isinstance(part, Function) and first <= part.lineno <= last
+    )
+    helpers = [part for part in functions if not any(f"def {part.name}(" in text for text in texts.values())]
+    return above, (*map(ast.unparse, helpers), "".join(lines[last:]))

@@ -20,6 +20,8 @@ _NEEDS_OF_FUNCTIONS = {
     **dict.fromkeys(("convert_sklearn", "to_onnx", "convert_xgboost", "convert_lightgbm"), "its ONNX converter"),
     "LinearExplainer": "coef_",
 }
+STRAIGHT_LINE = "predictions on a straight line"
+_SORTS = re.compile(r"linspace|arange|sort")
 _OF_EVERY_MODEL = re.compile(r"fit|predict.*|score|[gs]et_params|classes_|n_features_in_|feature_names_in_|__\w+__")
 _STEP_NAMES = frozenset(map(str.lower, BY_CLASS))  #: as `make_pipeline` gives them
 _SETS_ARGUMENTS = re.compile(r".*SearchCV|set_params|validation_curve")
@@ -74,6 +76,8 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
         need = _NEEDS_OF_FUNCTIONS[function]
         is_linear = need == "feature_importances_" and model.family.has("coef_")  # a selector takes either
         needs.add("coef_" if is_linear else need)
+    if model.family.has("coef_") and _draws_a_line(nodes):
+        needs.add(STRAIGHT_LINE)
     words = set(map(_word, nodes))
     if model.task == "classifier" and words & {"predict_proba", "neg_log_loss", "neg_brier_score", "soft"}:
         needs.add("predict_proba")  # a helper or a scorer may ask for probabilities under any name
@@ -86,6 +90,21 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
         has_weights=any(keyword.endswith("sample_weight") for keyword in fit_keywords),
         search=_own_search(model, calls, statements),
     )
+
+
+def _draws_a_line(nodes: Sequence[ast.AST]) -> bool:
+    """Whether a plot joins predictions for unsorted rows, as `plot(X_test, y_pred)` does. A curve would zigzag."""
+    values = {ast.unparse(node.targets[0]): node.value for node in nodes if isinstance(node, ast.Assign)}
+    for node in nodes:
+        if not (isinstance(node, ast.Call) and called_name(node) == "plot" and len(node.args) >= 2):
+            continue
+        across, up = node.args[:2]
+        calls = (call for call in ast.walk(values.get(ast.unparse(up), up)) if isinstance(call, ast.Call))
+        rows = {name.id for call in calls if called_name(call) == "predict" for name in name_nodes(*call.args)}
+        is_sorted = _SORTS.search(ast.unparse(values.get(root_of(across), across)))
+        if root_of(across) in rows and not is_sorted:
+            return True
+    return False
 
 
 def _own_attributes(model: EstimatorCall, uses: Sequence[ast.AST], nodes: Sequence[ast.AST]) -> set[str]:

@@ -185,3 +185,17 @@ def test_each_candidate_reads_back_as_itself_and_is_valid_for_scikit_learn(name)
                 exec(compile(ast.parse(text), "cell", "exec"), names)
                 estimator = names["model"][-1] if "make_pipeline" in text else names["model"]
                 estimator._validate_params()
+
+
+@pytest.mark.parametrize(
+    ("plot", "is_kept"),
+    [
+        ("plt.plot(X_test, y_pred)", True),
+        ("plt.plot(X['age'], line.predict(X), color='red')", True),
+        ("plt.plot(y_test, y_pred, 'o')", False),
+        ("grid = np.linspace(0, 9)[:, None]\nplt.plot(grid, line.predict(grid))", False),
+    ],
+)
+def test_a_regression_line_that_she_draws_stays_straight(plot, is_kept):
+    space = space_of("line = Ridge().fit(X, y)\ny_pred = np.array(line.predict(X_test))", below=(plot,))
+    assert (space.models() == ["Ridge"]) == is_kept

@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 from scipy import sparse
 
+import hexdag_lab as hx
 from hexdag_lab.core.votes.plan_parts import ModelInput
 from hexdag_lab.feature_finder.pipeline import FitInput
 from hexdag_lab.plain_files.tracing.models import describe_input
@@ -17,6 +18,24 @@ from hexdag_lab.tuner.space import Attempted, SearchSpace, TunedCode
 
 BOOSTING, CLASSIC, LIGHTGBM = "HistGradientBoostingClassifier", "GradientBoostingClassifier", "LGBMClassifier"
 FOREST, EXTRA_TREES, LOGISTIC = "RandomForestClassifier", "ExtraTreesClassifier", "LogisticRegression"
+
+DRAWN_TREE = """import pandas as pd
+from sklearn.model_selection import train_test_split
+from sklearn.tree import DecisionTreeRegressor, export_text
+
+def train(df):
+    X_train, X_test, y_train, y_test = train_test_split(df[["a"]], df["y"], random_state=0)
+    model = DecisionTreeRegressor(random_state=0).fit(X_train, y_train)
+    print(model.score(X_test, y_test))
+    return model
+
+def draw(tree):
+    print(export_text(tree))
+
+if __name__ == "__main__":
+    model = train(pd.read_csv("rows.csv"))
+    draw(model)
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -128,3 +147,14 @@ def test_noise_gets_few_trees_and_a_fine_pattern_many(model):
 
     stripes = (np.sin(25 * features[:, 0]) > 0).astype(int)
     assert rounds(rng.integers(2, size=1000)) < 100 == rounds(stripes, seconds=0.0) < 300 < rounds(stripes)
+
+
+@pytest.mark.slow
+def test_a_tree_stays_if_a_function_between_the_changeable_blocks_draws_it(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    pd.DataFrame({"a": range(200), "y": np.arange(200) % 7}).to_csv("rows.csv", index=False)
+    (tmp_path / "job.py").write_text(DRAWN_TREE)
+    with hx.Lab(store="memory://", pool="inline") as lab:
+        study = hx.improve("job.py", lab=lab, agents=[hx.Tuner()], experiments=1, folds=1)
+        study.wait()
+        assert study.experiments[0].record.summary.new.estimator == "DecisionTreeRegressor"
