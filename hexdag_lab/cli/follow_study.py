@@ -13,6 +13,7 @@ from rich.table import Column
 from rich.text import Text
 
 from ..core.base.errors import HexdagError
+from ..core.base.safe_text import safe_line
 from ..core.base.wording import duration
 from ..core.runs.run import NodeState
 from ..core.votes.study import parent_of
@@ -113,11 +114,12 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
     running = list[str]()
     known = 0
     told_control, told_idle = False, ""
+    told_notes = len(study.terms.earlier_notes)
     if study.state is not None and study.state.was_asked:  # only the answer is news
         known, told_control = study.state.tried_before, True
 
     def drawn() -> bool:
-        nonlocal known, told_control, told_idle
+        nonlocal known, told_control, told_idle, told_notes
         over = until() or (study.opening.terminal and not _is_active(study))
         if (state := study.state) is None:
             bar.update(task, description=study.status)
@@ -130,6 +132,12 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
         for id_ in [id_ for id_ in running if state.experiments[id_].state is not NodeState.RUNNING]:
             running.remove(id_)
             terminal.say(console, terminal_study.line(study, study.experiment(id_)))
+        notes = study.notes
+        for note in notes[told_notes:]:
+            seat = study.feed.state.seats.get(note.by)
+            if seat is not None and seat.no_foreign_code:  # it says only what she can do something about
+                console.print(Text(safe_line(f"{note.by}: {note.text}"), "yellow"), soft_wrap=True)
+        told_notes = len(notes)
         if (idle := study.idle) and idle != told_idle:
             told_idle = idle
             why = idle if state.running else f"idle, because no agent can work: {idle}"

@@ -20,23 +20,29 @@ from .screening import Matrix, TrainingSample, as_matrix
 FOLDS = 4
 MIN_TARGET_CATEGORIES = MAX_CATEGORIES // 2  #: fewer are easier to read as indicators
 MIN_REPEATED_SHARE = 0.25  #: of the rows, whose category another row has too
+MIN_ID_ROWS = 10  #: for each value of an id, such as a shop's. With fewer, it names an order or a case
+MIN_SPREAD = 0.02  #: of the labels' variance, which must be left within the categories
 MIN_PHRASE_SHARE = 0.2  #: of the texts, which have several words
 MAX_CHARACTERS = 2_000  #: of a text, as far as the screening reads it
 #: A model that remembers people would not do as well for new ones, and she has left that column out.
 _PERSON = re.compile(r"(?i)patient|subject|customer|client|user|session|person|participant|member|account|employee")
+_TWO_WORDS = re.compile(r"[^\W\d]{2}\w*\W[\W\d]*[^\W\d]")  #: unlike "Store 17"
 _UNSPACED_SCRIPT = re.compile("[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff]{4}")
 
 
-def steps_for(values: pd.Series, *, is_unused: bool, can_add_indicators: bool) -> Iterator[Feature]:
-    """Yield the fitted steps that suit a column of the training rows."""
+def steps_for(
+    values: pd.Series, *, is_unused: bool, can_add_indicators: bool, was_text: bool = False
+) -> Iterator[Feature]:
+    """Yield the fitted steps that suit a column of the training rows. If it `was_text`, she has numbered it."""
     name = str(values.name)
     known = values.dropna()
     is_text = has_texts(values)
-    if not is_text and not (values.dtype.kind in "iuf" and _names_things(known)):
-        return
-    if is_unused and ID_NAME.search(name) and _PERSON.search(name):
+    if not is_text and not (values.dtype.kind in "iuf" and (was_text or _names_things(known))):
         return
     texts = known.astype(str)
+    is_rare = len(texts) < MIN_ID_ROWS * texts.nunique()
+    if is_unused and ID_NAME.search(name) and (is_rare or _PERSON.search(name)):
+        return
     fewest = MAX_CATEGORIES
     if is_unused:
         fewest = MIN_TARGET_CATEGORIES if can_add_indicators else 1
@@ -49,12 +55,21 @@ def steps_for(values: pd.Series, *, is_unused: bool, can_add_indicators: bool) -
     written = texts[texts.str.strip() != ""].astype(object)
     if written.map(_UNSPACED_SCRIPT.search).notna().mean() >= MIN_PHRASE_SHARE:
         yield Feature(f"{name}_tfidf", "", (name,), step="characters")
-    elif written.str.contains(r"\w\w\W+\w").mean() >= MIN_PHRASE_SHARE:
+    elif written.map(_TWO_WORDS.search).notna().mean() >= MIN_PHRASE_SHARE:
         yield Feature(f"{name}_tfidf", "", (name,), step="words")
 
 
 def _names_things(numbers: pd.Series) -> bool:
     return is_code(numbers) or (bool(ID_NAME.search(str(numbers.name))) and is_whole(numbers))
+
+
+def fixes_label(values: pd.Series, sample: TrainingSample) -> bool:
+    """Return whether rows with the same value have the same label, as the visits of one patient do."""
+    codes = pd.factorize(values.astype(object).astype(str))[0]
+    is_repeated = pd.Series(codes).duplicated(keep=False).to_numpy()
+    targets = pd.DataFrame(sample.targets[is_repeated])
+    within = targets - targets.groupby(codes[is_repeated]).transform("mean")
+    return bool(within.var().sum() < MIN_SPREAD * targets.var().sum())
 
 
 def what_it_tells(feature: Feature, values: pd.Series, sample: TrainingSample) -> Matrix:

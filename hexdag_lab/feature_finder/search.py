@@ -19,7 +19,7 @@ from ..core.base.wording import listed, shortened
 from .candidates import ID_NAME, is_id, make_candidates
 from .categories import has_texts, is_free_text
 from .choosing import FeatureChoice
-from .fitted_steps import steps_for, what_it_tells
+from .fitted_steps import fixes_label, steps_for, what_it_tells
 from .pipeline import FitInput, OwnerPipeline
 from .reading import predictions_of_new_rows
 from .recipe import Feature, FeatureRecipe
@@ -129,9 +129,9 @@ class _Search:
         chosen = [feature for feature in features if feature.step]
         lines = FeatureRecipe(seen.site, tuple(feature for feature in features if not feature.step))
         if chosen:
-            stack = None if self._has_new_rows else self._watcher.stack_site(source.callers)
+            stacks = [] if self._has_new_rows else self._watcher.stack_sites(source.callers)
             index = seen.frames[0].index[positions]
-            routed = StepRouter(self._pipeline, source, self._sites, stack, self._unchanged, index).find(chosen, lines)
+            routed = StepRouter(self._pipeline, source, self._sites, stacks, self._unchanged, index).find(chosen, lines)
             names = [step.sources[0] for step in chosen if routed is None or step not in routed.features]
             obstacle = NO_STEP_ROUTE.format(listed(list(dict.fromkeys(names)))) if names else ""
             if routed is not None:
@@ -188,12 +188,19 @@ class _Search:
         steps: list[Feature] = []
         for name in (*unused, *self._columns(source, "used")):
             if len({step.sources for step in steps}) < MAX_STEP_COLUMNS and not self._is_encoded(rows[name], unused):
-                can_add_indicators = bool(source.dialect.fitted)
-                steps += steps_for(rows[name], is_unused=name in unused, can_add_indicators=can_add_indicators)
+                steps += steps_for(
+                    rows[name],
+                    is_unused=name in unused,
+                    can_add_indicators=bool(source.dialect.fitted),
+                    was_text=name in self._watcher.text_columns,
+                )
         candidates = {}
         for step in steps:
+            values = rows[step.sources[0]]
+            if step.step == "means" and values.name in unused and fixes_label(values, sample):
+                continue
             with suppress(ValueError):  # no word is in two texts
-                candidates[step] = what_it_tells(step, rows[step.sources[0]], sample)
+                candidates[step] = what_it_tells(step, values, sample)
         return candidates
 
     def _is_encoded(self, values: pd.Series, unused: Sequence[str]) -> bool:

@@ -44,7 +44,7 @@ class SeenSite(NamedTuple):
 
 
 class StackSite(NamedTuple):
-    """The last statement before the fit. The variables of its site are her matrices, with the training rows first.
+    """A statement before the fit. The variables of its site are her matrices, with the training rows first.
 
     Attributes:
         labels: For each matrix, the variable of its labels.
@@ -65,7 +65,11 @@ class _PassedStatement(NamedTuple):
 
 
 class SiteWatcher:
-    """Runs her code with a call above each statement."""
+    """Runs her code with a call above each statement.
+
+    Attributes:
+        text_columns: The columns that have had texts, although she may number them further down.
+    """
 
     def __init__(self, pipeline: OwnerPipeline) -> None:
         self._pipeline = pipeline
@@ -75,7 +79,9 @@ class SiteWatcher:
         self._names = frozenset(name.id for name in name_nodes(*pipeline.statements, *pipeline.later))
         self._shown: set[str] = set()
         self._last: dict[frozenset[str], _PassedStatement] = {}
+        self._identities: dict[tuple[RegionKey, str], dict[str, int]] = {}
         self._fit: FitInput | None = None
+        self.text_columns: set[object] = set()
 
     def sites(self) -> list[SeenSite]:
         """Return the sites in the order in which they are passed."""
@@ -94,8 +100,20 @@ class SiteWatcher:
         """Return for each frame the last statement that takes single columns of it. Call `sites` first."""
         return list(self._column_sites.values())
 
-    def stack_site(self, callers: frozenset[str]) -> StackSite | None:
-        """Return where her matrices can get further columns, within some functions. Call `sites` first."""
+    def stack_sites(self, callers: frozenset[str]) -> list[StackSite]:
+        """Return where her matrices can get further columns, within some functions. Call `sites` first.
+
+        The first is right below the lines that make them, so that her model's cell can still be run twice."""
+        last = self._last_stack_site(callers)
+        if last is None:
+            return []
+        variables = self._last[callers].variables
+        wanted = {name: id(variables[name]) for name in (*last.site.frames, *last.labels)}
+        region, key = next(place for place, ids in self._identities.items() if wanted.items() <= ids.items())
+        first = last._replace(site=FeatureSite(region, key, last.site.frames))
+        return [last] if first.site == last.site else [first, last]
+
+    def _last_stack_site(self, callers: frozenset[str]) -> StackSite | None:
         if self._fit is None or callers not in self._last:
             return None
         given = self._fit.given
@@ -131,6 +149,9 @@ class SiteWatcher:
         callers = frozenset(frame.f_code.co_name for frame in stack)
         self._last[callers] = _PassedStatement(region, key, variables, stack[0].f_globals.get("np") is np)
         frames = {name: value for name, value in variables.items() if _is_frame(value)}
+        self._identities[region, key] = {name: id(value) for name, value in variables.items()}
+        for frame in frames.values():
+            self.text_columns.update(name for name, dtype in frame.dtypes.items() if dtype.kind not in "biufmM")
         used = [name for name in whole_uses(statement) if name in frames]
         for name in used:
             twins = dict(self._twins(name, frames, statement))

@@ -36,7 +36,7 @@ class StepRouter:
         pipeline: Her program.
         source: The site whose frame has the raw columns.
         sites: All at which a line may go, in the order in which they are passed.
-        stack: Where her model gets its matrices; None if columns cannot be added there.
+        stacks: Where her matrices can get further columns.
         unchanged: What her model gets today.
         rows: For each of those rows, its label in the index of the source.
     """
@@ -46,7 +46,7 @@ class StepRouter:
         pipeline: OwnerPipeline,
         source: SeenSite,
         sites: Sequence[SeenSite],
-        stack: StackSite | None,
+        stacks: Sequence[StackSite],
         unchanged: FitInput,
         rows: pd.Index,
     ) -> None:
@@ -54,7 +54,7 @@ class StepRouter:
         self._source = source
         self._frame = source.frames[0]
         self._sites = sites
-        self._stack = stack
+        self._stacks = stacks
         self._unchanged = unchanged
         self._rows = rows
         self._imports = _imports_above(pipeline)
@@ -87,13 +87,13 @@ class StepRouter:
         columns = list(dict.fromkeys(step.sources[0] for step in steps))
         route = self._plain_route(columns)
         models = list(self._models())
-        stack = self._stack
+        stacks = self._stacks
         if isinstance(self._unchanged.given, pd.DataFrame):
             for model in models:
                 yield from self._carried(route._replace(model=model), columns, recipe)
-        if stack is not None and self._gives_one_column_each(steps) and (divided := self._first_divided(stack)):
-            yield from self._carried(route._replace(encoded=divided, labels=stack.labels), columns, recipe)
-        if stack is not None and self._is_aligned(stack.index):
+        if stacks and self._gives_one_column_each(steps) and (divided := self._first_divided(stacks[0])):
+            yield from self._carried(route._replace(encoded=divided, labels=stacks[0].labels), columns, recipe)
+        for stack in (stack for stack in stacks if self._is_aligned(stack.index)):
             yield route._replace(
                 model=models[0] if models else None,
                 target=stack.site,

@@ -6,7 +6,8 @@ import ast
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ..core.dag.code.syntax import first_line, name_nodes
+from ..core.dag.code.slicing import bound_by
+from ..core.dag.code.syntax import ImportStatement, first_line, name_nodes
 from ..core.dag.regions import RegionKey
 from ..core.dag.text_edits import margin_at
 from ..tuner.families import LIGHTGBM, Family
@@ -101,7 +102,9 @@ class _StepWriter:
             columns = self._selection()
         else:
             columns = self._set_aside()
-        self._insert(route.target, [f"{frame} = {frame}.join({columns})" for frame in route.target.frames])
+        # Unlike `join`, this can run twice.
+        lines = [f"{frame} = {frame}.assign(**{columns})" for frame in route.target.frames]
+        self._insert(route.target, lines)
 
     def _set_aside(self) -> str:
         variable = self._free_name("texts" if self._words else "categories")
@@ -227,8 +230,7 @@ class _StepWriter:
             f"{training} = {variable}.fit_transform({training}, {self._route.labels[0]})",
             *(f"{columns} = {variable}.transform({columns})" for columns in others),
         ]
-        self._insert(site, lines)
-        return site.region, first_line(keyed_statements(self._regions[site.region])[site.statement])
+        return self._insert_once(site, lines)
 
     # -- beside her matrix
 
@@ -253,8 +255,7 @@ class _StepWriter:
                 lines.append(f"{matrix} = np.hstack([{matrix}, {encoded}])")
         if not is_sparse and not route.has_numpy:
             lines.insert(0, "import numpy as np")
-        self._insert(route.target, lines)
-        return route.target.region, first_line(statement)
+        return self._insert_once(route.target, lines)
 
     # -- her text
 
@@ -263,10 +264,29 @@ class _StepWriter:
         statement = keyed_statements(text)[site.statement]
         self._edits[site.region].append(insert_above(text, statement, lines))
 
+    def _insert_once(self, site: FeatureSite, lines: Sequence[str]) -> tuple[RegionKey, int]:
+        """Add lines that must not run twice. Above a cell's first statement, they end the cell that makes the rows."""
+        statement = keyed_statements(self._regions[site.region])[site.statement]
+        places = list(self._regions)
+        above = places[places.index(site.region) - 1]
+        own, earlier = (statements_in(self._regions[region]) for region in (site.region, above))
+        is_first = all(isinstance(other, ImportStatement) for other in own if other.lineno < statement.lineno)
+        are_cells = isinstance(above, int) and isinstance(site.region, int) and above < site.region
+        if not (are_cells and is_first and earlier and _assigns(earlier[-1], site.frames) and not statement.col_offset):
+            self._insert(site, lines)
+            return site.region, first_line(statement)
+        end = len(self._regions[above].rstrip("\n"))
+        self._edits[above].append(TextEdit(end, end, "".join(f"\n{line}" for line in lines)))
+        return above, first_line(earlier[-1])
+
     def _free_name(self, name: str) -> str:
         taken = {node.id for text in self._regions.values() for node in name_nodes(*statements_in(text))}
         names = (name, f"extra_{name}", f"further_{name}")
         return [free for free in names if free not in taken and free not in self._route.taken][0]  # noqa: RUF015
+
+
+def _assigns(statement: ast.stmt, variables: Sequence[str]) -> bool:
+    return not statement.col_offset and not bound_by(statement).isdisjoint(variables)
 
 
 def _statement_of(text: str, call: ast.Call) -> ast.stmt:

@@ -217,6 +217,9 @@ class SearchSpace:
         """Return what a candidate changes in this code."""
         settings = candidate.values.items()
         arguments = tuple((name, writing.spelled(value)) for (where, name), value in settings if where != WORDS)
+        words = {key: value for key, value in settings if key[0] == WORDS}
+        if words and candidate == self.completed(self.own, words):
+            arguments = ()
         if not candidate.model:
             return ModelChange(arguments=arguments)
         old, new = (ModelName(model, families.BY_CLASS[model][0].title) for model in (self.own, candidate.model))

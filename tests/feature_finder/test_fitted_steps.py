@@ -36,7 +36,7 @@ def tickets(words=("smoke", "later"), plain=PLAIN_WORDS, space=" ", effect=1):
 WAYS = {
     "list": (BY_LIST + RIDGE, 'X = df[["a", "b", "note", "store"]]'),
     "drop": (DROP + 'X = df.drop(columns="y")\n' + SPLIT + RIDGE, 'df = df.drop(columns=["day", "c", "shop", "size"])'),
-    "dummies": (DROP + DUMMIES + SPLIT + RIDGE, "X = X.join(texts)"),
+    "dummies": (DROP + DUMMIES + SPLIT + RIDGE, "X = X.assign(**texts)"),
     "her transformer": (TRANSFORMER + SPLIT, "(StandardScaler(), numbers),\n    (TfidfVectorizer("),
     "her pipeline": (BY_LIST + "model = make_pipeline(StandardScaler(), Ridge())\n", "remainder=StandardScaler()"),
     "named steps": (BY_LIST + NAMED, 'Pipeline([("encoder", encoder), ("r", Ridge())])'),
@@ -119,7 +119,7 @@ def test_rows_that_have_lost_their_index_do_not_get_the_texts_of_others():
     text = WAYS["dummies"][0].replace("X = pd", "df = df.sample(frac=1, random_state=0).reset_index(drop=True)\nX = pd")
     script = Script(text, tickets())
     recipe = script.search()
-    assert "join" not in write_recipe(script.regions, recipe)[1]
+    assert "assign" not in write_recipe(script.regions, recipe)[1]
 
 
 @pytest.mark.parametrize(
@@ -127,10 +127,12 @@ def test_rows_that_have_lost_their_index_do_not_get_the_texts_of_others():
     [
         ("title", [f"Police Officer {number % 50}" for number in range(400)], True, ["means", "words"]),
         ("review", [f"good value {number}" for number in range(400)], True, ["words"]),
+        ("company", [f"Co {number % 50:03}" for number in range(400)], True, ["means"]),
         ("zipcode", np.arange(400) % 50, True, ["means"]),
-        ("store_id", np.arange(400) % 50, True, ["means"]),
+        ("store_id", np.arange(400) % 40, True, ["means"]),
+        ("order_id", np.arange(400) // 3, True, []),
         ("user_id", np.arange(400) % 50, False, ["means"]),
-        ("patient_id", np.arange(400) % 50, True, []),
+        ("patient_id", np.arange(400) % 40, True, []),
         ("reference", [f"A{number:06}" for number in range(100_000)], True, []),
         ("ticket_id", [f"ticket no {number}" for number in range(400)], True, []),
         ("amount", np.arange(400) % 50, True, []),
@@ -157,3 +159,26 @@ def test_nullable_and_arrow_columns_get_their_features(backend):
     recipe = script.search()
     assert {"count", "day", "note", "store"} <= {name for feature in recipe.features for name in feature.sources}
     assert script.score(write_recipe(script.regions, recipe)) > 0.8
+
+
+def test_a_category_that_she_has_numbered_gets_its_means():
+    text = 'df["store"] = pd.factorize(df["store"])[0]\nX = df[["a", "store"]]\n' + SPLIT + RIDGE
+    script = Script(text, tickets())
+    recipe = script.search(store="used", note="hidden")
+    assert recipe.features[0].name == "store_target_mean"
+    assert script.score(write_recipe(script.regions, recipe)) > script.score(script.regions) + 0.2
+
+
+def test_lines_that_widen_her_matrices_stay_out_of_the_cell_of_her_model():
+    recipe = Script(WAYS["scaled"][0], tickets()).search()
+    route = recipe.route
+    route = route._replace(target=route.target._replace(region=2), model=route.model._replace(region=2))
+    cells = write_recipe({1: BY_LIST + SCALED, 2: RIDGE + FIT}, recipe._replace(route=route))
+    assert cells[2] == RIDGE + FIT
+    assert cells[1].endswith(".tocsr()\n")
+
+
+def test_a_text_that_only_names_rows_with_one_label_is_not_encoded():
+    case = np.random.default_rng(2).permutation(ROWS) // 4
+    table = orders(lambda table: 0).assign(ref=[f"R{number}" for number in case], y=np.sin(case))
+    assert Script(BY_LIST + RIDGE, table).search().features == ()

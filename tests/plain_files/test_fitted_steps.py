@@ -66,3 +66,11 @@ def test_beside_her_plot_of_weights_the_category_keeps_its_name_and_she_is_told_
     assert "Tfidf" not in code
     assert proposal.evidence.verdict != "unchecked"
     assert any("note would help" in note.text for note in study.notes)
+
+
+def test_she_is_told_that_her_saved_model_has_other_inputs(lab, tmp_path):
+    _, proposal, _ = studied(lab, tmp_path, SPLIT + SCALED + SCORE + "import joblib\njoblib.dump(model, 'm.pkl')\n")
+    [finding] = (finding for finding in proposal.evidence.findings if finding.check == "saved_model")
+    assert finding.fix
+    [leak] = (finding for finding in proposal.evidence.findings if finding.check == "new_columns")
+    assert max(proposal.parts, key=lambda part: part.gain).columns[0] in leak.fix

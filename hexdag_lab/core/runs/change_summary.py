@@ -87,6 +87,8 @@ class ModelChange(ChangeSummary):
         old, new = self.old, self.new
         if old is None or new is None:
             return self.short_title
+        if old == new and self.tunes_vectorizer and not self.arguments:
+            return "Tune the vectorizer"
         if old == new and self.tunes_vectorizer:
             return f"{self.short_title} and the vectorizer"
         if old == new:

@@ -12,6 +12,7 @@ from ..base.wording import listed, span
 from .digits import rounded_pair
 from .evidence_figures import EvidenceFigures
 from .finding import AGAIN, Finding, Option, caution, doubt, not_run, passed
+from .proposed_parts import proposed_parts
 from .study import UNCONFINED
 
 MAX_NEW_COLUMNS = 8  #: that a line names
@@ -30,7 +31,9 @@ def new_columns(evidence: EvidenceFigures) -> Iterator[Finding]:
         return
     text = f"Possible leak: over half of the error is gone with {listed(evidence.new_columns, most=MAX_NEW_COLUMNS)}"
     advice = "if you will not know one when you predict, the gain is not real, so search without it"
-    hide = Option("hide_columns", evidence.new_columns[:1])
+    parts = proposed_parts("", evidence)
+    gains = {name: sum(part.gain or 0.0 for part in parts if name in part.columns) for name in evidence.new_columns}
+    hide = Option("hide_columns", (max(gains, key=gains.__getitem__),))
     yield caution("new_columns", text, advice, hide, AGAIN).about(*evidence.new_columns)
 
 

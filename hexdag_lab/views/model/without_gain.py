@@ -9,6 +9,7 @@ from ...core.base.safe_text import safe_line
 from ...core.machine.studies.requests import proposals_of
 from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.votes.digits import rounded_gain
+from ...core.votes.evidence import Evidence
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.study import describe_count
 from ...lab import Study
@@ -30,7 +31,14 @@ def without_gain(study: Study) -> list[str]:
     if evidence is not None and evidence.verdict not in ("unclear", "worse"):
         return []
     tried = [record for record in state.in_order() if not record.same_as]
-    return [safe_line(line) for line in (describe_tried(tried), describe_visible_gain(plan)) if line]
+    # An unclear change has its own interval, which says more than an estimate from before the search.
+    visible = describe_visible_gain(plan) if evidence is None or not _exceeds(evidence, plan.visible_gain) else ""
+    return [safe_line(line) for line in (describe_tried(tried), visible) if line]
+
+
+def _exceeds(evidence: Evidence, gain: float | None) -> bool:
+    before, after = evidence.holdout_before, evidence.holdout_after
+    return gain is not None and before is not None and after is not None and abs(after - before) > gain
 
 
 def describe_tried(records: Sequence[ExperimentRecord]) -> str:

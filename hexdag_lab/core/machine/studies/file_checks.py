@@ -10,7 +10,7 @@ from ...base.codec import decode
 from ...base.wording import listed
 from ...runs.experiment import ExperimentRecord
 from ...votes.file_plan import FilePlan
-from ...votes.finding import Finding, caution, doubt, failed, not_run
+from ...votes.finding import Finding, caution, doubt, failed, not_run, remark
 from ..state import RunState
 from .evolve_studies import study_of
 from .progress import Progress, progress
@@ -94,11 +94,15 @@ def _findings_in(answer: dict[str, Any], plan: FilePlan) -> tuple[Finding, ...]:
 def _with_changed_inputs(findings: tuple[Finding, ...], change: str, plan: FilePlan) -> tuple[Finding, ...]:
     """The sandbox sees what the model gets, and the plan knows who loads it."""
     project = plan.project
-    if not (change and project.loaders):
+    if not change:
         return findings
-    saved, loaders = (listed(files, most=MAX_FILES) for files in (project.loaded_files, project.loaders))
-    text = f"The model in {saved} now {change}, and is loaded by {loaders}"
-    warning = replace(caution("saved_model", text, "give it the same inputs there"), file=plan.file)
+    if project.loaders:
+        saved, loaders = (listed(files, most=MAX_FILES) for files in (project.loaded_files, project.loaders))
+        text = f"The model in {saved} now {change}, and is loaded by {loaders}"
+        warning = replace(caution("saved_model", text, "give it the same inputs there"), file=plan.file)
+    else:  # code outside her project may load it
+        fix = "wherever you load it, prepare its inputs in the same way, with any encoder that is fitted here"
+        warning = remark("saved_model", f"The saved model now {change}", fix)
     return (*(one for one in findings if (one.check, one.state) != ("saved_model", "passed")), warning)
 
 
