@@ -57,7 +57,7 @@ class FeatureChoice:
         stepped = {feature.sources for feature in finished if feature.step}
         too_many = [
             *[feature for feature in finished if feature.group][MAX_ENCODERS:],
-            *[feature for feature in finished if feature.step in ("words", "characters")][MAX_VECTORIZERS:],
+            *[feature for feature in finished if feature.has_words][MAX_VECTORIZERS:],
             *[feature for feature in finished if feature.name in self._rows and feature.sources in stepped],
         ]
         return tuple(feature for feature in finished if feature not in too_many)
@@ -76,6 +76,13 @@ class FeatureChoice:
             connected = map(self._wiring.connect, _ways_to_write(feature, self._seen, self._rows))
             self._finished[feature] = next(filter(None, connected), None)
         return self._finished[feature]
+
+
+def as_step(feature: Feature) -> Feature:
+    """Return a small category's encoder as a step of her model; any other feature as it is."""
+    if not feature.group or "max_categories" in feature.setup:
+        return feature
+    return Feature(feature.name, "", feature.sources, weight=feature.weight, step="indicators")
 
 
 def _is_weaker_encoding(feature: Feature, columns: Container[str]) -> bool:

@@ -35,7 +35,12 @@ class Feature(NamedTuple):
     comment: str = ""
     group: str = ""
     weight: float | None = None
-    step: Literal["", "words", "characters", "means"] = ""
+    step: Literal["", "words", "characters", "means", "indicators"] = ""
+
+    @property
+    def has_words(self) -> bool:
+        """Whether it is a vectorizer."""
+        return self.step in ("words", "characters")
 
     def as_target(self, mark: str) -> str:
         """Return what names its column in an assignment."""

@@ -16,9 +16,10 @@ from sklearn.tree import DecisionTreeRegressor
 from threadpoolctl import threadpool_limits
 
 from ..core.base.wording import listed, shortened
+from ..tuner.reading import called_name
 from .candidates import ID_NAME, is_id, make_candidates
 from .categories import has_texts, is_free_text
-from .choosing import FeatureChoice
+from .choosing import FeatureChoice, as_step
 from .fitted_steps import fixes_label, steps_for, what_it_tells
 from .pipeline import FitInput, OwnerPipeline
 from .reading import predictions_of_new_rows
@@ -126,11 +127,13 @@ class _Search:
 
         choice = FeatureChoice(seen, wiring, rows, sample, steps, self._candidates(seen, wiring, rows, sample))
         features = choice.choose(limit, with_steps=True)
+        index = seen.frames[0].index[positions]
+        if source is seen and self._saves_model() and (within := self._within_model(seen, features, index)):
+            return within
         chosen = [feature for feature in features if feature.step]
         lines = FeatureRecipe(seen.site, tuple(feature for feature in features if not feature.step))
         if chosen:
             stacks = [] if self._has_new_rows else self._watcher.stack_sites(source.callers)
-            index = seen.frames[0].index[positions]
             routed = StepRouter(self._pipeline, source, self._sites, stacks, self._unchanged, index).find(chosen, lines)
             names = [step.sources[0] for step in chosen if routed is None or step not in routed.features]
             obstacle = NO_STEP_ROUTE.format(listed(list(dict.fromkeys(names)))) if names else ""
@@ -143,6 +146,21 @@ class _Search:
         if moved := self._beside_her_features(seen, lines):
             return moved
         return lines if wiring.delivers(lines.features) and self._serves_test_rows(seen, lines) else None
+
+    def _saves_model(self) -> bool:
+        statements = (*self._pipeline.statements, *self._pipeline.later)
+        calls = (node for statement in statements for node in ast.walk(statement) if isinstance(node, ast.Call))
+        return any(called_name(call) in ("dump", "log_model") for call in calls)
+
+    def _within_model(self, seen: SeenSite, features: Sequence[Feature], index: pd.Index) -> FeatureRecipe | None:
+        """An encoder outside the model would not be saved with it."""
+        features = tuple(map(as_step, features))
+        if not any(feature.step == "indicators" for feature in features):
+            return None
+        lines = FeatureRecipe(seen.site, tuple(feature for feature in features if not feature.step))
+        router = StepRouter(self._pipeline, seen, self._sites, [], self._unchanged, index)
+        routed = router.find([feature for feature in features if feature.step], lines)
+        return routed._replace(features=features) if routed and len(routed.features) == len(features) else None
 
     def _beside_her_features(self, seen: SeenSite, recipe: FeatureRecipe) -> FeatureRecipe | None:
         """A part of the index's date can be made in any frame, so it need not join a list such as `WEATHER`."""

@@ -62,9 +62,9 @@ class StepRouter:
     def find(self, steps: Sequence[Feature], recipe: FeatureRecipe) -> FeatureRecipe | None:
         """Return a recipe with the steps and their route, or only with the target encoding; else None."""
         deadline = time.monotonic() + ROUTING_SECONDS
-        means = [step for step in steps if step.step == "means"]
-        choices = [(steps, False), (steps, True)] if len(means) < len(steps) else []
-        for some, needs_dense in [*choices, (means, False)] if means else choices:
+        categories = [step for step in steps if not step.has_words]
+        choices = [(steps, False), (steps, True)] if len(categories) < len(steps) else []
+        for some, needs_dense in [*choices, (categories, False)] if categories else choices:
             for route in self._routes(some, recipe):
                 routed = recipe._replace(
                     features=(*some, *recipe.features), route=route._replace(needs_dense=needs_dense)

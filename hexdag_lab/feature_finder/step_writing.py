@@ -25,6 +25,7 @@ _MODULES = {
     "SimpleImputer": "sklearn.impute",
     "KFold": "sklearn.model_selection",
     "make_pipeline": "sklearn.pipeline",
+    "OneHotEncoder": "sklearn.preprocessing",
     "StandardScaler": "sklearn.preprocessing",
     "TargetEncoder": "sklearn.preprocessing",
     "hstack": "scipy.sparse",
@@ -68,8 +69,9 @@ class _StepWriter:
         self._route = route
         self._mark = quotation_mark(regions)
         self._columns = list(dict.fromkeys(step.sources[0] for step in steps))
-        self._words = [step for step in steps if step.step != "means"]
+        self._words = [step for step in steps if step.has_words]
         self._means = [step.sources[0] for step in steps if step.step == "means"]
+        self._indicators = [step.sources[0] for step in steps if step.step == "indicators"]
         self._call = _model_call(regions, route)
         takes_sparse = self._call is None or self._call.family.takes_sparse
         self._is_sparse = bool(self._words) and takes_sparse and not route.needs_dense
@@ -124,8 +126,14 @@ class _StepWriter:
             column = quote(step.sources[0] + self._route.suffix, self._mark)
             yield _TransformerEntry(step.name, self._vectorizer(step), column)
         if self._means:
-            columns = ", ".join(quote(name + self._route.suffix, self._mark) for name in self._means)
-            yield _TransformerEntry("target_mean", self._route.target_encoder.replace('"', self._mark), f"[{columns}]")
+            encoder = self._route.target_encoder.replace('"', self._mark)
+            yield _TransformerEntry("target_mean", encoder, self._list_of(self._means))
+        if self._indicators:
+            encoder = f"OneHotEncoder(handle_unknown={quote('ignore', self._mark)}, sparse_output=False)"
+            yield _TransformerEntry("indicators", encoder, self._list_of(self._indicators))
+
+    def _list_of(self, columns: Sequence[str]) -> str:
+        return f"[{', '.join(quote(name + self._route.suffix, self._mark) for name in columns)}]"
 
     def _vectorizer(self, step: Feature) -> str:
         arguments = [f"analyzer={quote('char', self._mark)}"] if step.step == "characters" else []

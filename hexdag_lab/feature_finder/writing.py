@@ -38,8 +38,9 @@ def _kept_for(steps: Sequence[Feature], route: StepRoute, mark: str) -> Iterator
         return
     for name in dict.fromkeys(step.sources[0] for step in steps):
         yield Feature(name, "", (name,), route.lists)
-        has_words = any(step.step != "means" for step in steps if name in step.sources)
-        if has_words or "astype" in route.cleaning:
+        # Her own `fillna(0)` would put numbers among the texts of an encoder.
+        needs_texts = any(step.step != "means" for step in steps if name in step.sources)
+        if route.cleaning and (needs_texts or "astype" in route.cleaning):
             cleaning = route.cleaning.replace('"', mark)
             yield Feature(name, f"{FRAME}[{quote(name, mark)}]{cleaning}", (name,))
 

@@ -182,3 +182,10 @@ def test_a_text_that_only_names_rows_with_one_label_is_not_encoded():
     case = np.random.default_rng(2).permutation(ROWS) // 4
     table = orders(lambda table: 0).assign(ref=[f"R{number}" for number in case], y=np.sin(case))
     assert Script(BY_LIST + RIDGE, table).search().features == ()
+
+
+def test_the_encoder_of_a_small_category_is_saved_with_her_model():
+    table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
+    text = Script(BY_LIST + RIDGE, table, later="joblib.dump(model, 'model.pkl')").improve()
+    assert '(OneHotEncoder(handle_unknown="ignore", sparse_output=False), ["shop"])' in text
+    assert "make_pipeline(encoder, Ridge(alpha=0.1))" in text
