@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping, Sequence
 
 import numpy as np
 import pandas as pd
 
-from .candidates import fill_gaps, other_clocks
+from .candidates import fill_gaps
 from .categories import MAX_CATEGORIES, spellings
 from .recipe import Feature
 from .screening import Matrix, Screening, TrainingSample
@@ -21,7 +21,10 @@ MAX_VECTORIZERS = 3
 
 
 class FeatureChoice:
-    """Screens fitted steps and lines of pandas together. Without a `wiring`, there are no lines."""
+    """Screens fitted steps and lines of pandas together. Without a `wiring`, there are no lines.
+
+    `clocks` are the other counts of days for a date that the model has already.
+    """
 
     def __init__(
         self,
@@ -29,16 +32,16 @@ class FeatureChoice:
         wiring: Wiring | None,
         rows: pd.DataFrame,
         sample: TrainingSample,
-        steps: Mapping[Feature, Matrix],
-        lines: Mapping[Feature, Matrix],
+        candidates: Mapping[Feature, Matrix],
+        clocks: Sequence[Feature],
     ) -> None:
         self._seen = seen
         self._wiring = wiring
         self._rows = rows
         self._sample = sample
-        self._lines = list(lines)
-        self._screening = Screening(sample, {**steps, **lines})
-        averaged = (step.sources[0] for step in steps if step.step == "means")
+        self._other_clocks = clocks[:MAX_UNSCREENED]
+        self._screening = Screening(sample, candidates)
+        averaged = (step.sources[0] for step in candidates if step.step == "means")
         self._large = {name for name in averaged if name in rows and rows[name].nunique() > MAX_CATEGORIES}
         self._finished: dict[Feature, Feature | None] = {}
 
@@ -66,8 +69,7 @@ class FeatureChoice:
         """Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides."""
         if len(self._rows) < MIN_UNSCREENED_ROWS or self._sample.is_linear or self._sample.is_ordered:
             return []
-        clocks = other_clocks(self._lines, self._rows.columns)[:MAX_UNSCREENED]
-        return list(filter(self._screening.is_new, clocks))
+        return list(filter(self._screening.is_new, self._other_clocks))
 
     def _finish(self, feature: Feature) -> Feature | None:
         if feature.step or self._wiring is None:

@@ -92,6 +92,12 @@ def column_lists(regions: Regions) -> list[ColumnList]:
     return lists
 
 
+def assigned_columns(regions: Regions) -> set[str]:
+    """Return the columns that the code makes, also below a site, where an earlier search may have put them."""
+    subscripts = (node for text in regions.values() for node in nodes_in(text) if isinstance(node, ast.Subscript))
+    return {text_in(node.slice) for node in subscripts if isinstance(node.ctx, ast.Store)}
+
+
 def text_in(node: ast.expr) -> str:
     """Return the text that an expression spells out; else ""."""
     return node.value if isinstance(node, ast.Constant) and isinstance(node.value, str) else ""

@@ -17,12 +17,12 @@ from threadpoolctl import threadpool_limits
 
 from ..core.base.wording import listed, shortened
 from ..tuner.reading import called_name
-from .candidates import ID_NAME, is_id, make_candidates
+from .candidates import ID_NAME, is_id, make_candidates, other_clocks
 from .categories import has_texts, is_free_text
 from .choosing import FeatureChoice, as_step
 from .fitted_steps import fixes_label, steps_for, what_it_tells
 from .pipeline import FitInput, OwnerPipeline
-from .reading import predictions_of_new_rows
+from .reading import assigned_columns, predictions_of_new_rows
 from .recipe import Feature, FeatureRecipe
 from .screening import Matrix, TrainingSample, as_matrix, as_targets, association
 from .sites import MIN_ROWS, SeenSite, SiteWatcher
@@ -125,7 +125,9 @@ class _Search:
         source = self._source_of_steps(seen)
         steps = self._evaluate_steps(source, rows if source is seen else source.frames[0].reindex(rows.index), sample)
 
-        choice = FeatureChoice(seen, wiring, rows, sample, steps, self._candidates(seen, wiring, rows, sample))
+        offered = [] if wiring is None else self._features(seen, rows, sample.targets)
+        candidates = {**steps, **self._evaluate(offered, seen, rows, sample.targets)}
+        choice = FeatureChoice(seen, wiring, rows, sample, candidates, other_clocks(offered, rows.columns))
         features = choice.choose(limit, with_steps=True)
         index = seen.frames[0].index[positions]
         if source is seen and self._saves_model() and (within := self._within_model(seen, features, index)):
@@ -243,13 +245,6 @@ class _Search:
             return True
         return self._pipeline.reaches_score(write_recipe(self._pipeline.regions, recipe) or {})
 
-    def _candidates(
-        self, seen: SeenSite, wiring: Wiring | None, rows: pd.DataFrame, sample: TrainingSample
-    ) -> dict[Feature, Matrix]:
-        if wiring is None:
-            return {}
-        return self._evaluate(self._features(seen, rows, sample.targets), seen, rows, sample.targets)
-
     def _sample(self, taken: Matrix) -> TrainingSample:
         fit = self._unchanged
         kind = type(fit.estimator)
@@ -275,7 +270,7 @@ class _Search:
         self, features: Iterable[Feature], seen: SeenSite, rows: pd.DataFrame, targets: Matrix
     ) -> dict[Feature, Matrix]:
         unused = self._columns(seen, "unused")
-        taken = {*rows.columns, *self._roles}
+        taken = {*rows.columns, *self._roles, *assigned_columns(self._pipeline.regions)}
         columns = {}
         candidates = {}
         for feature in features:

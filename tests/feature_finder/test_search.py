@@ -233,3 +233,18 @@ def test_a_part_of_the_index_does_not_join_her_list_of_columns():
         'df[WEATHER].copy()\nX["day_day_of_week"] = X.index.day_of_week\n'
         in Script(text + SPLIT + tree, table).improve()
     )
+
+
+def test_a_column_that_is_made_further_down_is_not_made_again():
+    table = orders(lambda table: 3 * table.a * table.b)
+    below = 'other = df[["a", "b"]]\nother["a_times_b"] = 0\n'
+    assert "a_times_b" not in [feature.name for feature in Script(BY_LIST + below, table).search().features]
+
+
+def test_a_further_search_adds_those_counts_without_screening_them(monkeypatch):
+    monkeypatch.setattr("hexdag_lab.feature_finder.choosing.MIN_UNSCREENED_ROWS", 0)
+    table = orders(lambda table: 0).assign(lead=np.arange(ROWS) % 30)
+    table["day_days"] = pd.to_datetime(table["day"]).rank()
+    text = 'model = DecisionTreeRegressor()\nX = df[["a", "day_days"]]\n' + SPLIT
+    names = {feature.name for feature in Script(text, table).search().features}
+    assert names >= {"day_day_of_year", "day_minus_lead"}
