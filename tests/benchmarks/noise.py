@@ -73,10 +73,11 @@ def study_noise(lab, seed, experiments):
     task = list(SCRIPTS)[seed % len(SCRIPTS)]
     with tempfile.TemporaryDirectory() as folder, redirect_stdout(io.StringIO()):
         noise_table(seed, task).to_csv(Path(folder, "rows.csv"), index=False)
-        script = Path(folder, "model.py")
+        script = Path(folder, f"model_{seed}.py")  # with one name, it would be taken for the last file, moved
         script.write_text(SCRIPTS[task])
         agents = default_agents(seed)
         study = hx.improve(script, lab=lab, agents=agents, reviewers=[], experiments=experiments, folds=1)
+        assert study.plan.path == str(script.resolve()), f"seed {seed} has continued an earlier study"
         proposal = study.wait()
     scored = [experiment for experiment in study.experiments if experiment.score is not None]
     return {
