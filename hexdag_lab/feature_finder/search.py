@@ -18,7 +18,7 @@ from threadpoolctl import threadpool_limits
 from ..core.base.wording import listed, shortened
 from ..tuner.reading import called_name
 from .candidates import ID_NAME, is_id, make_candidates, other_clocks
-from .categories import has_texts, is_free_text
+from .categories import MAX_CATEGORIES, has_texts, is_free_text
 from .choosing import FeatureChoice, as_step
 from .fitted_steps import fixes_label, steps_for, what_it_tells
 from .pipeline import FitInput, OwnerPipeline
@@ -80,6 +80,9 @@ class _Search:
         self._watcher = SiteWatcher(pipeline)
         self._sites: list[SeenSite] = []
         self._has_new_rows = False
+        self._code = "".join(map(ast.unparse, pipeline.statements)) + "".join(pipeline.regions.values())
+        has_words = "TfidfVectorizer(" in self._code and "column_transformer(" in self._code
+        self._has_fitted_steps = has_words or "TargetEncoder(" in self._code
 
     def _columns(self, seen: SeenSite, *roles: str) -> list[str]:
         names = (name for name in seen.frames[0].columns if isinstance(name, str))
@@ -225,10 +228,9 @@ class _Search:
 
     def _is_encoded(self, values: pd.Series, unused: Sequence[str]) -> bool:
         """Whether a fitted step may have the column already: hers, or that of an earlier search."""
-        code = "".join(map(ast.unparse, self._pipeline.statements)) + "".join(self._pipeline.regions.values())
-        if "TargetEncoder(" in code or ("TfidfVectorizer(" in code and "column_transformer(" in code):
+        if self._has_fitted_steps:
             return True
-        return values.name not in unused and "Vectorizer(" in code and has_texts(values) and is_free_text(values)
+        return values.name not in unused and "Vectorizer(" in self._code and has_texts(values) and is_free_text(values)
 
     def _merit(self, seen: SeenSite) -> tuple[int, ...]:
         """The best site is the last at which her table still has the unused columns, and is not yet divided."""
@@ -264,7 +266,12 @@ class _Search:
         names = [name for name in self._columns(seen, "used", "unused") if rows[name].notna().any()]
         names.sort(key=lambda name: (rows[name].dtype.kind in "biuf", -association(as_matrix(rows[name]), targets)))
         sources = [name for name in names[:MAX_COLUMNS] if not is_id(rows[name])]
-        return list(make_candidates(rows[sources], self._columns(seen, "unused"), seen.dialect))
+        features = list(make_candidates(rows[sources], self._columns(seen, "unused"), seen.dialect))
+        if not self._has_fitted_steps:
+            return features
+        # An earlier search has dealt with the large categories, and indicators would encode them twice.
+        large = {name for name in sources if rows[name].nunique() > MAX_CATEGORIES and has_texts(rows[name])}
+        return [feature for feature in features if feature.name not in large]
 
     def _evaluate(
         self, features: Iterable[Feature], seen: SeenSite, rows: pd.DataFrame, targets: Matrix

@@ -189,3 +189,8 @@ def test_the_encoder_of_a_small_category_is_saved_with_her_model():
     text = Script(BY_LIST + RIDGE, table, later="joblib.dump(model, 'model.pkl')").improve()
     assert '(OneHotEncoder(handle_unknown="ignore", sparse_output=False), ["shop"])' in text
     assert "make_pipeline(encoder, Ridge(alpha=0.1))" in text
+
+
+def test_a_further_search_does_not_encode_a_large_category_again():
+    text = "# TargetEncoder() has the store\n" + BY_LIST + RIDGE
+    assert "store" not in [feature.name for feature in Script(text, tickets()).search().features]
