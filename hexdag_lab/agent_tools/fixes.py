@@ -40,7 +40,6 @@ FIXES = {
     "study": f"`study` shows the study that you work in; for another one, {_OWNER}",
     "study-over": f"`finish_study` without arguments shows its outcome; for another study, {_OWNER}",
     "proposed": "`finish_study` without arguments shows the proposal; if it is yours, `withdraw` it to name another",
-    "columns": f"use no column that `study` lists as hidden; if you need it, {_OWNER}",
     "caps": f"propose less at once, or `withdraw` an open proposal; if the limit is used up, {_OWNER}",
     "budget": f"propose less work, or remove nodes with `edit`; for a higher budget, {_OWNER}",
     "unanswered": "the command is saved, and counts when the owner continues the run: tell the person you work for",

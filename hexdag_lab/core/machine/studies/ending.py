@@ -92,7 +92,7 @@ def _unproposable(state: RunState, id_: str, m: ms.EndStudy) -> Refused | None:
         return Refused(f"{id_} is set aside by its flags", rule="discarded", fix=fix)
     if columns := denied_in(study, id_):
         text = f"{id_} uses {listed(columns)}, which {state.owner} does not know when predicting"
-        fix = f"search again without it, or change the answer: study.answer({ {columns[0]: True} })"
+        fix = f"search again without it, or have {state.owner} answer yes for it"
         return Refused(text, rule="columns", fix=fix)
     if id_ in study.excluded:
         text = f"{id_} was discarded, or builds on one that no longer counts"
