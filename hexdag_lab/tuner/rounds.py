@@ -13,6 +13,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 from sklearn.utils import _safe_indexing
+from threadpoolctl import threadpool_limits
 
 from .families import BY_CLASS, LIGHTGBM, KnobValue
 
@@ -34,7 +35,12 @@ def find_rounds(pipeline: Any, model: str, arguments: Mapping[str, KnobValue], s
         arguments: Its settings, without the number of trees.
         seconds: What one fit may take. The number is lowered to that.
     """
-    with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()), warnings.catch_warnings(action="ignore"):
+    with (
+        redirect_stdout(io.StringIO()),
+        redirect_stderr(io.StringIO()),
+        warnings.catch_warnings(action="ignore"),
+        threadpool_limits(1),  # the other cores run experiments
+    ):
         fit = pipeline.run_to_fit(pipeline.regions)
         if fit is None:
             return None
