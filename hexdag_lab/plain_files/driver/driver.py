@@ -158,7 +158,7 @@ class Driver:
             return self._open_on(lab, run, request, prepared)
         with agents_held_back(connection_of(lab)):  # or they might use up the experiments before her change is in
             study = self._open_on(lab, run, request, prepared)
-            note = take_over_from_last(lab, study, request)
+            note = take_over_from_last(lab, study, request.hide_columns)
         if note:
             screen.note(note)
         return study

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import re
+from collections.abc import Collection
 from pathlib import Path
 
 from ...agents import Agent
@@ -72,7 +73,7 @@ def outdated_by(study: Study, request: FileRequest) -> str:
     return changed_sources(study.run.view.state, connection_of(study.lab).site, Path(request.path))
 
 
-def take_over_from_last(lab: Lab, study: Study, request: FileRequest) -> str:
+def take_over_from_last(lab: Lab, study: Study, hide_columns: Collection[str] = ()) -> str:
     """End the study of the same file before this one, and submit its proposed change here.
 
     Return a sentence if that change no longer fits; else ""."""
@@ -94,7 +95,7 @@ def take_over_from_last(lab: Lab, study: Study, request: FileRequest) -> str:
     if study.plan.keep_model and last.terms.subject.replaces_model(last.baseline.dag, proposed.dag):
         return f"The change of {proposal.id} is not measured again, because it replaces your model."
     hidden = {column.name for column in study.plan.columns if column.role == "hidden"}
-    hidden -= set(request.hide_columns)  # she hides one to see what the change is worth without it
+    hidden -= set(hide_columns)  # she hides one to see what the change is worth without it
     if used := [name for name in proposal.evidence.new_columns if name in hidden]:
         return f"The change of {proposal.id} is not measured again, because it uses {listed(used)}."
     changed = edited_regions(last.baseline.dag.nodes[CELLS], proposed.dag.nodes[CELLS])
