@@ -112,7 +112,7 @@ class _Search:
                 )
         if recipe := self._search_beside_matrix([*self._watcher.column_sites(), *self._sites], limit):
             return recipe
-        has_only_words = hasattr(self._unchanged.given, "tocsr")  # she has no list of columns that she could mend
+        has_only_words = hasattr(self._unchanged.given, "tocsr")  # the advice about her lists would not apply
         return FeatureRecipe(obstacle="" if has_only_words else NO_ROUTE)
 
     def _table_sites(self) -> list[SeenSite]:

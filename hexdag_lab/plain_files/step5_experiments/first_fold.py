@@ -18,7 +18,7 @@ from ..values.labels import Array
 from .inputs import FitsInput, ProgramInput
 
 CONFIDENCE = 0.95  #: so one in 40 candidates that are as good as their rival is stopped
-MIN_DISTINCT_PREDICTIONS = 20  #: random code may give the same classes twice, but not so many equal numbers
+MIN_DISTINCT_PREDICTIONS = 20  #: with fewer, two fits of random code could agree by chance
 TIME_MARGIN = 1.2  #: the first fold also pays for imports
 MIN_FOLD_SECONDS = 3.0  #: which a first fold always gets, for the same reason
 
