@@ -403,3 +403,22 @@ def asked(port: int, path: str, body: Any = None) -> Any:
         raise AssertionError(error.read().decode()) from error
     except URLError:
         return None
+
+
+def test_a_client_that_is_closed_while_its_process_ends_waits_for_it(tmp_path: Path) -> None:
+    python = tmp_path / "python"
+    python.write_text("#!/bin/sh\necho $$ > pid\nexec >&- 2>&-\nsleep 0.2\nexit 2\n")
+    python.chmod(0o755)
+    blank = LiveLab(*[""] * len(LiveLab._fields))
+    lab = blank._replace(python=str(python), directory=str(tmp_path))
+
+    async def scenario() -> None:
+        news = asyncio.Event()
+        watching = asyncio.create_task(Client(lab, "dana").watch(news))
+        await news.wait()  # its output has ended, so the client says that it did not start
+        watching.cancel()
+        await asyncio.wait([watching])
+
+    asyncio.run(scenario())
+    with pytest.raises(ProcessLookupError):
+        os.kill(int((tmp_path / "pid").read_text()), 0)

@@ -142,7 +142,8 @@ class Client:
         return change.decode("utf-8", "replace").strip()
 
     async def _end(self) -> None:
-        process, self._process, self.address = self._process, None, ""
+        self.address = ""
+        process = self._process
         if process is None:
             return
         if process.stdin is not None:
@@ -153,6 +154,7 @@ class Client:
         except TimeoutError:
             process.kill()
             await process.wait()
+        self._process = None  # only now: if `watch` is cancelled during the wait, it must still find the process
 
 
 class Clients:
