@@ -5,6 +5,8 @@ from __future__ import annotations
 import atexit
 import gc
 import signal
+import sys
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -84,6 +86,21 @@ def skip_settled(checkout: settled.Checkout, items: list[pytest.Item]) -> None:
         is_settled = item.get_closest_marker("slow") and settled.STORE_TESTS.match(item.nodeid)
         if is_settled and not checkout.has_changed(item.nodeid.partition("::")[0]):
             item.add_marker(skip)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """A test that any warning fails must not answer for the garbage of earlier tests, such as an unclosed socket."""
+    filters = [text for mark in item.iter_markers("filterwarnings") for text in mark.args]
+    if "error" in filters or item.get_closest_marker("records_warnings"):
+        collect_garbage()
+
+
+def collect_garbage() -> None:
+    """What the garbage warns of, or raises, is shown and fails no test."""
+    with warnings.catch_warnings(action="default"), pytest.MonkeyPatch.context() as patch:
+        patch.setattr(sys, "unraisablehook", sys.__unraisablehook__)  # pytest's own hook blames the current test
+        gc.collect()
 
 
 @pytest.fixture(scope="session")

@@ -622,6 +622,7 @@ def test_a_follower_prunes_and_deletes_and_hears_of_the_leaders_delete(
 # -- the notice
 
 
+@pytest.mark.records_warnings
 def test_the_lab_says_once_that_replaced_results_take_much_room(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

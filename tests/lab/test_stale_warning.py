@@ -44,6 +44,7 @@ def run() -> Iterator[hx.Run]:
     ],
     ids=str,
 )
+@pytest.mark.records_warnings
 def test_each_read_warns_unless_a_filter_names_the_warning(run: hx.Run, filters: list[Any], times: int) -> None:
     with warnings.catch_warnings(record=True) as warned:
         warnings.resetwarnings()

@@ -456,6 +456,7 @@ def test_closing_waits_for_no_node_and_no_agent(store: Watched, gate: Path) -> N
 
 
 @pytest.mark.slow
+@pytest.mark.records_warnings
 @pytest.mark.parametrize("pool", ["inline", pytest.param("dask", marks=pytest.mark.dask)])
 def test_closing_leaves_no_task_no_thread_and_no_warning(
     pool: str, gate: Path, caplog: pytest.LogCaptureFixture

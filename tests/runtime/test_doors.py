@@ -8,7 +8,6 @@ import json
 import sys
 import threading
 import time
-import warnings
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from pathlib import Path
@@ -214,8 +213,6 @@ def test_a_loop_ends_though_a_call_hangs() -> None:
 @pytest.mark.slow
 @pytest.mark.filterwarnings("error")
 def test_whoever_asks_while_a_loop_ends_is_answered() -> None:
-    with warnings.catch_warnings(action="ignore"):
-        gc.collect()  # the sockets that earlier tests have left
     for _ in range(either(5, 20)):
         thread, ends = LoopThread("a loop"), list[str]()
         thread.start()

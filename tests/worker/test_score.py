@@ -201,6 +201,7 @@ def test_the_digest_covers_labels_groups_and_weights_in_order_but_not_prediction
     assert hx.score(any_score, LABELS, CLASSES, sample_weight=None).digest == digests[0]
 
 
+@pytest.mark.records_warnings
 def test_a_warning_of_the_metric_appears_once_and_other_threads_keep_theirs() -> None:
     def noisy_score(labels: Any, predictions: Any) -> float:
         warnings.warn("of the metric", stacklevel=1)
