@@ -9,6 +9,7 @@ import pandas as pd
 import pytest
 from sklearn.metrics import log_loss, roc_auc_score, root_mean_squared_error
 
+from tests.benchmarks.search.__main__ import main
 from tests.benchmarks.search.bootstrap import errors
 from tests.benchmarks.search.contenders import Entry, Settings
 from tests.benchmarks.search.report import report
@@ -36,6 +37,29 @@ def test_the_error_of_a_resample_is_that_of_scikit_learn(metric, y_true, y_pred,
 def test_each_table_has_a_source_and_a_script() -> None:
     assert [reader.__name__ for reader in READERS] == list(TASKS)
     assert all(f'"{task.name}.csv"' in task.script.read_text() for task in TASKS.values())
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ([], [["salaries: RMSE", "development"], ["tweets: RMSE", "held out"]]),
+        (["--tables", "movielens"], [["movielens: RMSE", "development"]]),
+    ],
+)
+def test_a_table_that_is_no_longer_held_out_is_reported_only_on_request(
+    options, expected, tmp_path: Path, monkeypatch, capsys
+) -> None:
+    (tmp_path / "tables").mkdir()
+    for task in (TASKS["salaries"], TASKS["movielens"], TASKS["tweets"]):
+        pd.DataFrame({task.label: np.zeros(ROWS)}).to_csv(task.csv(tmp_path), index=False)
+        entry = Entry(task, "script", Settings(tmp_path, 180, tmp_path, None))
+        entry.folder.mkdir(parents=True)
+        np.save(entry.folder / "predictions.npy", np.ones(60))
+        entry.write("facts", {})
+    monkeypatch.setattr("sys.argv", ["search", "sources", str(tmp_path), "--report", *options])
+    assert main() == 0
+    rows = capsys.readouterr().out.splitlines()[2:]
+    assert [row.strip("| ").split(" | ")[:2] for row in rows] == expected
 
 
 def test_twice_the_rivals_error_is_clearly_behind(tmp_path: Path) -> None:

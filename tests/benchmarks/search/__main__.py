@@ -3,9 +3,9 @@
     sh .ci/automl
     python -m tests.benchmarks.search SOURCES RESULTS --lightgbm FOLDER [--jobs 2]
 
-SOURCES has checkouts of github.com/skrub-data/skrub-data-files and github.com/tidymodels/modeldata. FOLDER has
-LightGBM, from `pip install --no-deps --target FOLDER lightgbm`. RESULTS keeps each run's predictions, log and diff, and
-the same command continues; delete a run's folder to repeat it. It needs Linux, and an idle machine.
+SOURCES has checkouts of the repositories that sources.py lists. FOLDER has LightGBM, from
+`pip install --no-deps --target FOLDER lightgbm`. RESULTS keeps each run's predictions, log and diff, and the same
+command continues; delete a run's folder to repeat it. It needs Linux, and an idle machine.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from pathlib import Path
 from tests.benchmarks.page import machine
 from tests.benchmarks.search.contenders import HERE, HERS, OURS, RIVALS, Entry, Settings, run_entry
 from tests.benchmarks.search.report import report
-from tests.benchmarks.search.tasks import TASKS, Task
+from tests.benchmarks.search.tasks import DEFAULT_TABLES, TASKS, Task
 
 
 def parse_options() -> argparse.Namespace:
@@ -30,14 +30,14 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("sources", type=absolute)
     add("results", type=absolute)
-    add("--tables", nargs="*", choices=TASKS, default=list(TASKS), help="default: all")
+    add("--tables", nargs="*", choices=TASKS, default=DEFAULT_TABLES, help="default: %(default)s")
     add("--contenders", nargs="*", choices=[*OURS, *RIVALS], default=[*OURS, "autogluon"], help="default: not FLAML")
     add("--also", type=absolute, metavar="FILE", help="a notebook or script for our agents alone; its folder is copied")
     add("--seconds", type=float, default=180, help="the limit of each search; default: %(default)s")
     add("--jobs", type=int, default=1, help="runs at a time, each on a core of its own")
     add("--lightgbm", type=absolute, metavar="FOLDER", help="for ours-lightgbm")
     add("--automl", type=absolute, default=".venv-automl", metavar="FOLDER", help="the environment of .ci/automl")
-    add("--report", action="store_true", help="run nothing, and print what RESULTS has")
+    add("--report", action="store_true", help="run nothing, and print what RESULTS has of these tables")
     options = parser.parse_args()
     if not options.report and (problem := find_problem(options)):
         parser.error(problem)
@@ -103,14 +103,14 @@ def main() -> int:
     entries = [Entry(task, contender, settings) for task in tasks for contender in [HERS, *options.contenders]]
     entries += [Entry(file, contender, settings) for file in files for contender in ours]
     if options.report:
-        print(report([*TASKS.values(), *files], settings))
+        print(report([*tasks, *files], settings))
         return 0
     load = os.getloadavg()[0]
     for task in tasks:
         make_table(task, options.sources, settings)
     run_all(entries, options.jobs)
     print(f"{machine(load)}; {options.seconds:g} s on one core.\n")
-    print(report([*TASKS.values(), *files], settings))
+    print(report([*tasks, *files], settings))
     return 0 if all(entry.is_done for entry in entries) else 1
 
 

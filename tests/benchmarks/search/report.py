@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.benchmarks.search.bootstrap import Gain, error_removed, score
 from tests.benchmarks.search.contenders import HERS, OURS, RIVALS, Entry, Settings
-from tests.benchmarks.search.tasks import Task
+from tests.benchmarks.search.tasks import HELD_OUT, Task
 
 MISSING = "-"
 
@@ -44,8 +44,9 @@ def score_table(tasks: Sequence[Task], settings: Settings) -> str:
     for task in tasks:
         y_true = true_labels(task, settings)
         scores = [score_cell(Entry(task, contender, settings), y_true) for contender in contenders]
-        rows.append([f"{task.name}: {task.metric}", f"{len(y_true):,}", *scores])
-    return markdown(["table", "test rows", *contenders], rows)
+        role = "held out" if task in HELD_OUT else "development"
+        rows.append([f"{task.name}: {task.metric}", role, f"{len(y_true):,}", *scores])
+    return markdown(["table", "role", "test rows", *contenders], rows)
 
 
 def score_cell(entry: Entry, y_true) -> str:
