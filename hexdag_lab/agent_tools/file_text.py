@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ..agents.prompt_context import framed_lines
-from ..core.base.wording import listed, shortened
+from ..core.base.wording import counted, listed, shortened
 from ..core.dag.cells import cells_text
 from ..core.dag.code.packages import not_installed
 from ..core.dag.code.secrets import masked_code
@@ -106,7 +106,7 @@ def file_inputs(plan: FilePlan) -> str:
 
 
 def _table_lines(plan: FilePlan) -> Iterator[str]:
-    yield f"table: {len(plan.columns):,} columns"
+    yield f"table: {counted(len(plan.columns), 'column')}"
     for role, heading in _ROLES.items():
         if columns := [column for column in plan.columns if column.role == role]:
             yield f"{heading}: {_by_type(columns)}"

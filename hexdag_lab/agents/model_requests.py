@@ -34,6 +34,7 @@ from pydantic_ai.settings import ModelSettings
 from pydantic_ai.usage import RequestUsage
 
 from ..core.base.errors import SchemaError
+from ..core.base.wording import counted
 from ..core.votes.calls import Call, CallOutcome
 from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
 from .model_limits import Account, TokenAmount
@@ -189,6 +190,7 @@ class ModelAttempt:
         about_context = status in (400, 413) and _ABOUT_CONTEXT.search(str(getattr(error, "body", "")))
         if about_context or isinstance(error, errors.ModelContextWindowExceededError):
             return ContextFull(outcome, f"the prompt is too long for {name} at {host}{code}; lower context_tokens")
+        requests = counted(self.requests, "request")
         sentences = {
             CallOutcome.SLOW: f"{name} at {host} did not respond within {self.seconds:.3g} s; raise seconds",
             CallOutcome.DOWN: f"{host} is unreachable; check the address, and that it is running",
@@ -196,8 +198,8 @@ class ModelAttempt:
             CallOutcome.RATE_LIMITED: f"the rate limit of {host} is reached{code}; raise seconds to wait longer",
             CallOutcome.SERVER_ERROR: f"{host} has an internal error{code}; retry later",
             CallOutcome.TRUNCATED: self.cut_off(),
-            CallOutcome.OVER_LIMIT: f"{name} gave no answer in {self.requests} requests; raise looks or retries",
-            CallOutcome.MALFORMED: f"{name} gave no valid answer in {self.requests} requests{wrong}",
+            CallOutcome.OVER_LIMIT: f"{name} gave no answer in {requests}; raise looks or retries",
+            CallOutcome.MALFORMED: f"{name} gave no valid answer in {requests}{wrong}",
             CallOutcome.NOT_RECORDED: str(error),
         }
         refused = f"{name} at {host} refuses the request{code}: {type(error).__name__}"

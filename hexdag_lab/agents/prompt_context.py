@@ -16,7 +16,7 @@ from fractions import Fraction
 from itertools import islice
 from typing import Any
 
-from ..core.base.wording import first_few, shortened
+from ..core.base.wording import counted, first_few, shortened
 from ..core.dag.catalog import operation_of
 from ..core.dag.changeset import Changeset
 from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
@@ -101,7 +101,7 @@ def brief(
         lines.add("nodes, nearest first:")
         shown = lines.portion(tokens, (_node(state, name, preview) for name in _around(state.dag, near, None)))
         if shown < len(state.nodes):
-            lines.add(f"… and {len(state.nodes) - shown} more nodes", reserved=True)
+            lines.add(f"… and {counted(len(state.nodes) - shown, 'more node')}", reserved=True)
     return lines.text
 
 
@@ -277,7 +277,7 @@ def diff_text(changeset: Changeset, dag: Dag, most: int = MAX_DIFF) -> str:
     told = {*changeset.added, *changeset.removed}
     for sign, edges in (("+", changeset.edges_added), ("-", changeset.edges_removed)):
         lines += [f"{sign} edge {up} -> {down}" for up, down in edges if down not in told]
-    return "\n".join([*lines[:most], *([f"… {len(lines) - most} more lines"] if len(lines) > most else [])])
+    return "\n".join([*lines[:most], *([f"… {counted(len(lines) - most, 'more line')}"] if len(lines) > most else [])])
 
 
 def _code(spec: NodeSpec | None) -> str:

@@ -20,6 +20,7 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, NoRetry, SchemaError
 from ..core.base.field_types import encodable
+from ..core.base.wording import counted
 from ..core.dag.code.own_code import is_library_file
 from ..core.dag.options import name_of_error
 from ..core.machine import messages as ms
@@ -152,7 +153,7 @@ def shortened(trace: str) -> str:
     for installed, group in groupby(frames_in(trace), key=_is_in_library):
         frames = list(group)
         if installed and len(frames) > 2:
-            frames = [f"  [{len(frames) - 1} frames in libraries]\n", frames[-1]]
+            frames = [f"  [{counted(len(frames) - 1, 'frame')} in libraries]\n", frames[-1]]
         parts += frames
     return "".join(parts)
 

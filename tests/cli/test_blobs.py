@@ -190,9 +190,9 @@ def test_gc_waits_until_a_renamed_lab_was_opened(gc: partial[str]) -> None:
     Path("ann").rename("ann-2026")
     assert url("ann") in gc(code=2)
     assert (unused in names("shared"), Path("ann").exists()) == (True, False)
-    assert "1 blobs" in gc("--dry-run", "--also", url("ann-2026"))
+    assert "1 blob of" in gc("--dry-run", "--also", url("ann-2026"))
     assert result("ann-2026") == large("a")
-    assert "1 blobs" in gc()
+    assert "1 blob of" in gc()
     assert result("ann-2026") == large("a")
 
 
@@ -238,9 +238,9 @@ def test_gc_forgets_a_lab_that_is_gone_only_when_told(gc: partial[str]) -> None:
     assert "can still be read" in gc("--forget", url("ann"), code=2)
     shutil.rmtree("ann")
     assert f"--forget {url('ann')}" in gc(code=2)
-    assert "1 blobs" in gc("--forget", url("ann"), "--dry-run")
+    assert "1 blob of" in gc("--forget", url("ann"), "--dry-run")
     gc(code=2)
-    assert "1 blobs" in gc("--forget", "sqlite:///ann/lab.db")
+    assert "1 blob of" in gc("--forget", "sqlite:///ann/lab.db")
     assert "0 blobs" in gc()
     assert result("bob") == large("b")
 
@@ -260,7 +260,7 @@ def test_gc_works_in_a_project_that_moved_with_its_own_blobs(shell: Shell, move:
     FileBlobs("a/blobs").put(b"unused")
     move("a", "b")
     shutil.rmtree("a", ignore_errors=True)
-    assert "1 blobs" in shell("--store", url("b"), *GC)
+    assert "1 blob of" in shell("--store", url("b"), *GC)
     assert result("b") == large("x")
 
 

@@ -56,9 +56,9 @@ def test_gc_says_what_would_go_and_then_removes_it(home: Path, capsys: pytest.Ca
     assert main(["gc", "--dry-run", "--older-than", "2"]) == 0
     said = capsys.readouterr().out
     assert lost in said
-    assert "1 blobs of 17 bytes can be deleted" in said
+    assert "1 blob of 17 bytes can be deleted" in said
     assert main(["gc", "--older-than", "2"]) == 0
-    assert "1 blobs of 17 bytes deleted" in capsys.readouterr().out
+    assert "1 blob of 17 bytes deleted" in capsys.readouterr().out
     assert not blobs_of(home).has(lost)
     with hx.Lab(pool="inline", owner="dana") as lab:
         assert lab.attach("r").result("large") == bytes(80_000)

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from ...core.base.errors import HexdagError
-from ...core.base.wording import size
+from ...core.base.wording import counted, size
 from ...ports import Store
 from ...runtime.journal import missing_blobs, store_schema
 from ...runtime.journal.run_list import listed_runs
@@ -65,7 +65,7 @@ def _doctor(options: argparse.Namespace) -> int:
         if fix:
             problems += 1
             table.add_row("", "", Text(f"fix: {fix}", "bold"))
-    count = f"{problems} problem{'s' * (problems != 1)} found"
+    count = f"{counted(problems, 'problem')} found"
     console = screen()
     console.print(table, highlight=False)
     for result in results:

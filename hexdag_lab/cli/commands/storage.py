@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ...core.base.errors import NotAllowed, Refused, SchemaError, StoreUnavailable
-from ...core.base.wording import size
+from ...core.base.wording import counted, size
 from ...core.machine.execution.pruning import KEEP
 from ...lab.lab import connection_of
 from ...lab.runs import refuse_study
@@ -19,7 +19,7 @@ from ...lab.tools.storage_admin import check_not_own, history_named, storage_of,
 from ...runtime.journal import store_schema
 from ...runtime.journal.blob_collection import swept
 from ...runtime.journal.compaction import Compaction
-from ...runtime.journal.export_import import exported, imported
+from ...runtime.journal.export_import import Moved, exported, imported
 from ...runtime.journal.file_journal_copy import export_history, import_history, is_exported_history
 from ...runtime.journal.missing_blobs import Reference, listed
 from ...runtime.journal.run_list import listed_runs
@@ -79,7 +79,7 @@ def _export(options: argparse.Namespace) -> None:
                 moved = await export_history(
                     storage.store, entry, storage.blobs, path, allow_missing=options.allow_missing
                 )
-                return f"{options.file}: the history of {options.run}, {moved.rows} events, {moved.blobs} blobs"
+                return f"{options.file}: the history of {options.run}, {_contents(moved)}"
             if options.history:
                 raise ValueError(f"{options.run} has no history in this store; name the path of a checked file")
             if entry is not None:
@@ -88,12 +88,16 @@ def _export(options: argparse.Namespace) -> None:
                 storage.store, storage.journal, storage.blobs, options.run, path, allow_missing=options.allow_missing
             )
             _warn_of(moved.missing)
-            return f"{options.file}: run {moved.run}, {moved.rows} events, {moved.blobs} blobs"
+            return f"{options.file}: run {moved.run}, {_contents(moved)}"
 
     path = Path(options.file)
     must_exist(options.store)
     check_not_own(path, options.store)
     print(asyncio.run(work()))
+
+
+def _contents(moved: Moved) -> str:
+    return f"{counted(moved.rows, 'event')}, {counted(moved.blobs, 'blob')}"
 
 
 def _warn_of(missing: Sequence[Reference]) -> None:
@@ -108,12 +112,10 @@ def _import(options: argparse.Namespace) -> None:
             await storage.place.claim_for_command()
             if is_exported_history(Path(options.file)):
                 moved = await import_history(storage.store, storage.blobs, Path(options.file))
-                return f"the history of {moved.run}: {moved.rows} events, {moved.blobs} blobs"
+                return f"the history of {moved.run}: {_contents(moved)}"
             moved = await imported(storage.store, storage.blobs, Path(options.file))
             _warn_of(moved.missing)
-            return (
-                f"run {moved.run}: {moved.rows} events, {moved.blobs} blobs; to check it: hexdag-lab audit {moved.run}"
-            )
+            return f"run {moved.run}: {_contents(moved)}; to check it: hexdag-lab audit {moved.run}"
 
     print(asyncio.run(work()))
 
@@ -130,7 +132,7 @@ def _compact(options: argparse.Namespace) -> None:
             for run in options.run or await listed_runs(storage.store):
                 done = await compaction.compact(run)
                 saved = f", snapshot saved at event {done.saved}" if done.saved else ""
-                print(f"{run}: {done.rows} rows moved into blobs{saved}")
+                print(f"{run}: {counted(done.rows, 'row')} moved into blobs{saved}")
 
     must_exist(options.store)
     asyncio.run(work())
@@ -147,8 +149,8 @@ def _gc(options: argparse.Namespace) -> None:
             print(f"{blob.sha256}  {blob.size:>12,} bytes")
         freed = sum(blob.size for blob in found.gone)
         verb = "can be deleted" if options.dry_run else "deleted"
-        young = f", {found.young} are younger than {options.older_than:g} h" if found.young else ""
-        return f"{len(found.gone)} blobs of {freed:,} bytes {verb}; {found.named} are in use{young}"
+        young = f", {found.young:,} younger than {options.older_than:g} h" if found.young else ""
+        return f"{counted(len(found.gone), 'blob')} of {counted(freed, 'byte')} {verb}; {found.named:,} in use{young}"
 
     must_exist(options.store)
     print(asyncio.run(work()))

@@ -14,6 +14,11 @@ def listed(names: Sequence[str], *, most: int | None = None) -> str:
     return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))
 
 
+def counted(count: int, noun: str) -> str:
+    """Return "1 blob" or "1,200 blobs", for a noun whose plural ends in "s"."""
+    return f"{count:,} {noun}" if count == 1 else f"{count:,} {noun}s"
+
+
 def number(value: float) -> str:
     """Return a score with six significant digits."""
     return f"{value:,.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:,.6g}"

@@ -23,6 +23,7 @@ from ..base.canon import digest, hash_of
 from ..base.codec import decode, encode, record, register
 from ..base.errors import CycleError, DagError, SchemaError, TypeMismatch, UnboundParameter
 from ..base.frozen import FrozenDict
+from ..base.wording import counted
 from .code.source.definitions import NodeSource, SourceTable, sources_in
 from .code.source.text_nodes import source_diff
 from .conflict import Conflict
@@ -366,7 +367,7 @@ class Changeset:
             ("+", "node", self.added), ("-", "node", self.removed), ("~", "node", self.changed),
             ("+", "edge", edges_added), ("-", "edge", edges_removed),
         )  # fmt: skip
-        parts = [f"{sign}{len(found)} {noun}{'s' * (len(found) != 1)}" for sign, noun, found in counts if found]
+        parts = [f"{sign}{counted(len(found), noun)}" for sign, noun, found in counts if found]
         parts += [f"{verb} {', '.join(n) if len(n) < 4 else f'{len(n)} nodes'}" for verb, n in self._other_results()]
         return ", ".join(parts) or "no change"
 

@@ -19,7 +19,7 @@ from ..base.persistent.merkle import MerkleMap
 from ..base.persistent.overlay import Overlay
 from ..base.screens import bundle
 from ..base.speedups import in_bulk
-from ..base.wording import and_more
+from ..base.wording import and_more, counted
 from .code.source.text_nodes import is_text, own_params
 from .conflict import Conflict
 from .formats import dag_text
@@ -511,8 +511,7 @@ class Dag:
         return "\n  ".join([f"Dag v{self.version} {self.digest.hex()[:8]}: {self._size()}", *lines, *more])
 
     def _size(self) -> str:
-        counts = ((len(self), "node"), (len(self.waves), "wave"))
-        return " in ".join(f"{count} {noun}{'s' * (count != 1)}" for count, noun in counts)
+        return f"{counted(len(self), 'node')} in {counted(len(self.waves), 'wave')}"
 
 
 def _rebuild(pairs: list[tuple[NodeSpec, tuple[Wire, ...]]], version: int, ancestors: list[bytes]) -> Dag:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..base.codec import record
 from ..base.errors import SchemaError
+from ..base.wording import counted
 
 
 @record
@@ -78,7 +79,7 @@ class Budget:
             [] if self.cost is None else [f"{float(self.cost):.{2 if not self.cost or self.cost * 100 >= 1 else 6}f}"]
         )
         parts += [f"{self.seconds:.0f} s"] if self.seconds is not None else []
-        parts += [f"{self.nodes} node{'s' * (self.nodes != 1)}"] if self.nodes is not None else []
+        parts += [counted(self.nodes, "node")] if self.nodes is not None else []
         return " and ".join([", ".join(parts[:-1]), parts[-1]]) if len(parts) > 1 else "".join(parts) or "nothing"
 
 

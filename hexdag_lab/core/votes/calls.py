@@ -10,6 +10,7 @@ from fractions import Fraction
 
 from ..base.codec import enum, record
 from ..base.errors import SchemaError
+from ..base.wording import counted
 
 MAX_RECENT = 20  #: the latest calls of an agent that a run's state keeps
 
@@ -91,7 +92,7 @@ class Usage:
     def __str__(self) -> str:
         """ "3 calls, 1 without an answer, 1240 + 96 tokens, 2.1 s, 0.00"."""
         failed = self.calls - self.answered
-        parts = [f"{self.calls} call{'s' * (self.calls != 1)}"]
+        parts = [counted(self.calls, "call")]
         parts += [f"{failed} without an answer"] if failed else []
         parts += [f"{self.tokens[0]} + {self.tokens[1]} tokens", f"{self.seconds:.1f} s"]
         return ", ".join([*parts, f"{float(self.cost):.4f}"])

@@ -10,6 +10,7 @@ from typing import Any, Literal
 
 from ..base.codec import decode, record
 from ..base.safe_text import safe_line
+from ..base.wording import counted
 from ..dag.cells import Place
 from .digits import rounded_as_printed
 
@@ -256,7 +257,7 @@ def checklist(findings: Iterable[Finding], reader: Reader) -> list[str]:
 
 def count_passed(count: int) -> str:
     """Return "10 checks passed"."""
-    return "1 check passed" if count == 1 else f"{count} checks passed"
+    return f"{counted(count, 'check')} passed"
 
 
 def is_only_for_study(finding: Finding) -> bool:

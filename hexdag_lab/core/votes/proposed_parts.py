@@ -8,7 +8,7 @@ from math import inf
 
 from ..base.errors import Refused
 from ..base.safe_text import safe_line
-from ..base.wording import listed, shortened
+from ..base.wording import counted, listed, shortened
 from ..runs.change_summary import FeatureChange, ModelChange
 from .digits import rounded_gain
 from .evidence_figures import EvidenceFigures, Gain
@@ -56,7 +56,7 @@ class ProposedPart:
         text = f"{way} {amount} on the folds"
         if not self.measured_with:
             return text
-        others = "1 other feature" if self.measured_with == 1 else f"{self.measured_with} other features"
+        others = counted(self.measured_with, "other feature")
         return f"{text}, together with {others}"
 
     def __str__(self) -> str:

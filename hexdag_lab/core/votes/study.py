@@ -6,7 +6,7 @@ from dataclasses import field, replace
 
 from ..base.codec import STORED_AS, record
 from ..base.frozen import FrozenDict
-from ..base.wording import listed, span
+from ..base.wording import counted, listed, span
 from ..dag.cells import Prompts
 from ..runs.experiment import Fingerprint
 from ..runs.metrics import Direction
@@ -44,7 +44,7 @@ def experiment_limit(experiments: int | None, seconds: float | None) -> int:
 
 def describe_count(experiments: int) -> str:
     """Return "1 experiment", or "100 experiments"."""
-    return f"{experiments:,} experiment{'s' * (experiments != 1)}"
+    return counted(experiments, "experiment")
 
 
 def describe_limit(experiments: int) -> str:
@@ -317,7 +317,7 @@ class StudyExtension:
         return replace(terms, experiments=terms.experiments + self.experiments, seconds=terms.seconds + self.seconds)
 
     def __str__(self) -> str:
-        amounts = [f"{self.experiments:,} experiment{'s' * (self.experiments != 1)}"] if self.experiments else []
+        amounts = [counted(self.experiments, "experiment")] if self.experiments else []
         if self.seconds:
             amounts.append(span(self.seconds))
         if self.agents and not amounts:

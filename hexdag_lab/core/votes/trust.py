@@ -27,6 +27,7 @@ from typing import NamedTuple
 from ..base.codec import record
 from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
+from ..base.wording import counted
 from .agent import Seat
 from .ballot import Ballot, Choice
 
@@ -187,7 +188,7 @@ class Standing(NamedTuple):
         number = len(self.evidence)
         if not number:
             return safe_line(f"{self.agent} 0.50: no decided votes yet")
-        lines = [f"{self.agent} {self.chance:.2f} from {number} ballot{'s' * (number != 1)}"]
+        lines = [f"{self.agent} {self.chance:.2f} from {counted(number, 'ballot')}"]
         lines += [f"  errs like {name}: {share:.2f}" for name, share in self.alike if share > STRANGERS / 1000]
         return "\n".join(map(safe_line, [*lines, *(f"  {point}" for point in self.evidence)]))
 

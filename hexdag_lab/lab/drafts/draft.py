@@ -21,6 +21,7 @@ from ...agents import Agent, name_of
 from ...core.base import screens
 from ...core.base.errors import DagError, HexdagError, Refused, SchemaError, StoreUnavailable
 from ...core.base.frozen import FrozenDict
+from ...core.base.wording import counted
 from ...core.dag.changeset import Changeset, Finished, Handling, Running
 from ...core.dag.code_change import with_current_code
 from ...core.dag.dag import Dag
@@ -436,8 +437,8 @@ class SharedDraft:
 
     def __repr__(self) -> str:
         count = len(self.conflicts)
-        held = f", {count} conflict{'s' * (count != 1)}" if count else ""
-        return f"<SharedDraft {self.name}: {len(self._view.dag)} nodes{held}>"
+        held = f", {counted(count, 'conflict')}" if count else ""
+        return f"<SharedDraft {self.name}: {counted(len(self._view.dag), 'node')}{held}>"
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
         return screens.bundle(self, repr(self))

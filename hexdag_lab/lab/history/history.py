@@ -12,6 +12,7 @@ from typing import Any, overload
 from ...core.base import screens
 from ...core.base.errors import Refused, StoreUnavailable
 from ...core.base.frozen import FrozenDict
+from ...core.base.wording import counted
 from ...core.votes.file_check import FileCheck, finite
 from ...core.votes.file_history import (
     ColumnAnswered,
@@ -236,7 +237,7 @@ class FileHistory(Sequence[FileVersion]):
         return "\n".join([*history_lines(self.path.name, list(self)), *answer_lines(self.answers)])
 
     def __repr__(self) -> str:
-        return f"<History of {self.path.name}: {len(self)} version{'s' * (len(self) != 1)}>"
+        return f"<History of {self.path.name}: {counted(len(self), 'version')}>"
 
     def _repr_pretty_(self, printer: Any, _is_cycle: bool) -> None:
         printer.text(str(self))

@@ -6,7 +6,7 @@ import time
 from collections.abc import Mapping, Sequence
 
 from ...core.base.safe_text import safe_line
-from ...core.base.wording import shortened
+from ...core.base.wording import counted, shortened
 from ...core.votes.digits import rounded_as_printed
 from .version import FileVersion
 
@@ -40,7 +40,7 @@ def answer_lines(answers: Mapping[str, bool]) -> list[str]:
 
 
 def _headline(name: str, versions: Sequence[FileVersion]) -> str:
-    text = f"{name}: {len(versions)} version{'s' * (len(versions) != 1)}"
+    text = f"{name}: {counted(len(versions), 'version')}"
     scored = _on_latest_metric(versions)
     if not scored:
         return text

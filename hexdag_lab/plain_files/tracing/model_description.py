@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...core.base.wording import listed, shortened
+from ...core.base.wording import counted, listed, shortened
 from ...core.dag.code.own_code import is_own
 from ...core.runs.model_arguments import ON_COLUMNS, ModelArguments, requirements_in
 
@@ -98,7 +98,7 @@ def describe_changed_inputs(old: InputDescription | None, new: InputDescription 
             changes.append(f"does not take {_named(removed)}")
         return " and ".join(changes) or "takes its columns in another order"
     if old.width != new.width:
-        return f"takes {new.width:,} column{'s' * (new.width != 1)} instead of {old.width:,}"
+        return f"takes {counted(new.width, 'column')} instead of {old.width:,}"
     if len(old.checksums) != len(new.checksums):
         return ""
     pairs = enumerate(zip(old.checksums, new.checksums, strict=True))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from ...core.base.wording import duration
+from ...core.base.wording import counted, duration
 from ...core.dag.changeset import Changeset, NodeChange
 from ...core.dag.code.display.text_diff import Differ
 from ...core.dag.dag import Dag
@@ -31,9 +31,9 @@ KINDS = {
 def summary(draft: SharedDraft, held: Sequence[Held]) -> str:
     """A line with the size of a draft, its conflicts, and what the store does not have yet."""
     count = len(draft.dag)
-    parts = [f"{count} node{'s' * (count != 1)}"]
-    parts += [f"{len(held)} open conflict{'s' * (len(held) != 1)}"] if held else []
-    parts += [f"{draft.unsent} local change{'s' * (draft.unsent != 1)} not saved yet"] if draft.unsent else []
+    parts = [counted(count, "node")]
+    parts += [counted(len(held), "open conflict")] if held else []
+    parts += [f"{counted(draft.unsent, 'local change')} not saved yet"] if draft.unsent else []
     parts += ["the store does not answer, so this is the local copy"] if draft.offline else []
     return ", ".join(parts)
 
@@ -43,7 +43,7 @@ def behind(copy: Copy, now: float) -> str:
     if not copy.behind:
         return "up to date"
     since = f" for {duration(now - copy.since / 1000)}" if copy.since is not None else ""
-    return f"{copy.behind} change{'s' * (copy.behind != 1)} behind{since}"
+    return f"{counted(copy.behind, 'change')} behind{since}"
 
 
 def ago(at: int, now: float) -> str:

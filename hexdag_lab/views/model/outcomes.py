@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from ...core.base.wording import counted
 from ...core.machine.state import RunState
 from ...core.votes.ballot import Choice
 from ...core.votes.proposal import Proposal
@@ -27,7 +28,7 @@ def versions(state: RunState) -> tuple[VersionRow, ...]:
     rows = []
     for version in state.versions:
         proposal = state.proposals.get(version.proposal) if version.proposal else None
-        change = proposal.summary if proposal else f"{len(version.dag)} node{'s' * (len(version.dag) != 1)}"
+        change = proposal.summary if proposal else counted(len(version.dag), "node")
         votes = _votes(proposal, state) if proposal else ""
         by = proposal.byline if proposal else version.by
         rows.append(VersionRow(version.number, clean(by, 80), change, clean(version.reason, 80), votes))

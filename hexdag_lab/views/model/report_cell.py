@@ -6,6 +6,7 @@ from dataclasses import replace
 from weakref import WeakKeyDictionary
 
 from ...core.base.safe_text import safe_line
+from ...core.base.wording import counted
 from ...plain_files.report import Report
 from ...plain_files.report_text import ReportText, spell_advice
 from .evidence import findings_data, metric_name
@@ -69,4 +70,4 @@ def _counts(text: ReportText) -> str:
     notes = sum(not finding.is_routine for finding in text.having("passed"))
     if not notes:
         return text.counts
-    return f"{text.counts} · 1 note" if notes == 1 else f"{text.counts} · {notes} notes"
+    return f"{text.counts} · {counted(notes, 'note')}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ...core.base.wording import counted
 from ...core.machine.explain.needed import needed_for
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.state import RunState
@@ -21,7 +22,7 @@ def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) 
     """Return what the list says of a run, beyond the summary in the store."""
     waits = [*_decisions(view.state, viewer), *_studies(studies)]
     if count := len(outdated(view.state)):
-        waits.append({"kind": "outdated", "text": _counted(count, "stale node"), "tone": "warn"})
+        waits.append({"kind": "outdated", "text": counted(count, "stale node"), "tone": "warn"})
     return {"objective": objective(view), "seconds": view.state.used(now).seconds or 0.0, "waits": waits}
 
 
@@ -55,14 +56,14 @@ def _decisions(state: RunState, viewer: str) -> Iterator[RunWaits]:
         needed = [needed_for(state, proposal, viewer) for proposal in proposals]
         yours = [voters for voters in needed if viewer in voters.names]
         who = {voters.words(viewer) for voters in yours or needed}
-        text = _counted(len(proposals), "proposal")
+        text = counted(len(proposals), "proposal")
         if len(who) == 1 and (words := who.pop()):
             count = len(yours or needed)
             some = "" if count == len(proposals) else f", {count}"
             text += f"{some} wait{'s' * (count == 1)} for {words}"
         yield {"kind": "proposal", "text": text, "tone": "warn" if yours else ""}
     if count := sum(1 for _ in state.open_questions()):
-        yield {"kind": "question", "text": _counted(count, "question"), "tone": "warn"}
+        yield {"kind": "question", "text": counted(count, "question"), "tone": "warn"}
 
 
 def _studies(studies: Sequence[Study]) -> Iterator[RunWaits]:
@@ -70,7 +71,3 @@ def _studies(studies: Sequence[Study]) -> Iterator[RunWaits]:
         if (state := study.state) is not None and not state.ended:
             text = f"study: {state.terms.describe_use(state.used)}"
             yield {"kind": "study", "text": text, "tone": ""}
-
-
-def _counted(count: int, thing: str) -> str:
-    return f"{count:,} {thing}{'s' * (count != 1)}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from ...core.base.wording import first_few, size
+from ...core.base.wording import counted, first_few, size
 from ...core.machine.state import RunState
 from ...core.runs.region import Region, clock
 from ...core.runs.worker import Worker
@@ -86,7 +86,7 @@ def _earned(standing: Standing | None) -> TableCell:
     if standing is None or not standing.evidence:
         return toned("no evidence yet", "dim")
     known = len(standing.evidence)
-    cell = toned(f"{standing.chance:.2f} from {known} ballot{'s' * (known != 1)} in all runs")
+    cell = toned(f"{standing.chance:.2f} from {counted(known, 'ballot')} in all runs")
     cell["details"] = [
         {"text": clean(str(point), 200), "tone": "ok" if point.sign > 0 else "bad"}
         for point in reversed(standing.evidence[-MOST_EVIDENCE:])
@@ -134,11 +134,11 @@ def regions(rows: Sequence[Region]) -> TableData:
 
 
 def _region(row: Region) -> _Row:
-    behind = toned(f"{row.events} event{'s' * (row.events != 1)} behind", "warn")
+    behind = toned(f"{counted(row.events, 'event')} behind", "warn")
     return (
         clean(row.name, 40) + (" (home, leads)" if row.home else ""),
         toned("reachable", "ok") if row.reachable else toned(f"unreachable since {clock(row.since or 0)}", "bad"),
-        f"{row.workers} with {row.slots} slots",
+        f"{row.workers} with {counted(row.slots, 'slot')}",
         "" if row.events is None else behind if row.events else toned("up to date", "ok"),
         "" if row.seconds is None else wording.ago(row.seconds),
     )

@@ -11,6 +11,7 @@ from rich.cells import cell_len, set_cell_size
 from rich.console import Group
 from rich.text import Text
 
+from ...core.base.wording import counted
 from ..model.wording import clean
 from .terminal import diff
 
@@ -68,10 +69,10 @@ def _outcome(report: Any, proposal: str) -> str:
 
 def _verdict(report: Any) -> str:
     count = len(report.findings)
-    size = f"{report.run}: {report.rows} rows in {report.links} commits"
-    size += "".join(f", study {study.run}: {study.rows} rows" for study in report.studies)
+    size = f"{report.run}: {counted(report.rows, 'row')} in {counted(report.links, 'commit')}"
+    size += "".join(f", study {study.run}: {counted(study.rows, 'row')}" for study in report.studies)
     if count:
-        return f"{size}; {count} finding{'s' * (count != 1)}"
+        return f"{size}; {counted(count, 'finding')}"
     complete = report.chained == 1 and not report.notes
     return f"{size}; {'nothing was changed' if complete else 'no findings'}"
 

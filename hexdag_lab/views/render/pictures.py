@@ -12,7 +12,7 @@ from dataclasses import replace
 from html import escape
 from typing import Any
 
-from ...core.base.wording import dots_more, first_few, shortened
+from ...core.base.wording import counted, dots_more, first_few, shortened
 from ...core.dag.code.source.text_nodes import is_text, own_params
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff
@@ -93,11 +93,11 @@ def _waves_svg(dag: Dag) -> str:
         for number, wave in enumerate(shown)
     ]
     curves = [curve((n, 0), (n + 1, 0), 'stroke="#8888"') for n in range(len(shown) - 1)]
-    return sheet(places, f"{len(dag)} nodes in {len(dag.waves)} waves", [*curves, *boxes])
+    return sheet(places, f"{counted(len(dag), 'node')} in {counted(len(dag.waves), 'wave')}", [*curves, *boxes])
 
 
 def _counted(wave: tuple[str, ...]) -> str:
-    return f"{len(wave)} node{'s' * (len(wave) != 1)}"
+    return counted(len(wave), "node")
 
 
 def _waves_table(dag: Dag) -> str:
@@ -117,7 +117,7 @@ def _title(diff: Diff) -> str:
     counts = [(diff.added, ADDED), (diff.removed, REMOVED), (diff.changed, CHANGED)]
     told = [f"{SIGNS[mark]}{len(names)} {WORDS[mark]}" for names, mark in counts if names]
     edges = [(diff.edges_added, ADDED), (diff.edges_removed, REMOVED)]
-    told += [f"{SIGNS[mark]}{len(names)} edge{'s' * (len(names) > 1)}" for names, mark in edges if names]
+    told += [f"{SIGNS[mark]}{counted(len(names), 'edge')}" for names, mark in edges if names]
     versions = f"v{diff.graphs[0].version} → v{diff.graphs[1].version}: " if diff.graphs else ""
     return f"<b>{versions}{', '.join(told) or 'no difference'}</b>"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from html import escape
 
-from ...core.base.wording import shortened
+from ...core.base.wording import counted, shortened
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
@@ -41,7 +41,7 @@ def dag_svg(dag: Dag) -> str:
     """Draw a graph without a run as SVG."""
     places = layout(dag)
     nodes: list[tuple[str, NodeState | None, int]] = [(name, None, 0) for name in sorted(dag.entries)]
-    return _svg(places, nodes, sorted(dag.edges), f"{len(dag)} nodes in {len(dag.waves)} waves")
+    return _svg(places, nodes, sorted(dag.edges), f"{counted(len(dag), 'node')} in {counted(len(dag.waves), 'wave')}")
 
 
 def _svg(

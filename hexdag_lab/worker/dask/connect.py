@@ -23,6 +23,7 @@ from distributed.core import rpc
 from distributed.security import Security
 
 from ...core.base.errors import PoolUnavailable
+from ...core.base.wording import counted
 from .lab_worker import LabWorker
 from .resources import offered
 
@@ -70,7 +71,7 @@ async def join(options: WorkerOptions, say: Callable[[str], None]) -> None:
     await _start(nanny, options)
     async with nanny:
         can = f", with {', '.join(options.capabilities)}" if options.capabilities else ""
-        nodes = f"{options.threads} node{'s' * (options.threads != 1)}"
+        nodes = counted(options.threads, "node")
         role = "on standby" if options.standby else f"runs {nodes} at once"
         say(f"worker {options.name} joined {options.scheduler}: {role}{can}")
         await _until_stopped(nanny, options, say)

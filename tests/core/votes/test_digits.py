@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from hexdag_lab.core.base.wording import span
+from hexdag_lab.core.base.wording import counted, span
 from hexdag_lab.core.votes.digits import rounded, rounded_gain, rounded_interval, rounded_pair, rounded_share
 
 
@@ -47,6 +47,10 @@ def test_an_end_of_an_interval_keeps_its_sign():
 def test_a_share_is_as_coarse_as_its_scores():
     assert [rounded_share(5.0188, 1.3802, margin) for margin in (0.3, 0.003)] == ["-72 %", "-72.5 %"]
     assert rounded_share(0.0, 1.0, None) == rounded_share(1e-300, 1.0, None) == ""
+
+
+def test_one_thing_has_no_plural():
+    assert [counted(count, "blob") for count in (0, 1, 2, 1200)] == ["0 blobs", "1 blob", "2 blobs", "1,200 blobs"]
 
 
 def test_a_run_time_has_two_digits():

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...base.safe_text import safe_line
-from ...base.wording import span
+from ...base.wording import counted, span
 from ...replica.clock import Clock
 from ...replica.order import Happened, OrderPlace, merged
 from ...runs.region import clock
@@ -167,20 +167,20 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.by} pruned the data of the study"
         case ev.ResultsPruned():
             count = len(event.results)
-            return f"{event.by} pruned {count} large result{'s' * (count != 1)} of old versions"
+            return f"{event.by} pruned {counted(count, 'large result')} of old versions"
         case ev.RunWoken():
             return "the run continues"
         case ev.RunClosed():
             return f"{event.by} finished the run: nothing changes any more"
         case ev.WaveCompleted():
-            return f"wave {event.wave} of {event.waves} is done ({event.nodes} node{'s' * (event.nodes != 1)})"
+            return f"wave {event.wave} of {event.waves} is done ({counted(event.nodes, 'node')})"
         case ev.SeatTaken():
             return f"{event.seat.id} takes part as {event.seat.role}"
         case ev.SeatLeft():
             return f"{event.by} withdrew the invitation of {event.agent}"
         case ev.PoolOffered():
             away = "".join(f"; {reach}" for reach in event.regions if reach.since is not None)
-            return f"the pool offers {event.slots} slot{'s' * (event.slots != 1)}{away}"
+            return f"the pool offers {counted(event.slots, 'slot')}{away}"
         case ev.WorkerChanged():
             return f"worker {event.worker} {event.state.meaning}" + (f": {event.why}" if event.why else "")
         case ev.AttemptsSubmitted():

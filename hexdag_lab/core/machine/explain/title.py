@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 
 from ...base.safe_text import safe_line
+from ...base.wording import counted
 from ...dag.forms import form_of
 from ...votes.evidence import Gain
 from ...votes.proposal import Proposal
@@ -54,7 +55,7 @@ def _from_steps(steps: Sequence[Gain]) -> str:
     for count in range(len(ranked), 0, -1):
         named = [part.summary for part in parts if part in ranked[:count]]
         others = len(ranked) - count
-        rest = [f"{others} more change{'s' * (others > 1)}"] if others else []
+        rest = [counted(others, "more change")] if others else []
         for titles in ([summary.title for summary in named], [summary.short_title for summary in named]):
             if len(title := safe_line(_join([*titles, *rest]))) <= MAX_TITLE_LENGTH:
                 return title

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from ...base.persistent.overlay import Overlay
+from ...base.wording import counted
 from ...dag.dag import Dag, Entry
 from ...dag.keys import KeyedInput, action_key, spec_key
 from ...runs.attempt import Task
@@ -160,7 +161,7 @@ def mismatch(node: str, baseline: Measure, measure: Measure | None) -> str:
 def _shape(measure: Measure) -> str:
     if measure.rows is not None:
         return f"a score of {measure.rows:,} rows"
-    return "one number" if measure.count is None else f"{measure.count:,} values"
+    return "one number" if measure.count is None else counted(measure.count, "value")
 
 
 def parents_values(state: RunState, experiment: ExperimentRecord) -> Kept | None:
