@@ -7,6 +7,7 @@ from math import floor, log10
 MOST_DIGITS = 6
 USUAL_DIGITS = 4  #: of a score without an interval
 _PLAIN = range(-4, 15)  #: powers of ten that are written without an exponent
+_SMALLEST_SHARE = -3  #: the power of ten of the smallest change that is given in percent
 
 
 def margin_of(noise: float | None) -> float | None:
@@ -70,12 +71,15 @@ def rounded_interval(low: float, high: float) -> tuple[str, str]:
 
 
 def rounded_share(before: float, after: float, margin: float | None) -> str:
-    """Return a change in percent, such as "-72 %"; "" if the earlier score is 0 or next to nothing."""
+    """Return a change in percent, such as "-72 %"; "" if the earlier score or the change is next to nothing."""
     if abs(after - before) >= 1e4 * abs(before):
         return ""
     share = 100 * (after - before) / abs(before)
     is_coarse = abs(share) >= 100 or (margin is not None and margin >= abs(before) / 100)
-    return f"{_down_to(share, 0 if is_coarse else -1, signed=True)} %"
+    place = 0 if is_coarse else -1
+    if share and round(share, -place) == 0:  # "better (0.0 %)" would contradict itself
+        place = _power(share)
+    return f"{_down_to(share, place, signed=True)} %" if place >= _SMALLEST_SHARE else ""
 
 
 def _interval_end(end: float, margin: float) -> str:

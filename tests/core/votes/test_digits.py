@@ -49,6 +49,14 @@ def test_a_share_is_as_coarse_as_its_scores():
     assert rounded_share(0.0, 1.0, None) == rounded_share(1e-300, 1.0, None) == ""
 
 
+@pytest.mark.parametrize(
+    ("after", "margin", "text"),
+    [(100.04, 0.01, "+0.04 %"), (99.7, 2.0, "-0.3 %"), (99.996, None, "-0.004 %"), (100.0000001, None, "")],
+)
+def test_a_tiny_change_is_not_called_zero_percent(after, margin, text):
+    assert rounded_share(100.0, after, margin) == text
+
+
 def test_one_thing_has_no_plural():
     assert [counted(count, "blob") for count in (0, 1, 2, 1200)] == ["0 blobs", "1 blob", "2 blobs", "1,200 blobs"]
 
