@@ -14,6 +14,7 @@ from hexdag_lab.core.runs.experiment import Control, ExperimentRecord
 from hexdag_lab.core.runs.run import Failure, NodeState
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.votes.evidence import Evidence, Gain
+from hexdag_lab.core.votes.file_plan import FilePlan
 from hexdag_lab.core.votes.study import StudyTerms
 from hexdag_lab.runtime.publish.results_shown import Receipt
 from hexdag_lab.views.model import board, run_panel
@@ -108,6 +109,7 @@ def study_with(*records, best="e1"):
 
 
 E1 = record("e1", 0.87312, noise=0.0081, seconds=1.234, metrics=FrozenDict({"f1": 0.52, "recall": 0.375}))
+PLAN = FilePlan("a.py", "/a.py", "/", "r2_score", 0.5, 1, "r2_score(y, p)", "max", (1, 2), 75, 25, 4)
 RANDOM = Control("random", record("control", 0.85), (0.85, 0.77), "predict")
 
 
@@ -153,6 +155,12 @@ def test_the_picture_and_the_terminal_show_the_spread_and_the_other_numbers():
         "e1 by bot: 0.87 ±0.04, gains 0.06 ±0.06 against baseline, recall 0.375 (much worse), f1 0.52, in 1.2 s"
     )
     assert terminal_study.scores(study) == "evaluate.auc 0.81 -> 0.87 ±0.04 (e1, best of 1), higher is better"
+
+
+@pytest.mark.parametrize(("plan", "start"), [(None, "Control: the code is random"), (PLAN, "The code is random")])
+def test_the_control_of_a_file_is_not_headed_like_the_report_of_check(plan, start):
+    state = study_with(E1)._replace(control=RANDOM)
+    assert terminal_study.control(state._replace(terms=replace(state.terms, plan=plan))).plain.startswith(start)
 
 
 def test_the_terminal_does_not_call_a_stopped_experiment_a_failure():

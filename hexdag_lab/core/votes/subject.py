@@ -39,7 +39,7 @@ class HoldoutFacts(NamedTuple):
 
 
 class SubjectWords(NamedTuple):
-    """What the owner calls the parts of her study. `whole` and `control` begin a sentence."""
+    """What the owner calls the parts of her study. `whole` begins a sentence, and `control` is a heading or ""."""
 
     whole: str
     changeable: str
@@ -155,7 +155,7 @@ class FileSubject:
     @property
     def words(self) -> SubjectWords:
         changeable = self.plan.changeable_on_screen
-        return SubjectWords(self.plan.file, changeable, self.plan.metric, TEST_ROWS, "Check", "your code")
+        return SubjectWords(self.plan.file, changeable, self.plan.metric, TEST_ROWS, "", "your code")
 
     @property
     def holdout(self) -> HoldoutFacts:

@@ -129,8 +129,10 @@ def spread_of(terms: StudyTerms, control: Control | None) -> float:
 
 
 def describe_control(study: StudyState) -> str:
-    """Return the finding of a study's control, after its heading."""
-    return f"{study.terms.subject.words.control}: {control_finding(study)}"
+    """Return the finding of a study's control, under its heading if it has one."""
+    heading = study.terms.subject.words.control
+    finding = control_finding(study)
+    return f"{heading}: {finding}" if heading else sentence(finding)
 
 
 def control_finding(study: StudyState) -> str:
