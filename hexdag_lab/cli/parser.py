@@ -14,6 +14,8 @@ from types import ModuleType
 from typing import Any, NoReturn
 
 from .. import __version__
+from ..core.base.safe_text import safe_line
+from ..core.base.wording import listed
 from ..lab import Lab
 from ..lab.connection.service import leader_of
 from ..lab.lab import DEFAULT_STORE, connection_of
@@ -164,5 +166,22 @@ def improving_lab(options: argparse.Namespace) -> Lab:
 
 def watched(store: str) -> Lab:
     """A lab for reading and voting. It never leads."""
-    must_exist(store)
+    try:
+        must_exist(store)
+    except ValueError:
+        if others := describe_other_labs(store):
+            raise ValueError(f"there is no lab in {store} yet, but {others}") from None
+        raise
     return Lab(store=store, leader=False)
+
+
+def describe_other_labs(store: str) -> str:
+    """Return where the labs near the working directory are, and how to use one; "" if there is none."""
+    from ..lab.histories import folders_with_other_labs  # most commands need no history
+
+    folders = [safe_line(folder) for folder in folders_with_other_labs(store)]
+    if not folders:
+        return ""
+    if len(folders) == 1:
+        return f"the folder {folders[0]} has a lab of its own: run this command there to see it"
+    return f"the folders {listed(folders, most=5)} have labs of their own: run this command there to see one"

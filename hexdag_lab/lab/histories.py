@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -51,7 +52,7 @@ def store_of_history(store: str, path: str | PathLike[str]) -> str:
     A kernel runs in its notebook's folder and a command often in the project's, but both mean the same history."""
     file = Path(path).expanduser().resolve()
     here = Path.cwd()
-    others = [folder for folder in _project_folders(file) if folder != here and _has_default_store(folder)]
+    others = [folder for folder in _project_folders(file.parent) if folder != here and _has_default_store(folder)]
     if store != DEFAULT_STORE or (others and history_in_store(store, file)):
         return store
     for folder in others:
@@ -62,8 +63,20 @@ def store_of_history(store: str, path: str | PathLike[str]) -> str:
     return store
 
 
-def _project_folders(file: Path) -> Iterator[Path]:
-    for folder in file.parents[:MAX_FOLDERS_UP]:
+def folders_with_other_labs(store: str) -> list[str]:
+    """Return the folders near the working directory that have a lab; none if she has named the store.
+
+    A notebook's lab is in its own folder, while she often types commands in the project's."""
+    if store != DEFAULT_STORE:
+        return []
+    above = [os.path.relpath(folder) for folder in _project_folders(Path.cwd())]
+    below = sorted([*glob.glob("*/"), *glob.glob("*/*/")])  # noqa: PTH207  (it leaves out hidden folders)
+    folders = [Path(folder) for folder in (*below, *above) if folder != "."]
+    return [str(folder) for folder in folders if _has_default_store(folder)]
+
+
+def _project_folders(start: Path) -> Iterator[Path]:
+    for folder in [start, *start.parents][:MAX_FOLDERS_UP]:
         yield folder
         if (folder / ".git").exists():
             return

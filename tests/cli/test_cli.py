@@ -8,6 +8,8 @@ import re
 import signal
 import subprocess
 import sys
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -288,6 +290,22 @@ def test_the_dashboard_is_for_whoever_owns_the_runs(shell: Shell) -> None:
     assert addresses("--agent", "lea").keys() == {"lea"}
     run_for(ME)
     assert addresses().keys() == {ME}, "some are mine"
+
+
+@pytest.mark.slow
+def test_serve_names_the_lab_beside_her_notebook(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    def make_lab(folder: Path) -> None:
+        hx.Lab(pool="inline", store=f"sqlite:///{folder}/.hexdag/lab.db").close()
+
+    monkeypatch.setattr("hexdag_lab.views.web.dashboard.run", lambda server, ready: ready())
+    monkeypatch.setattr("hexdag_lab.views.web.dashboard.serve", lambda *_, **options: SimpleNamespace(port=5006))
+    advice = "the folder notebooks has a lab of its own: run this command there"
+    (shell.home / ".git").mkdir()
+    make_lab(shell.home / "notebooks")
+    assert advice in shell("serve", "--port", "0", code=2)
+    make_lab(shell.home)
+    assert advice in shell("serve", "--port", "0")
+    assert advice not in shell("serve", "--port", "0", "--store", "sqlite:///notebooks/.hexdag/lab.db")
 
 
 @pytest.mark.parametrize(("done", "said"), [(3, "waits for a vote"), (2, "RUNNING (orphaned")])

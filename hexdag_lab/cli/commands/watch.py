@@ -23,7 +23,7 @@ from ...lab import Lab
 from ...lab.lab import connection_of
 from ...lab.run_index import GOING_ON, RunRow
 from ...runtime.stores import where
-from ..parser import Commands, screen, version, watched
+from ..parser import Commands, describe_other_labs, screen, version, watched
 
 MEMBERS_ONLY = "HEXDAG_SERVE_MEMBERS_ONLY"  #: set by JupyterLab's side bar, whose users have not been invited
 
@@ -149,6 +149,8 @@ def _print_addresses(options: argparse.Namespace, port: int, tokens: dict[str, s
             print("over JupyterHub, at the address of your hub:")
             paths = (f"  {agent}: {prefix}{port}/?token={token}" for token, agent in tokens.items())
             print(*paths, sep="\n", flush=True)
+        if others := describe_other_labs(options.store):
+            print(f"hexdag-lab: this is the lab of your working directory; {others}", file=sys.stderr)
 
 
 def _origins(options: argparse.Namespace) -> list[str] | None:
