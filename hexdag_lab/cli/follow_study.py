@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from rich.console import Console
+from rich.console import Console, RenderableType
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 from rich.table import Column
 from rich.text import Text
@@ -20,6 +21,7 @@ from ..core.votes.study import parent_of
 from ..lab import Lab, Run, Study
 from ..views.model.waits import waits_for
 from ..views.render import terminal, terminal_study
+from .experiment_news import ExperimentNews
 from .follow import FRAME, LeaderWatch, follow
 
 
@@ -107,9 +109,14 @@ def follow_to_the_end(lab: Lab, run: Run, study: Study, console: Console, *, vot
             console.print(f"proposal {proposal.id} is {proposal.state}")
 
 
-def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], bool] = lambda: False) -> None:
-    """Print each experiment when it ends, until the study has ended or `until` holds. Raises as `wait_for` does."""
+def follow_study(
+    lab: Lab, study: Study, console: Console, until: Callable[[], bool] = lambda: False, *, list_all: bool = False
+) -> None:
+    """Print experiments when they end, until the study has ended or `until` holds. Raises as `wait_for` does.
+
+    A terminal keeps only those that are news, unless `list_all` is set."""
     bar = progress_bar(console)
+    news = ExperimentNews(keeps_all=list_all or not console.is_terminal)
     task = bar.add_task("", total=study.terms.max_experiments)
     running = list[str]()
     known = 0
@@ -131,7 +138,12 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
         known = state.tried
         for id_ in [id_ for id_ in running if state.experiments[id_].state is not NodeState.RUNNING]:
             running.remove(id_)
-            terminal.say(console, terminal_study.line(study, study.experiment(id_)))
+            line = terminal_study.line(study, study.experiment(id_))
+            if news.keeps(state, state.experiments[id_]):
+                bar.latest = None
+                terminal.say(console, line)
+            else:
+                bar.latest = line
         notes = study.notes
         for note in notes[told_notes:]:
             seat = study.feed.state.seats.get(note.by)
@@ -151,16 +163,30 @@ def follow_study(lab: Lab, study: Study, console: Console, until: Callable[[], b
         return over
 
     if not console.is_terminal:
-        return wait_for(lab, study, drawn)
+        wait_for(lab, study, drawn)
+        return
     with bar:
-        return wait_for(lab, study, drawn)
+        wait_for(lab, study, drawn)
+    if count := news.describe_others():
+        terminal.say(console, f"{count}; to list all: hexdag-lab experiments {shlex.quote(study.run.id)}")
 
 
-def progress_bar(console: Console) -> Progress:
+class _StudyProgress(Progress):
+    """A progress bar, below one row for the latest experiment that does not stay on the screen."""
+
+    latest: Text | None = None
+
+    def get_renderables(self) -> Iterator[RenderableType]:
+        if latest := self.latest:
+            yield Text(latest.plain, "dim", no_wrap=True, overflow="ellipsis")
+        yield from super().get_renderables()
+
+
+def progress_bar(console: Console) -> _StudyProgress:
     """Return a bar with a count and a text. A narrow terminal cuts only the end of the text."""
     text = TextColumn("{task.description}", markup=False, table_column=Column(ratio=1, no_wrap=True))
     columns = BarColumn(bar_width=8), MofNCompleteColumn(), text
-    return Progress(
+    return _StudyProgress(
         *columns, console=console, expand=True, transient=True, redirect_stdout=False, redirect_stderr=False
     )
 

@@ -100,7 +100,8 @@ def test_the_tuner_answers_a_request_for_changes_at_the_question_and_one_that_wa
     terminal.wait_for("[y/N]")
     terminal.type("n\n")
     assert terminal.end() == 0
-    assert "e11 by tuner" in revised
+    assert re.search(r"\d+ other experiments.*; to list all: hexdag-lab experiments circle", revised)
+    assert "e11 by tuner" in shell("experiments", "circle", "e11")
 
     proposal = re.findall(r"hexdag-lab vote (\S+) request_changes", terminal.shown)[0]
     assert "reopens once a process leads" in shell("vote", proposal, "request_changes", "--reason", "and again")

@@ -234,7 +234,13 @@ def _experiments(options: argparse.Namespace) -> None:
         one = None if options.experiment is None else study.experiment(options.experiment)
         if options.follow:
             with redirect_stdout(sys.stderr) if options.json else nullcontext():
-                follow_study(lab, study, screen(), until=lambda: one is not None and one.state is not NodeState.RUNNING)
+                follow_study(
+                    lab,
+                    study,
+                    screen(),
+                    until=lambda: one is not None and one.state is not NodeState.RUNNING,
+                    list_all=True,
+                )
         if options.json:
             _print_json(_as_data(lab, study) if one is None else _in_detail(one))
         elif one is not None:
