@@ -16,7 +16,6 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...core.base.wording import counted
 from ...core.dag.code.own_code import is_own
 from ...core.votes.plan_parts import ModelInput
 from ..values.labels import Array, are_equal, as_array, length
@@ -91,7 +90,7 @@ class ModelState(NamedTuple):
         """Return what it has in place of what another model has."""
         if self.settings.isdisjoint(other.settings):
             return describe_difference(self.settings, other.settings)
-        return f"{counted(self.columns, 'column')} instead of {other.columns}"
+        return f"{self.columns} columns instead of {other.columns}"
 
 
 class SeenPrediction(NamedTuple):

@@ -134,7 +134,7 @@ def regions(rows: Sequence[Region]) -> TableData:
 
 
 def _region(row: Region) -> _Row:
-    behind = toned(f"{counted(row.events, 'event')} behind", "warn")
+    behind = toned(f"{counted(row.events or 0, 'event')} behind", "warn")
     return (
         clean(row.name, 40) + (" (home, leads)" if row.home else ""),
         toned("reachable", "ok") if row.reachable else toned(f"unreachable since {clock(row.since or 0)}", "bad"),
