@@ -15,7 +15,7 @@ from .execution.attempts import capable
 from .execution.concurrency import MAIN, lane_of
 from .execution.readiness import lacks
 from .state import RunState
-from .studies.evolve_studies import library_margin
+from .studies.ranking import library_margin
 from .studies.state import StudyState
 
 

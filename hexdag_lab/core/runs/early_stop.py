@@ -1,4 +1,4 @@
-"""What the first fold of a file's experiment decides, and the record of a candidate that has not run to its end."""
+"""When a file's experiment may end after its first fold, and what is recorded if it does."""
 
 from __future__ import annotations
 
@@ -11,13 +11,14 @@ StopCause = Literal["lost", "time"]
 
 
 class FirstFoldRule(NamedTuple):
-    """When an attempt leaves out its other folds.
+    """When an attempt skips the folds after its first one.
 
     Attributes:
-        kind: In a "race", if the first one clearly loses against `predictions`. In a "repeat", if it equals them.
+        kind: A "race" skips them if its first fold is clearly worse than `predictions`. A "repeat" skips them if its
+            first fold equals `predictions`, and takes the other folds from there.
         predictions: Those of an earlier experiment on all folds; None for the baseline's.
-        seconds: A race also stops if all folds would take longer. If the first one shows that before its end,
-            the attempt ends with SIGALRM.
+        seconds: A race also stops if all folds together would take longer than this. If that is clear while the
+            first fold still runs, the attempt is ended by SIGALRM.
     """
 
     kind: Literal["race", "repeat"]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
@@ -14,6 +14,7 @@ from ...runs.run import NodeState
 from ...votes.study import StudyNote
 from .. import events as ev
 from ..state import RunState
+from .ranking import beats_best, rank_again, update_excluded
 from .state import StudyState
 
 
@@ -128,76 +129,8 @@ def _experiment_ended(study: StudyState, e: ev.ExperimentEnded) -> StudyState:
         experiments=study.experiments.set(ended.id, ended), queue=study.queue[:place] + study.queue[place + 1 :]
     )
     if ended.libraries or study.experiments[study.best].libraries:
-        return _ranked(study)
-    return study._replace(best=ended.id) if _leads(study, ended) else study
-
-
-def _ranked(study: StudyState) -> StudyState:
-    """Find the best again. One that needs a further library has to beat the best without any by a standard error."""
-    plain = _best_of(study, (record for record in study.in_order() if not record.libraries))
-    top = study.experiments[plain].score or 0.0
-    winners = (
-        record
-        for record in study.in_order()
-        if record.libraries and record.score is not None
-        if study.terms.gain(top, record.score) > library_margin(study, record)
-    )
-    best = _best_of(study, winners)
-    return study._replace(best=plain if best == BASELINE else best)
-
-
-def _best_of(study: StudyState, records: Iterable[ExperimentRecord]) -> str:
-    study = study._replace(best=BASELINE)
-    for record in records:
-        if _leads(study, record):
-            study = study._replace(best=record.id)
-    return study.best
-
-
-def library_margin(study: StudyState, record: ExperimentRecord) -> float:
-    """Return the standard error by which an experiment has to win if it needs a library that is not listed."""
-    if not record.libraries:
-        return 0.0
-    # A small step on top of it has little noise of its own.
-    return max((step.noise or 0.0 for step in study.lineage(record.id) if step.libraries), default=0.0)
-
-
-def _leads(study: StudyState, record: ExperimentRecord) -> bool:
-    top = study.experiments[study.best].score
-    if record.score is None or top is None or record.id in study.excluded:
-        return False
-    replaces_hers = record.replaces_model and not study.experiments[study.best].replaces_model
-    lengthens_best = record.adds_lines and record.parent == study.best
-    margin = record.handicap if replaces_hers or lengthens_best else 0.0
-    return study.terms.gain(top, record.score) > margin
-
-
-def excluded_with(study: StudyState, id_: str) -> frozenset[str]:
-    """Return the experiments that are excluded once this one is discarded."""
-    return study.excluded | _with_dependents(study, {id_, study.experiments[id_].same_as})
-
-
-def struck_out(study: StudyState) -> frozenset[str]:
-    """Return the experiments that are excluded by a discard or by flags."""
-    struck = [record for record in study.in_order() if record.discarded or record.is_set_aside]
-    return _with_dependents(study, {id_ for record in struck for id_ in (record.id, record.same_as)})
-
-
-def users_of(study: StudyState, column: str) -> set[str]:
-    """Return the experiments that use a denied column. A step that is rebuilt without it is none of them."""
-    users = set(study.denied[column])
-    for record in study.in_order():
-        if users & {record.parent, record.same_as}:
-            users.add(record.id)
-    return users
-
-
-def _with_dependents(study: StudyState, ids: set[str]) -> frozenset[str]:
-    excluded = ids - {"", BASELINE}
-    for record in study.in_order():
-        if excluded & {record.parent, record.same_as, record.origin}:
-            excluded.add(record.id)
-    return frozenset(excluded)
+        return rank_again(study)
+    return study._replace(best=ended.id) if beats_best(study, ended) else study
 
 
 def _discarded(study: StudyState, e: ev.ExperimentDiscarded) -> StudyState:
@@ -226,7 +159,7 @@ def _column_decided(study: StudyState, e: ev.ColumnDecided) -> StudyState:
     else:
         denied = FrozenDict({**study.denied, e.column: e.experiments})
         study = study._replace(allowed=study.allowed - {e.column}, denied=denied)
-    return _excluded_anew(study)
+    return update_excluded(study)
 
 
 def _note_written(study: StudyState, e: ev.NoteWritten) -> StudyState:
@@ -242,17 +175,7 @@ def _left(study: StudyState, e: ev.ExperimenterLeft) -> StudyState:
 
 def _rank_with(study: StudyState, changed: ExperimentRecord) -> StudyState:
     """Replace a record, and work out again which experiments are excluded, and which is the best."""
-    return _excluded_anew(study._replace(experiments=study.experiments.set(changed.id, changed)))
-
-
-def _excluded_anew(study: StudyState) -> StudyState:
-    before = study.excluded
-    users = (users_of(study, column) for column in study.denied)
-    study = study._replace(excluded=struck_out(study).union(*users))
-    has_libraries = any(record.libraries for record in study.in_order())  # their rival may be gone
-    if study.best not in study.excluded and before <= study.excluded and not has_libraries:
-        return study
-    return _ranked(study)
+    return update_excluded(study._replace(experiments=study.experiments.set(changed.id, changed)))
 
 
 def _control_ended(study: StudyState, e: ev.ControlEnded) -> StudyState:

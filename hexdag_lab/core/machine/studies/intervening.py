@@ -13,9 +13,10 @@ from ..state import RunState
 from ..step import Step
 from .columns import denied_in
 from .ending import may_end
-from .evolve_studies import excluded_with, study_of
+from .evolve_studies import study_of
 from .experiments import CONTROL_FAILED, end_finished, halted, recall
 from .progress import progress
+from .ranking import excluded_with
 from .state import StudyState
 
 

@@ -1,4 +1,9 @@
-"""How a study spends its time: what a built-in agent's candidate may take, and which folds need not run."""
+"""How a study spends its time: what a built-in agent's candidate may take, and which folds need not run.
+
+Two kinds of run may end after their first fold. A *race* is a candidate's run against the best experiment so far; it
+ends if it clearly loses or is too slow. A *repeat* runs slow code a second time; it ends if the predictions are equal.
+The argument `fit` is the name of a repeat, such as "control 1", and "" for an experiment's first run.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,7 @@ def allowed_seconds(study: StudyState, now: float) -> float:
 
 
 def with_limits(study: StudyState, new: ExperimentRecord) -> ExperimentRecord:
-    """Return a built-in agent's candidate with its time, and the experiment that it races against."""
+    """Return a built-in agent's candidate with its time limit, and with the experiment that it races against."""
     return replace(new, time_limit=allowed_seconds(study, new.at), rival=study.best)
 
 
@@ -54,7 +59,7 @@ def reference_of(study: StudyState, experiment: ExperimentRecord, fit: str) -> E
     """Return the experiment with which the first fold of a fit is compared; None if all folds run anyway."""
     if study.terms.plan is None:
         return None
-    if not fit:
+    if not fit:  # a race; only a built-in agent's candidate has a rival
         return study.experiments.get(experiment.rival) if experiment.state is NodeState.RUNNING else None
     original = study.experiments[BASELINE] if experiment.id == CONTROL else experiment
     return original if has_slow_folds(study.terms, original.seconds) else None
@@ -85,6 +90,5 @@ def describe_stop(candidate: ExperimentRecord, stop: EarlyStop, terms: StudyTerm
     if stop.cause == "lost":
         rival = terms.subject.words.baseline if candidate.rival == BASELINE else candidate.rival
         return Failure(STOPPED, f"it clearly lost to {rival} on the first fold")
-    return Failure(
-        STOPPED, f"it needs more than the {span(candidate.time_limit or 0.0, digits=2)} that were left for it"
-    )
+    limit = span(candidate.time_limit or 0.0, digits=2)
+    return Failure(STOPPED, f"it needs more than the {limit} that were left for it")

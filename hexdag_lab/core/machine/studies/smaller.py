@@ -10,8 +10,9 @@ from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
 from ..step import Step
-from .evolve_studies import struck_out, study_of
+from .evolve_studies import study_of
 from .experiments import barred, unfit_change
+from .ranking import struck_out
 from .simplest import changed_lines
 
 

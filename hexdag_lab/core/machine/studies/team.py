@@ -14,8 +14,9 @@ from .. import messages as ms
 from ..state import RunState
 from ..step import Step
 from .ending import may_end, watch_limits
-from .evolve_studies import excluded_with, study_of
+from .evolve_studies import study_of
 from .experiments import barred, closed
+from .ranking import excluded_with
 
 MAX_TEXT_LENGTH = 1000  #: of a note, or of a flag's reason
 MAX_NOTES = 20  #: of each member but the owner

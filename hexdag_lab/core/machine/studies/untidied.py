@@ -1,4 +1,10 @@
-"""If tidying breaks her file, the study proposes the change with her own names, and lists what is stale."""
+"""Proposes a change without its tidying, if the tidying breaks her file.
+
+When a built-in agent replaces her model, *tidying* updates what refers to the old one: `ridge = Ridge()` becomes
+`forest = RandomForestRegressor()`, and later cells get the new name. The folds run without these edits, so a mistake in
+them first shows in the checks before a proposal. The study then proposes the same change with her own names, and the
+proposal lists what still refers to the old model.
+"""
 
 from __future__ import annotations
 
@@ -17,21 +23,25 @@ from .simplest import changed_lines
 
 
 def is_broken_by_tidying(state: RunState, chosen: ExperimentRecord) -> bool:
-    """Return whether an experiment whose checks have ended fails because it is tidied."""
+    """Return whether the tidying of an experiment breaks her file. The experiment's checks must have ended."""
     checks = checks_progress(state, chosen)
-    if checks is None or not tidying_in(chosen.change.new_specs.get(CELLS)).edits:
+    tidying = tidying_in(chosen.change.new_specs.get(CELLS))
+    if checks is None or not tidying.edits:
         return False
     if checks.failed is None:
         return file_checks(state, chosen).is_broken_by_tidying
-    # The folds have run without the tidying. A second wait for the time limit would not help her.
-    return checks.failed.failure is not None and checks.failed.failure.kind != "TimeoutError"
+    # The same code has worked on the folds without the tidying, so that is the likely cause of a failure.
+    # A timeout is an exception: another try would only make her wait for the time limit again.
+    failure = checks.failed.failure
+    return failure is not None and failure.kind != "TimeoutError"
 
 
 def choose_untidied(step: Step, chosen: ExperimentRecord) -> None:
-    """Submit the same change without its tidying, outside the study's limits, and choose that."""
+    """Submit a copy of an experiment without its tidying, and choose the copy for the proposal."""
     study = study_of(step.state)
     spec = chosen.change.new_specs[CELLS]
-    node = replace(chosen.change.nodes[CELLS], new=with_tidying(spec, tidying_in(spec).undo()))
+    untidied = with_tidying(spec, tidying_in(spec).undo())
+    node = replace(chosen.change.nodes[CELLS], new=untidied)
     change = replace(chosen.change, nodes=FrozenDict({CELLS: node}))
     record = ExperimentRecord(
         f"e{study.tried + 1}",
@@ -43,7 +53,7 @@ def choose_untidied(step: Step, chosen: ExperimentRecord) -> None:
         lines=changed_lines(step.state, change),
         summary=chosen.summary,
         libraries=chosen.libraries,
-        origin=chosen.origin or chosen.id,
+        origin=chosen.origin or chosen.id,  # with an origin, it does not count towards the study's limits
     )
     step.emit(ev.ExperimentSubmitted, experiment=record)
     step.emit(ev.ExperimentChosen, experiment=record.id, by=study.chooser)
