@@ -118,16 +118,6 @@ class FileHistory(Sequence[FileVersion]):
             fix = "it has only version 1" if len(self) == 1 else f"choose one from 1 to {self[-1].number}"
         raise Refused(f"{self.path.name} has no version {number}", rule="unknown-version", fix=fix)
 
-    @property
-    def latest_check(self) -> tuple[FileVersion, FileCheck] | None:
-        """The last version that was checked, with what that check has found.
-
-        :meta private:"""
-        for version in reversed(self):
-            if (check := version.check) is not None:
-                return version, check
-        return None
-
     def result(self, key: str) -> bytes | None:
         """Return what an earlier comparison has left under this key; None if it is gone.
 

@@ -86,8 +86,9 @@ def _is_minor(node: ast.stmt) -> bool:
 
 
 def _edits(old: ast.stmt, new: ast.stmt) -> Iterator[_Change]:
-    bodies = getattr(old, "body", None), getattr(new, "body", None)
-    inside = list(_changes(bodies[0], bodies[1])) if bodies[0] and bodies[1] else []
+    old_body = getattr(old, "body", None)
+    new_body = getattr(new, "body", None)
+    inside = list(_changes(old_body, new_body)) if old_body and new_body else []
     if inside:
         yield from inside
         return
@@ -141,7 +142,8 @@ def _differences_of_calls(old: ast.Call, new: ast.Call) -> Iterator[str]:
 
 def _differences_of_items(old: Sequence[ast.expr], new: Sequence[ast.expr], name: str) -> Iterator[str]:
     was, now = _texts(old), _texts(new)
-    added, removed = [text for text in now if text not in was], [text for text in was if text not in now]
+    added = [text for text in now if text not in was]
+    removed = [text for text in was if text not in now]
     place = name.rstrip("=: ")
     if was == now:
         return

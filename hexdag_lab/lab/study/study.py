@@ -757,9 +757,11 @@ class Study:
         answers = self.answers
         owner = self._connection.feed(self._run).state.owner
         for column in (column.name for column in plan.columns if column.role == "unused"):
-            is_denied = answers.get(column) is False
             # An `allow_columns` of this study wins over the history.
-            if is_denied != (column in study.denied) and column in answers and column not in plan.known_columns:
+            if column not in answers or column in plan.known_columns:
+                continue
+            is_denied = answers[column] is False
+            if is_denied != (column in study.denied):
                 self._decide_column(column, not is_denied, owner)
 
     def _decide_column(self, column: str, is_known: bool, by: str) -> None:

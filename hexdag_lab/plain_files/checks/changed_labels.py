@@ -13,9 +13,10 @@ from ...core.votes.finding import Finding, caution
 from ..values.labels import Array
 from ..values.rows import frame_of, numbers_of
 from ..values.tables import column_names
-from .checked_run import CheckedRun
+from .checked_run import CheckedRun, leads_to
 from .origins import Origins
-from .sides import Sides, leads_to, split_moment
+from .run_rows import split_moment
+from .sides import Sides
 
 CHECK = "filtered_by_label"
 MIN_VALUES = 20  #: of a label that is an amount

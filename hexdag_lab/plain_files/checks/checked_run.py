@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...core.dag.cells import Place
+from ...core.dag.code.slicing import leading_to
 from ..step2_first_run.choosing import ScoreCandidate, ScoreChoice
 from ..step2_first_run.plain_run import PlainRun
 from ..tracing.data_flow import OUT_OF_FOLD, SeenFit, SeenUse
@@ -147,6 +148,12 @@ class CheckedRun:
                 if any(is_source(argument, use.output) for argument in arguments):
                     return use
         return next((use for use in uses if use.estimator is model), None)
+
+
+def leads_to(checked: CheckedRun, earlier: int, later: int) -> bool:
+    """Return whether the results of the statement at one clock reach the statement at another."""
+    source, target = map(checked.statement_at, (earlier, later))
+    return earlier < later and source in leading_to([one.node for one in checked.run.statements], target)
 
 
 def _rank(evaluation: SeenEvaluation) -> tuple[bool, ...]:

@@ -19,8 +19,8 @@ from ..values.tables import column_names
 from .checked_run import CheckedRun, SeenEvaluation
 from .label_leak import has_test_labels
 from .model_outputs import ModelOutputs, are_same
+from .run_rows import rows_of
 from .scoring import Scoring
-from .sides import rows_of
 
 TriedSetting = Literal["settings", "models", "sets of features", "thresholds", "rounds"]
 

@@ -17,9 +17,10 @@ from ..values.labels import Array, determines, length, take
 from ..values.rows import MAX_COLUMNS, are_among, frame_of, hash_rows, numbers_of, spread_rows
 from ..values.tables import column_names
 from .changed_labels import LABEL_UNITS, find_changed_labels
-from .checked_run import CheckedRun
+from .checked_run import CheckedRun, leads_to
 from .origins import Origins, reads_own_row
-from .sides import Sides, leads_to, rows_of
+from .run_rows import rows_of
+from .sides import Sides
 
 MIN_VALUES = 20  #: of a label that is an amount. To drop a class is to ask another question
 MAX_CLASSES = MIN_VALUES

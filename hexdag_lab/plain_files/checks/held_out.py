@@ -15,9 +15,11 @@ from ..tracing.data_flow import SeenFit
 from ..tracing.models import predictor_of
 from ..values.labels import are_equal, as_array, length
 from .checked_run import CheckedRun, SeenEvaluation
+from .merging import distinct
 from .mismatches import metric_of
+from .run_rows import RunRows, rows_of
 from .scoring import needs_probabilities
-from .sides import RunRows, Sides, distinct, rows_of
+from .sides import Sides
 
 _HOLD_OUT = (
     "hold test rows out before the fit, and score those: the latest rows, whole groups, "

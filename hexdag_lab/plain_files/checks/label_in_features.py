@@ -16,9 +16,11 @@ from ..values.rows import frame_of, numbers_of, spread_rows
 from ..values.tables import column_names
 from . import label_forms, windows
 from .checked_run import CheckedRun
+from .merging import distinct
 from .model_columns import MAX_SAMPLE_ROWS, ModelColumns
 from .origins import Assignment, Origins, maps_column, reads_own_row
-from .sides import Sides, distinct, rows_of
+from .run_rows import rows_of
+from .sides import Sides
 
 MAX_MODELS = 6
 MAX_NAMED = 5

@@ -21,10 +21,12 @@ from ..execution.generators import generator_states, restore_generators
 from ..tracing.data_flow import SeenFit
 from ..values.labels import Array, are_alike, as_array, length, take
 from ..values.rows import are_among, frame_of, has_rows, hash_rows, is_linear, numbers_of, spread_rows
-from .checked_run import CheckedRun
+from .checked_run import CheckedRun, leads_to
+from .merging import distinct
 from .model_columns import MAX_REFIT_SECONDS, ModelColumns, refitted_score
 from .origins import Origins
-from .sides import Sides, distinct, leads_to, rows_of
+from .run_rows import rows_of
+from .sides import Sides
 
 FIX_ABOVE_SPLIT = "move that step below the split, and let it use only the training rows"
 MAX_MODELS = 6

@@ -1,4 +1,4 @@
-"""Joins the findings of the first run with those of the runs with hidden labels, so that each mistake is told once."""
+"""Joins findings so that each mistake is told once, also if several checks or several runs have found it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ _CAUSES = ("label_in_features", "label_leak", "held_out", "overlap")
 
 
 def merge(first: Sequence[Finding], hidden: Sequence[Finding]) -> list[Finding]:
-    """Return the findings of both, a leak first. Hidden labels prove that there is one; the first run says which."""
+    """Return the findings of the first run and of the runs with hidden labels, a leak first.
+
+    Hidden labels prove that there is one; the first run says which."""
     findings = list(first)
     for later in reversed(hidden):
         if later.check not in _CAUSES:
@@ -26,6 +28,17 @@ def merge(first: Sequence[Finding], hidden: Sequence[Finding]) -> list[Finding]:
         elif later.state == "passed":  # her step uses the test labels, but her predictions are the same without them
             findings = [replace(one, effect="note") if one.check == later.check else one for one in findings]
     return findings
+
+
+def distinct(findings: list[Finding]) -> list[Finding]:
+    """Return one finding for each place: the first, unless only a later one has failed."""
+    by_place: dict[object, Finding] = {}
+    for finding in findings:
+        place = finding.file, finding.cell, finding.line
+        earlier = by_place.setdefault(place, finding)
+        if finding.state == "failed" != earlier.state:
+            by_place[place] = replace(finding, effect=earlier.effect)
+    return list(by_place.values())
 
 
 def _with_leak(findings: list[Finding], leak: Finding) -> list[Finding]:

@@ -15,7 +15,8 @@ from ..values.labels import Array, take
 from ..values.rows import frame_of, numbers_of, spread_rows
 from .checked_run import CheckedRun
 from .model_columns import ModelColumns
-from .sides import Side, Sides, rows_of
+from .run_rows import rows_of
+from .sides import Side, Sides
 
 CHECK = "refitted_on_test"
 MAX_MODELS = 12

@@ -17,11 +17,12 @@ from ..tracing.hooks import CallSite
 from ..tracing.trace import Resampling, RunMoment
 from ..values.labels import Array, RowNumbers, are_equal, columns_like, length
 from ..values.tables import column_names
-from .checked_run import CheckedRun
+from .checked_run import CheckedRun, leads_to
 from .copies import Copies, RowComparison
 from .label_leak import FIX_ABOVE_SPLIT
 from .result import FixHint
-from .sides import Sides, leads_to, rows_of, split_moment
+from .run_rows import rows_of, split_moment
+from .sides import Sides
 
 MIN_RESCORED_ROWS = 5
 MIN_DRAWN_SHARE = 0.05

@@ -9,9 +9,9 @@ from ...core.votes.finding import Finding, failed, not_run, passed, remark
 from ..tracing.data_flow import SeenFit
 from ..values.labels import as_array, length
 from .checked_run import CheckedRun, SeenEvaluation
+from .merging import distinct
 from .other_units import find_other_units
 from .result import FixHint
-from .sides import distinct
 from .transformer_flow import Transform, TransformerFlow, fitted_afresh, input_columns
 
 CHECK = "refitted_on_test"

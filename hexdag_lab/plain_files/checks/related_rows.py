@@ -19,7 +19,8 @@ from ..values.labels import Array, RowNumbers, codes_of
 from ..values.rows import are_among, combined, hash_rows, numbers_of, spread_rows
 from ..values.tables import hash_values
 from .checked_run import CheckedRun
-from .sides import Sides, rows_of, split_moment
+from .run_rows import rows_of, split_moment
+from .sides import Sides
 
 MAX_ROWS = 20_000
 MIN_IDS = 20

@@ -1,10 +1,16 @@
-"""A loop that fits on the past, predicts the window after it, and moves on: a walk-forward backtest."""
+"""A loop that fits on the past, predicts the window after it, and moves on: a walk-forward backtest.
+
+Suppose that she forecasts February from January, March from January and February, and so on until June. Each fit with
+its forecast is a *turn*, the month that it forecasts is its *window*, and its training rows are its *past*. June is
+the holdout, and February to May are the folds. In a longer loop, neighbouring windows are merged into *bundles*.
+If her loop scores several models on each window, the others are the *rivals* of the one that a study improves.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Self
+from typing import Any, ClassVar, NamedTuple, Self
 
 import numpy as np
 
@@ -14,23 +20,32 @@ from ..values.labels import RowNumbers, length
 from .arrangement import Fold
 from .deal import Deal, DealtBacktest, calls_of_windows, digest_rows
 from .her_folds import MAX_BUNDLES
-from .splitter import ScoredLabels, Splitter, all_labels
+from .splitter import ScoredLabels, Splitter, all_labels, tables_of
 from .time_order import InTime, find_time
 
-MIN_WINDOWS = 2  #: one decides, and the experiments need one
+MIN_WINDOWS = 2  #: one for the holdout, and one for a fold
+
+
+class _Scoring(NamedTuple):
+    """One way in which her loop may be scored: the calls of her metric, and the rows that each would get."""
+
+    calls: list[SeenScore]
+    tests: list[RowNumbers]
+    has_rivals: bool = False
 
 
 @dataclass(kw_only=True)
 class BacktestSplitter(Splitter):
     """Her last windows are the holdout, and the earlier ones the folds.
 
-    No model may learn from the labels of a fold, so all its windows are predicted from the past of its first one.
+    Her later turns train on her earlier windows, but no model may learn from the labels of the fold that is scored. So
+    in an experiment, all windows of a fold are predicted from the past of its first window.
 
     Attributes:
-        turns: Those of her loop.
+        turns: The turns of her loop, in their order.
         tests: The rows that each call of her metric gets: those of one window, or of all.
-        bundles: The folds, each of neighbouring windows.
-        has_rivals: Whether her metric scores several models in each turn.
+        bundles: The folds, the earliest first.
+        has_rivals: Whether her metric scores several models on each window.
     """
 
     is_cross_validation: ClassVar[bool] = True
@@ -42,46 +57,48 @@ class BacktestSplitter(Splitter):
 
     @classmethod
     def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
-        """Find one score of all windows, or one in each turn."""
+        """Find a loop whose forecasts she scores, either all together or window by window."""
         turns = _turns_before(trace, scored.moment.clock)
         if len(turns) < MIN_WINDOWS:
             return None
-        selections = [one for one in trace.selections if length(one.table) == turns[0].rows]
-        selections = [one for one in selections if one.moment.statement == turns[0].statement]
-        first = next((one for one in selections if _is_side(one, turns[0])), None)
+        selections = _selections_in_loop(trace, turns[0])
+        first = next((selection for selection in selections if _is_side(selection, turns[0])), None)
         if first is None:
             return None
-        by_site = {one.moment.site: one.table for one in reversed(selections)}
-        tables = [*reversed(by_site.values()), *next((one.nearby for one in selections if one.nearby), [])]
-        for calls, tests, has_rivals in _ways_to_score(scored, [turn.test for turn in turns]):
-            y_true = [call.call.arguments[scored.position] for call in calls]
-            if list(map(len, y_true)) != list(map(len, tests)):
+        nearby = next((selection.nearby for selection in selections if selection.nearby), [])
+        tables = [*tables_of(selections), *nearby]
+        for scoring in _ways_to_score(scored, [turn.test for turn in turns]):
+            y_true = [call.call.arguments[scored.position] for call in scoring.calls]
+            if list(map(len, y_true)) != list(map(len, scoring.tests)):
                 continue
-            labels = all_labels(tables, np.concatenate(tests), np.concatenate(y_true))
-            *bundles, holdout = _bundle(turns, np.concatenate(tests))
+            rows = np.concatenate(scoring.tests)
+            labels = all_labels(tables, rows, np.concatenate(y_true))
+            if labels is None:
+                continue
+            *bundles, holdout = _bundle(turns, rows)
             order = _order_of(trace, tables, turns, holdout)
-            if labels is not None and order is not None:
-                return cls(
-                    moment=first.moment,
-                    last_statement=first.moment.statement,
-                    labels=labels,
-                    tables=tables,
-                    holdout=holdout,
-                    arrangement=order,
-                    repeats=len(calls),
-                    turns=turns,
-                    tests=tests,
-                    bundles=bundles,
-                    has_rivals=has_rivals,
-                )
+            if order is None:
+                continue
+            return cls(
+                moment=first.moment,
+                labels=labels,
+                tables=tables,
+                holdout=holdout,
+                arrangement=order,
+                repeats=len(scoring.calls),
+                turns=turns,
+                tests=scoring.tests,
+                bundles=bundles,
+                has_rivals=scoring.has_rivals,
+            )
         return None
 
     def calls_of(self, scored: ScoredLabels) -> list[SeenScore]:
-        """Return the call of each window, or the one of all."""
+        """Return her metric's call for each window, or its one call for all of them."""
         return _calls_of(scored, self.repeats, has_rivals=self.has_rivals)
 
     def scored_rows(self) -> list[RowNumbers]:
-        """Return the rows of each window, or of all."""
+        """Return the rows that each of those calls gets."""
         return self.tests
 
     def folds(self, count: int) -> list[Fold]:
@@ -109,16 +126,18 @@ class BacktestSplitter(Splitter):
 
 
 def _turns_before(trace: Trace, clock: int) -> list[Turn]:
-    """Return the turns of the loop that has ended last; none if it goes on."""
+    """Return the turns of the last loop before a clock; none if that loop goes on after it."""
     earlier = [turn for turn in trace.turns if turn.clock < clock]
     if not earlier:
         return []
-    turns = [earlier[-1]]
-    later = (turn for turn in trace.turns[len(earlier) :] if not np.array_equal(turn.test, turns[0].test))
+    last = earlier[-1]
+    later = (turn for turn in trace.turns[len(earlier) :] if not np.array_equal(turn.test, last.test))
     following = next(later, None)
-    if following is not None and _follows(turns[0], following):
+    if following is not None and _follows(last, following):
         return []
-    is_tested = np.zeros(turns[0].rows, bool)
+    # Walk back through the loop. It ends where a turn does not lead to the next, or repeats a later window.
+    turns = [last]
+    is_tested = np.zeros(last.rows, bool)
     for turn in reversed(earlier):
         is_tested[turns[-1].test] = True
         if turn.rows != turns[-1].rows or np.array_equal(turn.test, turns[-1].test):  # an inner split, or a rival
@@ -130,13 +149,20 @@ def _turns_before(trace: Trace, clock: int) -> list[Turn]:
 
 
 def _follows(turn: Turn, later: Turn) -> bool:
-    """Whether another turn of the same loop has been fitted anew, and predicts rows that the first has not seen."""
+    """Whether `later` continues the loop of `turn`: it has another past, and predicts rows that are new to `turn`."""
     if (turn.statement, turn.rows) != (later.statement, later.rows) or turn.packed_train == later.packed_train:
         return False
     return not np.isin(later.test, np.concatenate([turn.train, turn.test])).any()
 
 
+def _selections_in_loop(trace: Trace, turn: Turn) -> list[RowSelection]:
+    """Return the subscripts in the statement of a turn that take rows of a table as long as the turn's."""
+    in_statement = (selection for selection in trace.selections if selection.moment.statement == turn.statement)
+    return [selection for selection in in_statement if length(selection.table) == turn.rows]
+
+
 def _is_side(selection: RowSelection, turn: Turn) -> bool:
+    """Whether a subscript has taken the window or the past of a turn."""
     return np.array_equal(selection.rows, turn.test) or pack_rows(selection.rows, turn.rows) == turn.packed_train
 
 
@@ -145,23 +171,24 @@ def _calls_of(scored: ScoredLabels, count: int, *, has_rivals: bool) -> list[See
     return [scored.at_site[number] for number in calls_of_windows(labels, count, has_rivals=has_rivals)]
 
 
-def _ways_to_score(
-    scored: ScoredLabels, windows: list[RowNumbers]
-) -> list[tuple[list[SeenScore], list[RowNumbers], bool]]:
-    """Return the calls that may make her score, the rows that they would get, and whether rivals stand between."""
-    last = [scored.scores[-1]]
+def _ways_to_score(scored: ScoredLabels, windows: list[RowNumbers]) -> list[_Scoring]:
+    """Return the ways in which her score may be made of some windows. The labels then tell which one is hers."""
+    last_call = [scored.scores[-1]]
     together = np.concatenate(windows)
-    # She may also write each window's forecasts into a column, and score that.
-    ways = [(last, [together], False), (last, [np.sort(together)], False)]
-    for has_rivals in (False, True):
+    ways = [
+        _Scoring(last_call, [together]),  # she collects the forecasts in a list
+        _Scoring(last_call, [np.sort(together)]),  # she writes them into a column of her table
+    ]
+    for has_rivals in (False, True):  # she scores each window
         calls = _calls_of(scored, len(windows), has_rivals=has_rivals)
-        if len(calls) >= MIN_WINDOWS:  # of a long loop, only the last scores are kept
-            ways.append((calls, windows[-len(calls) :], has_rivals))
+        if len(calls) >= MIN_WINDOWS:
+            tests = windows[-len(calls) :]  # of a long loop, only the last scores are kept
+            ways.append(_Scoring(calls, tests, has_rivals))
     return ways
 
 
 def _bundle(turns: list[Turn], scored: RowNumbers) -> list[Fold]:
-    """Merge neighbouring windows. The rows keep the order in which her metric gets them."""
+    """Merge neighbouring windows into folds. The rows keep the order in which her metric gets them."""
     turns = [turn for turn in turns if turn.test[0] in scored]
     folds = []
     for part in np.array_split(np.arange(len(turns)), min(MAX_BUNDLES, len(turns))):

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, Self
 
 import numpy as np
 
-from ..tracing.trace import Division, Trace
+from ..tracing.trace import Division, RunMoment, Trace
 from ..values.labels import Array, RowNumbers, column_of, source_column, take
 from .arrangement import Arrangement, Fold
 from .deal import Deal
@@ -38,10 +38,12 @@ class CallSplitter(Splitter):
     """Her test rows are the holdout.
 
     Attributes:
+        last_split: Where she splits the scored rows off.
         second_side: If she splits the test rows again, the side of that split which is scored.
     """
 
     options: dict[str, Any]
+    last_split: RunMoment
     second_side: int | None
 
     @classmethod
@@ -67,7 +69,7 @@ class CallSplitter(Splitter):
             arrangement = by_position(tables, holdout, division.rows)
         return cls(
             moment=division.moment,
-            last_statement=sides[0].division.moment.statement,
+            last_split=sides[0].division.moment,
             labels=sides[-1].labels,
             tables=tables,
             holdout=holdout,
@@ -75,6 +77,11 @@ class CallSplitter(Splitter):
             options=division.options,
             second_side=second_side,
         )
+
+    @property
+    def last_statement(self) -> int:
+        """That of her second split, if she has one."""
+        return self.last_split.statement
 
     def folds(self, count: int) -> list[Fold]:
         """Return folds that have her share of validation rows."""

@@ -12,7 +12,7 @@ from ..tracing.trace import RowSelection, Trace
 from ..values.labels import Array, RowNumbers, length
 from .arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
 from .deal import Deal
-from .splitter import ScoredLabels, Splitter, all_labels
+from .splitter import ScoredLabels, Splitter, all_labels, tables_of
 from .time_order import InTime, find_time
 
 
@@ -50,16 +50,13 @@ class SubscriptSplitter(Splitter):
     ) -> Self:
         sides = [selection for selection in selections if _is_side(selection.rows, holdout)]
         first = sides[0]
-        # A subscript in a loop or a function runs several times, and counts with its first table.
-        by_site = {selection.moment.site: selection.table for selection in reversed(sides)}
-        tables = [*reversed(by_site.values()), *first.nearby]
+        tables = [*tables_of(sides), *first.nearby]
         arrangement = _infer_arrangement(trace, tables, holdout, len(labels))
         if arrangement is None:
             test = next(selection for selection in sides if np.array_equal(selection.rows, holdout.scored))
             raise _unknown_rule(test)
         return cls(
             moment=first.moment,
-            last_statement=first.moment.statement,
             labels=labels,
             tables=tables,
             holdout=holdout,

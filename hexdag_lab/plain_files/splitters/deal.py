@@ -17,7 +17,7 @@ class DealtBacktest(NamedTuple):
     Attributes:
         pasts: The digest of the training rows of each turn.
         calls: How many calls of her metric make her score.
-        has_rivals: Whether calls for other models stand between these.
+        has_rivals: Whether her metric also scores other models on each window.
         rows: The number of rows that they get together.
         places: Where the dealt rows are among those.
     """
@@ -65,9 +65,12 @@ def digest_rows(packed: bytes) -> bytes:
 
 
 def calls_of_windows(labels: Sequence[Array], count: int, *, has_rivals: bool) -> list[int]:
-    """Given the labels of some calls of a metric, return those of the last call's model in up to `count` windows."""
+    """Return the numbers of the calls of a metric that score the last call's model, in the last `count` windows.
+
+    `labels` has those of each call. Rivals get the same labels in a row, and always in the same order. So with the
+    labels a, a, b, b, c, c, the last call's model is the second in each window, and its calls are 1, 3 and 5."""
     if not has_rivals:
         return list(range(len(labels)))[-count:]
     starts = [0, *(number for number in range(1, len(labels)) if not are_equal(labels[number - 1], labels[number]))]
-    rank = len(labels) - 1 - starts[-1]
-    return [start + rank for start in starts[-count:]]
+    place_in_window = len(labels) - 1 - starts[-1]
+    return [start + place_in_window for start in starts[-count:]]

@@ -64,7 +64,6 @@ class GivenSplitter(Splitter):
         arrangement = find_time(joined, holdout) or find_groups(joined, holdout) or Arrangement()
         return cls(
             moment=moment,
-            last_statement=moment.statement,
             labels=labels,
             tables=joined,
             holdout=holdout,

@@ -76,7 +76,6 @@ class FoldsSplitter(Splitter):
         *bundles, holdout = (_merge_folds([pairs[number] for number in part]) for part in parts)
         return cls(
             moment=division.moment,
-            last_statement=division.moment.statement,
             labels=labels,
             tables=[*division.arrays, *division.nearby],
             holdout=holdout,
@@ -129,7 +128,6 @@ class PairSplitter(Splitter):
     def _of(cls, division: Division, labels: Array, holdout: Fold) -> Self:
         return cls(
             moment=division.moment,
-            last_statement=division.moment.statement,
             labels=labels,
             tables=[*division.arrays, *division.nearby],
             holdout=holdout,

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple, Self
 
-from ..tracing.trace import RunMoment, SeenScore, Trace
+from ..tracing.trace import RowSelection, RunMoment, SeenScore, Trace
 from ..values.labels import Array, RowNumbers, column_of, length, places_of, take
 from ..values.tables import ValuePath
 from .arrangement import Arrangement, Fold
@@ -43,7 +43,6 @@ class Splitter(ABC):
 
     Attributes:
         moment: Where her code first divides the rows.
-        last_statement: The statement that does so last.
         labels: Those of all rows that are divided.
         tables: Her tables of these rows, those that she divides first.
         holdout: The rows of the verdict.
@@ -54,7 +53,6 @@ class Splitter(ABC):
     is_cross_validation: ClassVar[bool] = False
 
     moment: RunMoment
-    last_statement: int
     labels: Array
     tables: list[Any]
     holdout: Fold
@@ -69,6 +67,11 @@ class Splitter(ABC):
     @abstractmethod
     def deal(self, fold: Fold) -> Deal:
         """Return what gives her code the rows of a fold, or of the holdout."""
+
+    @property
+    def last_statement(self) -> int:
+        """The last statement that divides the rows."""
+        return self.moment.statement
 
     def folds(self, count: int) -> list[Fold]:
         """Return up to `count` folds of the training rows."""
@@ -89,6 +92,12 @@ class Splitter(ABC):
     def describe(self, folds: int) -> str:
         """Say in one line how she validates, and what a study makes of it."""
         return self.arrangement.describe(self.holdout, folds)
+
+
+def tables_of(selections: Sequence[RowSelection]) -> list[Any]:
+    """Return the table of each subscript. One in a loop or a function runs several times, and counts with its first."""
+    by_site = {selection.moment.site: selection.table for selection in reversed(selections)}
+    return list(reversed(by_site.values()))
 
 
 def all_labels(tables: Iterable[Any], rows: RowNumbers, scored: Array) -> Array | None:

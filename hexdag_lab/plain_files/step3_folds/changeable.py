@@ -13,10 +13,10 @@ from ...core.dag.code.syntax import Function, lines_of, name_nodes
 from ...core.votes.plan_parts import CodePlace
 from ..step2_first_run.first_record import FirstRun
 from ..step5_experiments.frozen_code import FrozenBody, freeze_body, functions_in, statement_at, statements_within
+from ..step5_experiments.lag_code import code_of_lags
 from ..step5_experiments.program import FileProgram
 from ..step5_experiments.scheduling import bodies_of
 from ..tracing.hooks import CallSite
-from .lag_search import code_of_lags
 from .openings import LabelOpening
 
 
@@ -42,7 +42,7 @@ class ChangeableCode:
         #: from where on her code has hidden labels
         self._moment = opening.table.moment if opening.table else first.splitter.moment
         self.frozen = list(self._frozen_code())
-        self.lags = code_of_lags(opening.lags, self._bodies)
+        self.lags = code_of_lags([lag.key for lag in opening.lags], self._bodies)
         self._live = self._live_functions()
         self._indexes = self._changeable_statements()
         self.texts = self._asked_texts(*first.request.cells) if first.request.cells else self._texts(self._indexes)

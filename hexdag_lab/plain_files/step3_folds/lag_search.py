@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import ast
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -11,10 +10,8 @@ import numpy as np
 import pandas as pd
 
 from ..splitters.time_order import InTime
-from ..step5_experiments.frozen_code import Bodies
-from ..step5_experiments.lags import LagKey, calls_in, columns_of, restore_lags
+from ..step5_experiments.lags import LagKey, columns_of, restore_lags
 from ..tracing.following import OwnerCall, her_variables
-from ..tracing.instrument import site_text
 from ..values.labels import Array, RowNumbers, codes_of, length
 from ..values.tables import hash_values, is_table, read_column
 from .baseline import Baseline, BaselineRun
@@ -26,7 +23,7 @@ OnTable = Callable[[LagKey, OwnerCall, Any], None]
 
 
 class _RunToSplit(BaselineRun):
-    """Shows the result of each call that may make a lag, and ends at the split."""
+    """Passes the result of each call that may make a lag to `on_table`, and ends at the split."""
 
     on_table: OnTable
 
@@ -61,10 +58,11 @@ class LagSearch:
         """Return her lags, given the donors that hide the holdout's labels."""
         self._record_changing_columns(donors)
         periods = np.unique(self._periods[self._holdout.scored])
-        for period in dict.fromkeys(periods[[0, len(periods) // 2, -1]]):
+        first_middle_last = periods[[0, len(periods) // 2, -1]]  # each period that is tried costs a run
+        for period in dict.fromkeys(first_middle_last):
             if self._candidates:
                 self._keep_unaffected_by(period)
-        return self._earliest(donors) if self._candidates else []
+        return self._find_sources(donors) if self._candidates else []
 
     def _run(self, donors: RowNumbers, on_table: OnTable) -> None:
         start = self._opening.start._replace(rows=self._opening.layout.rows)
@@ -73,6 +71,7 @@ class LagSearch:
         run.run()
 
     def _record_changing_columns(self, donors: RowNumbers) -> None:
+        """Make a candidate of each column that differs between a run with hidden labels and one with the true ones."""
         digests: dict[ColumnKey, int] = {}
 
         def note(key: LagKey, call: OwnerCall, table: Any) -> None:
@@ -113,11 +112,15 @@ class LagSearch:
         """From a period on, each row shows the training label that is farthest from its own."""
         codes = codes_of(self._baseline.splitter.labels)
         train = self._holdout.train
-        farthest = np.where(codes > codes.max() / 2, train[codes[train].argmin()], train[codes[train].argmax()])
+        lowest = train[codes[train].argmin()]
+        highest = train[codes[train].argmax()]
+        farthest = np.where(codes > codes.max() / 2, lowest, highest)
         return np.where(self._periods >= period, farthest, self._baseline.true_donors)
 
-    def _earliest(self, donors: RowNumbers) -> list[RecordedLag]:
-        """A call that only passes a lag on, such as a later `merge`, is right once the lag is. So it may change."""
+    def _find_sources(self, donors: RowNumbers) -> list[RecordedLag]:
+        """Return the candidates that are still wrong after all earlier ones have got their true values back.
+
+        The others only pass a lag on, as a later `merge` does, so agents may change them."""
         lags = []
         periods = self._periods[self._holdout.scored]
 
@@ -176,25 +179,3 @@ def _places_in(other: Any, table: Any) -> RowNumbers | None:
         return None
     places: RowNumbers = other.index.get_indexer(index)
     return places if (places >= 0).mean() > 0.5 else None
-
-
-def code_of_lags(lags: Sequence[RecordedLag], bodies: Bodies) -> list[str]:
-    """Return the code of each lag, with the methods that follow it, as in `sales.shift(1).rolling(7).mean()`."""
-    texts = {lag.key.text for lag in lags}
-    within: set[ast.Call] = set()
-    code = []
-    for call in calls_in(bodies.values()):
-        chain = list(_chain_of(call))
-        if call not in within and not texts.isdisjoint(map(site_text, chain)):
-            code.append(ast.unparse(call))
-            within.update(chain)
-    return list(dict.fromkeys(code))
-
-
-def _chain_of(node: ast.expr) -> Iterator[ast.Call]:
-    """Yield `a.f().g()`, and then `a.f()`."""
-    while isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
-        yield node
-        node = node.func.value
-    if isinstance(node, ast.Call):
-        yield node

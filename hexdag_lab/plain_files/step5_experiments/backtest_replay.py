@@ -26,9 +26,9 @@ class BacktestReplay:
         self._dealt = dealt
         self._rows = rows
         self._pasts = frozenset(dealt.pasts)
-        self._seen: set[bytes] = set()
+        self._seen_pasts: set[bytes] = set()
         self._scored_rows: int | None = None
-        self._sites: set[RawSite] = set()
+        self._training_sites: set[RawSite] = set()
         self._scores: dict[object, list[tuple[Array, Array]]] = {}
         self._fits: dict[object, list[dict[str, Any]]] = {}
 
@@ -36,17 +36,17 @@ class BacktestReplay:
         """Return the turn whose training rows a subscript takes; None if it takes others."""
         digest = digest_rows(pack_rows(rows, self._rows))
         if digest == self._dealt.pasts[0]:
-            self._sites.add(site)
+            self._training_sites.add(site)
         # One turn's test rows may be the next one's training rows, so the first turn tells the subscripts apart.
-        if digest not in self._pasts or site not in self._sites:
+        if digest not in self._pasts or site not in self._training_sites:
             return None
-        self._seen.add(digest)
+        self._seen_pasts.add(digest)
         return self._dealt.pasts.index(digest)
 
     @property
     def is_changed(self) -> bool:
         """Whether the loop has other training rows than hers, or has scored another number of rows."""
-        return self._seen != self._pasts or self._scored_rows not in (None, self._dealt.rows)
+        return self._seen_pasts != self._pasts or self._scored_rows not in (None, self._dealt.rows)
 
     def note_score(self, route: object, labels: Array, predictions: Array) -> None:
         """Note a call of her metric."""
@@ -57,14 +57,17 @@ class BacktestReplay:
         dealt = self._dealt
         scores = self._scores[route]
         numbers = calls_of_windows([labels for labels, _ in scores], dealt.calls, has_rivals=dealt.has_rivals)
-        labels, predictions = zip(*(scores[number] for number in numbers), strict=True)
+        windows = [scores[number] for number in numbers]
+        labels, predictions = zip(*windows, strict=True)
         self._scored_rows = sum(map(len, labels))
         if self.is_changed:
             return None
         return np.concatenate(labels)[dealt.places], np.concatenate(predictions)[dealt.places]
 
     def fit_once(self, call: OwnerCall, fit: Callable[[], Any]) -> Any:
-        """Fit a model, unless an equal one has had these rows. Otherwise each fold would cost her whole backtest."""
+        """Fit a model, or copy the state of an equal one that was fitted on the same rows.
+
+        Her later turns all get the fold's past. Without this, each fold would take as long as her whole backtest."""
         key = _key_of_fit(call)
         if key in self._fits:
             for step, state in zip(_steps_of(call.receiver), self._fits[key], strict=True):
@@ -93,7 +96,7 @@ def _key_of_fit(call: OwnerCall) -> object:
 
 
 def _steps_of(model: Any) -> Iterator[Any]:
-    """A pipeline fits its steps in place, and her variables may hold them."""
+    """Yield the estimators that a fit changes. A pipeline fits its steps in place, and her variables may hold them."""
     if not hasattr(type(model), "named_steps"):
         yield model
         return

@@ -163,13 +163,13 @@ class FileExperiment:
         }
 
     def _is_broken_by_tidying(self, tidied: WholeRun, start: Start, rows: FitsInput) -> bool:
-        """What fails with her names too, such as a cell that needs the old model, is not the fault of the new ones."""
-        faults = sum(not failure.is_of_sandbox for failure in tidied.failures) + bool(tidied.why_not_saved)
-        if self._untidied is None or not faults:
+        """Return whether less fails without the tidying. A cell that needs the old model fails either way."""
+        has_own_failure = any(not failure.is_of_sandbox for failure in tidied.failures)
+        if self._untidied is None or not (has_own_failure or tidied.why_not_saved):
             return False
         with suppress(Exception):  # her code does not run twice in one folder
-            run = self._run_all(self._given.program, self._untidied, start, rows)
-            return len(run.failures) + bool(run.why_not_saved) < len(tidied.failures) + bool(tidied.why_not_saved)
+            untidied = self._run_all(self._given.program, self._untidied, start, rows)
+            return _count_faults(untidied) < _count_faults(tidied)
         return False
 
     def _run_all(self, program: FileProgram, code: EditedProgram, start: Start, rows: FitsInput) -> WholeRun:
@@ -226,6 +226,10 @@ class FileExperiment:
             new = frame.iloc[pd.Index(rows).get_indexer(order)].drop(columns=table.columns, errors="ignore")
             table = pd.concat([table, new.set_axis(table.index)], axis=1)
         return table.drop(columns=[name for name in table.columns if str(name) in view.hidden])
+
+
+def _count_faults(run: WholeRun) -> int:
+    return len(run.failures) + bool(run.why_not_saved)
 
 
 @contextmanager

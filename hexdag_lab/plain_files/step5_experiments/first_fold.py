@@ -46,7 +46,8 @@ def limit_first_fold(folds: FitsInput, rule: FirstFoldRule | None) -> Iterator[N
     if rule is None or rule.seconds is None or len(folds.fits) == 1:
         yield
         return
-    signal.setitimer(signal.ITIMER_REAL, max(MIN_FOLD_SECONDS, TIME_MARGIN * rule.seconds * _share_of_first(folds)))
+    allowed = TIME_MARGIN * rule.seconds * _share_of_first(folds)
+    signal.setitimer(signal.ITIMER_REAL, max(MIN_FOLD_SECONDS, allowed))
     try:
         yield
     finally:
@@ -54,7 +55,7 @@ def limit_first_fold(folds: FitsInput, rule: FirstFoldRule | None) -> Iterator[N
 
 
 def _share_of_first(folds: FitsInput) -> float:
-    """In the order of time, the folds train on different numbers of rows."""
+    """Return the first fold's share of the work. In the order of time, folds train on different numbers of rows."""
     sizes = [len(fit.deal.train) for fit in folds.fits]
     return sizes[0] / sum(sizes)
 
@@ -87,7 +88,8 @@ def _compare(given: ProgramInput, folds: FitsInput, rival: Array, predictions: A
         low, high = compared([before], [after], CONFIDENCE).interval or (0.0, 0.0)
     except SchemaError:  # the score on all folds says what is wrong
         return None, False
-    return difference, low > 0 if given.scorer.best == "min" else high < 0
+    has_lost = low > 0 if given.scorer.best == "min" else high < 0
+    return difference, has_lost
 
 
 def _groups_of(given: ProgramInput, rows: Array) -> Array | None:
@@ -100,7 +102,8 @@ def _groups_of(given: ProgramInput, rows: Array) -> Array | None:
 
 
 def _score(given: ProgramInput, labels: Array, predictions: Array, groups: Array | None) -> Score:
-    metric, best = given.scorer.load(), given.scorer.best
+    metric = given.scorer.load()
+    best = given.scorer.best
     if given.table.is_ordered and groups is not None:
         return ordered_score(metric, labels, predictions, groups, best)
     return rough_score(metric, labels, predictions, groups, best)

@@ -7,10 +7,9 @@ written gets false labels.
 
 from __future__ import annotations
 
-import ast
 import inspect
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from numbers import Number
 from typing import Any, NamedTuple
 
@@ -19,7 +18,6 @@ from ...core.dag.code.own_code import package_of
 from ..tracing.following import OwnerCall
 from ..values.labels import Array, RowNumbers, length
 from ..values.tables import column_names, is_table, read_column, write_column
-from .frozen_code import Bodies
 
 _LIBRARIES = ("numpy", "pandas", "polars")
 #: The calls that can give a row the value of another. Only their results tell whether they do.
@@ -135,17 +133,3 @@ def _has_same_rows(patch: LagPatch, table: Any) -> bool:
     if patch.index_labels is None:
         return True
     return hasattr(table, "iloc") and patch.index_labels.equals(table.index[patch.places])
-
-
-def check_lags(lags: Sequence[str], bodies: Bodies) -> None:
-    """Raise `SchemaError` if the code of a lag has changed."""
-    present = set(map(ast.unparse, calls_in(bodies.values())))
-    for lag in lags:
-        if lag not in present:
-            raise SchemaError(f"`{lag}` may not change, because it is a lag of the label; keep it as it is")
-
-
-def calls_in(bodies: Iterable[Sequence[ast.stmt]]) -> Iterator[ast.Call]:
-    """Yield all calls in some code, each before those within it."""
-    nodes = (node for body in bodies for statement in body for node in ast.walk(statement))
-    return (node for node in nodes if isinstance(node, ast.Call))

@@ -24,18 +24,24 @@ class Rehearsal(ProgramReplay):
     """Fits each model on a few rows, and goes on after the score and after any failure."""
 
     def failing_statements(self, changed: Collection[str]) -> set[str]:
-        """Run, and return what fails, as `ast.dump` writes it. `changed` are the variables that may differ."""
+        """Run the file, and return the `ast.dump` of each statement that fails.
+
+        `changed` are the variables that the change may affect."""
         self._failing: set[str] = set()
         self.run()
         with self.following():
             for statement in self.code.statements[self.code.end :]:
-                node = statement.node
-                matters = bound_by(node) or not read_by([node]).isdisjoint(changed)  # a plot of her table is slow
-                if matters and ast.dump(node) not in self.program.omitted:
+                if self._needs_to_run(statement.node, changed):
                     with suppress(RunEnded):
                         self.execute(statement, None)
         self.release()
         return self._failing
+
+    def _needs_to_run(self, node: ast.stmt, changed: Collection[str]) -> bool:
+        """Below the score, a statement that sets no variable and reads no changed one is skipped: plots are slow."""
+        if ast.dump(node) in self.program.omitted:
+            return False
+        return bool(bound_by(node)) or not read_by([node]).isdisjoint(changed)
 
     def statements_to_run(self, indexes: list[int]) -> set[int]:
         """Return all statements."""

@@ -254,7 +254,7 @@ class ProgramReplay(Dealer):
         if self.has_ended or self.index < self.code.scope or not self._is_her_metric(call):
             return
         if self.backtest is not None:
-            labels, predictions = call.arguments[score.position], call.arguments[1 - score.position]
+            labels, predictions = self._arguments_of(call)
             self.backtest.note_score(self.route().calls, labels, predictions)
         if score.route not in (None, self.route()) or (predicted := self._scored_rows(call)) is None:
             return
@@ -268,10 +268,14 @@ class ProgramReplay(Dealer):
         score = self.program.score
         return call.identity == (score.metric, score.keywords, score.is_implied)
 
+    def _arguments_of(self, call: MetricCall) -> tuple[Array, Array]:
+        """Return the labels and the predictions, in whichever order her metric gets them."""
+        position = self.program.score.position
+        return call.arguments[position], call.arguments[1 - position]
+
     def _scored_rows(self, call: MetricCall) -> Predicted | None:
         deal = self.fit.deal
-        labels = call.arguments[self.program.score.position]
-        predictions = call.arguments[1 - self.program.score.position]
+        labels, predictions = self._arguments_of(call)
         if self.backtest is not None:
             of_fold = self.backtest.of_fold(self.route().calls)
             if of_fold is None:

@@ -9,7 +9,7 @@ from ...core.base.errors import SchemaError
 from ...core.dag.code.slicing import backward_slice, bound_by, flows_of, read_by
 from ...core.dag.code.syntax import Function, ImportStatement, body_of, name_nodes, single_imports
 from .frozen_code import Bodies, check_frozen
-from .lags import check_lags
+from .lag_code import check_lags
 from .program import EditedProgram, FileProgram, Start, statement_keys
 
 

@@ -68,7 +68,7 @@ class InputSample:
 
     def describe(self, *, with_values: bool) -> InputDescription | None:
         """Return its columns; None if it is no table."""
-        with suppress(Exception):
+        with suppress(Exception):  # her model may take anything
             rows = self.rows
             if hasattr(rows, "toarray"):
                 return InputDescription((), rows.shape[1], (float(rows.sum()),) * with_values)

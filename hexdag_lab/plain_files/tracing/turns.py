@@ -18,7 +18,7 @@ class Turn(NamedTuple):
     """One fit, and a prediction of other rows of the same table.
 
     Attributes:
-        clock: That of the prediction.
+        clock: The trace's clock at the prediction.
         rows: The length of the table.
         packed_train: The training rows as bits, since a daily backtest has hundreds of nearly equal sets.
     """
@@ -36,7 +36,9 @@ class Turn(NamedTuple):
 
 
 class _Taken(NamedTuple):
-    of: int
+    """The rows that a subscript has taken."""
+
+    table_length: int
     rows: RowNumbers
 
 
@@ -48,7 +50,9 @@ def pack_rows(rows: RowNumbers, count: int) -> bytes:
 
 
 class TurnRecorder:
-    """Adds to `turns`. It knows the rows of a fit or a prediction by the latest subscript that has taken as many."""
+    """Appends the turns of her code to a list.
+
+    A model gets values, not row numbers. So we assume that it has the rows of the latest subscript of that length."""
 
     def __init__(self, turns: list[Turn]) -> None:
         self._turns = turns
@@ -74,14 +78,18 @@ class TurnRecorder:
         sides = self._latest(length)[:2]
         if self._fitted is None or not sides or len(self._turns) >= MAX_TURNS:
             return
-        train, test = self._fitted, sides[0]
-        if length == len(train.rows) and len(sides) == 2:  # as with one year of each
+        train = self._fitted
+        test = sides[0]
+        # She may train on one year and predict the next. The lengths are equal then, and the earlier rows train.
+        if length == len(train.rows) and len(sides) == 2:
             train, test = sorted(sides, key=lambda side: side.rows.min())
-        if train.of == test.of and not np.isin(test.rows, train.rows).any():
-            self._turns.append(Turn(clock, statement, train.of, pack_rows(train.rows, train.of), test.rows))
-            self._since_turn = 0
+        count = train.table_length
+        if test.table_length != count or np.isin(test.rows, train.rows).any():
+            return
+        self._turns.append(Turn(clock, statement, count, pack_rows(train.rows, count), test.rows))
+        self._since_turn = 0
 
     def _latest(self, length: int) -> list[_Taken]:
         """Return the different selections of a length, the latest first."""
         fitting = (taken for taken in reversed(self._recent) if len(taken.rows) == length)
-        return list({(taken.of, taken.rows.tobytes()): taken for taken in fitting}.values())
+        return list({(taken.table_length, taken.rows.tobytes()): taken for taken in fitting}.values())

@@ -10,7 +10,8 @@ import numpy as np
 import pandas as pd
 
 from ..checks.checked_run import CheckedRun, SeenEvaluation
-from ..checks.sides import Side, rows_of
+from ..checks.run_rows import rows_of
+from ..checks.sides import Side
 from ..splitters.splitter import all_labels
 from ..splitters.time_order import InTime
 from ..step3_folds.hiding import MIN_MATCHED_ROWS, HiddenColumn, LabelFinder, LabelLayout, Tables

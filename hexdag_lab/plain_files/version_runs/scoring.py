@@ -13,8 +13,8 @@ import numpy as np
 
 from ...core.dag.code.slicing import bound_by, changed_by, leading_to
 from ..checks.checked_run import CheckedRun, SeenEvaluation, is_output
+from ..checks.run_rows import rows_of, split_moment
 from ..checks.scoring import class_indicators
-from ..checks.sides import rows_of, split_moment
 from ..step2_first_run.choosing import ScoreCandidate, is_of_same_model
 from ..step2_first_run.statement_facts import StatementFacts
 from ..step3_folds.hiding import Tables

@@ -58,7 +58,7 @@ def test_a_check_keeps_its_results_and_a_later_one_without_a_base_keeps_the_verd
     again = open_history(lab, job)
     assert [(v.value, v.verdict) for v in again] == [(0.7, None), (0.8, "better")]
     assert (again.result("key"), again.result("other")) == (b"predictions", None)
-    assert again.latest_check == (again[1], check_of(0.8))
+    assert again[1].check == check_of(0.8)
     assert [again.count_versions_scored_on(rows) for rows in ("rows", "other", "")] == [1, 0, 0]
 
 
@@ -160,7 +160,7 @@ def test_lost_blobs_cost_only_their_versions(job):
     recorded(job, JOB, DEEPER).record_check(2, check_of(0.9), {"key": b"predictions"})
     shutil.rmtree(job.parent / ".hexdag/blobs")
     history = hx.history(job)
-    assert (history[1].value, history[1].diff, history.latest_check, history.result("key")) == (0.9, "", None, None)
+    assert (history[1].value, history[1].diff, history[1].check, history.result("key")) == (0.9, "", None, None)
     with pytest.raises(hx.Refused, match="missing"):
         history.restore(1)
     assert history.record(read_code(job)).number == 3
