@@ -25,6 +25,7 @@ ID_NAME = re.compile(
 _CODE_NAME = re.compile(r"(?i)zip|postal|phone|(^|[\W_]|post)(code|no|number)$")
 _YEAR_NAME = re.compile(r"(?i)year|yr|built|founded|birth")
 _CALENDAR_NAME = re.compile(r"(?i)(^|[\W_])(month|quarter|week|weekday|dow|day|day_?of_?\w+|hour|season)$")
+_COORDINATE_NAME = re.compile(r"(?i)(^|[\W_])(latt?(itude)?|lo?ng?|longt?itude)$")  #: has no zero, so no ratio
 _DAYS_NAME = re.compile(r"days|lead|nights", re.IGNORECASE)
 
 
@@ -104,21 +105,37 @@ def _of_number(values: pd.Series, dialect: Dialect, *, is_unused: bool) -> Itera
 def _of_pairs(rows: pd.DataFrame, dialect: Dialect) -> Iterator[Feature]:
     code = {name: _operand(rows[name], dialect) for name in rows.columns}
     years = {name for name in code if _is_year(rows[name])}
-    amounts = [name for name in code if name not in years]
+    amounts = [name for name in code if name not in years and not _COORDINATE_NAME.search(str(name))]
     for left, right in combinations(code, 2):
         if years.isdisjoint((left, right)):
             yield Feature(f"{left}_times_{right}", f"{code[left]} * {code[right]}", (left, right))
         is_comparable = rows[right].std() / 5 < rows[left].std() < rows[right].std() * 5  # else it is the larger again
         if years.issuperset((left, right)) or (years.isdisjoint((left, right)) and is_comparable):
             yield Feature(f"{left}_minus_{right}", f"{code[left]} - {code[right]}", (left, right))
+    taken = set(rows.columns)
     for left, right in permutations(amounts, 2):
-        ratio = Feature(f"{left}_per_{right}", f"{code[left]} / {code[right]}", (left, right))
+        name = _ratio_name(str(left), str(right), taken)
+        taken.add(name)
+        ratio = Feature(name, f"{code[left]} / {code[right]}", (left, right))
         if rows[right].min() > 0:
             yield ratio
         elif rows[right].min() == 0:
             yield ratio._replace(
                 expression=f"{code[left]} / ({code[right]} + 1)", comment="+ 1 avoids dividing by zero"
             )
+
+
+def _ratio_name(left: str, right: str, taken: Container[str]) -> str:
+    """Words that both have cancel: `total_bedrooms` by `total_rooms` is `bedrooms_per_rooms`."""
+    separator = " " if " " in left + right else "_"
+    above, below = left.split(separator), right.split(separator)
+    for end in (0, -1):
+        while min(len(above), len(below)) > 1 and above[end] == below[end]:
+            del above[end], below[end]
+    words = [*above, "to", *below, "ratio"] if "per" in (*above, *below) else [*above, "per", *below]
+    name = separator.join(words)
+    is_clear = all(len("".join(part)) > 2 for part in (above, below))  # unlike the 1 of `sensor_1`
+    return name if is_clear and name not in taken else f"{left}_per_{right}"
 
 
 def _as_date(values: pd.Series, dialect: Dialect) -> str:

@@ -69,6 +69,8 @@ def _write_columns(regions: Regions, recipe: FeatureRecipe) -> dict[RegionKey, s
             edits[columns.region] += _shorten(text, columns, kept)
     region, above = _place_of_setup(regions, recipe, statement, lists)
     lines = _setup_lines(regions[region], above, recipe.features)
+    if region == site.region and _can_move_up(regions[region], above, statement, recipe):
+        statement = above  # an encoder's lines stay together
     if above is not statement:
         edits[region].append(insert_above(regions[region], above, lines))
         lines = []
@@ -94,6 +96,24 @@ def _place_of_setup(
             places.append((columns.region, max(holders, key=lambda node: node.lineno)))
     order = list(regions)
     return min(places, key=lambda place: (order.index(place[0]), place[1].lineno))
+
+
+def _can_move_up(text: str, above: ast.stmt, statement: ast.stmt, recipe: FeatureRecipe) -> bool:
+    """Whether the statements from one to the other only list columns, or set others than the features read."""
+    sources = {name for feature in recipe.features for name in (feature.name, *feature.sources)}
+    for node in (node for node in statements_in(text) if above.lineno <= node.lineno < statement.lineno):
+        match node:
+            case _ if node.col_offset != statement.col_offset:
+                return False
+            case ast.Assign([ast.Name()], ast.List() | ast.Constant() as value) if not name_nodes(value):
+                continue
+            case ast.Assign([ast.Subscript(ast.Name(frame), ast.Constant(column))], value) if column not in sources:
+                parts = [part for part in ast.walk(value) if isinstance(part, ast.Subscript)]
+                by_name = {part.value for part in parts if isinstance(part.slice, ast.Constant)}
+                if all(name in by_name for name in name_nodes(value) if name.id == frame):
+                    continue
+        return False
+    return True
 
 
 def _setup_lines(text: str, statement: ast.stmt, features: Sequence[Feature]) -> list[str]:

@@ -118,6 +118,34 @@ def test_a_job_title_has_no_length_and_codes_and_years_no_arithmetic():
     assert names == {"area_squared", "yr_built_minus_year_sold"}
 
 
+@pytest.mark.parametrize(
+    ("left", "right", "ratios"),
+    [
+        ("total_beds", "total_rooms", {"beds_per_rooms", "rooms_per_beds"}),
+        ("avg_beds_per_home", "avg_rooms_per_home", {"beds_per_rooms", "rooms_per_beds"}),
+        ("km_per_day", "age", {"km_per_day_to_age_ratio", "age_to_km_per_day_ratio"}),
+        ("Lot Area", "Rooms", {"Lot Area per Rooms", "Rooms per Lot Area"}),
+        ("sensor_1", "sensor_2", {"sensor_1_per_sensor_2", "sensor_2_per_sensor_1"}),
+        ("Latitude", "age", set()),
+    ],
+)
+def test_a_ratio_has_a_short_name_and_no_coordinate(left, right, ratios):
+    rows = pd.DataFrame(1 + np.random.default_rng(0).random((ROWS, 2)), columns=[left, right])
+    assert {one.name for one in make_candidates(rows, [], Dialect()) if " / " in one.expression} == ratios
+
+
+@pytest.mark.parametrize(
+    ("between", "are_together"),
+    [("", True), ('df["b"] = df["b"].abs()\n', True), ('df["shop"] = df["shop"].str.upper()\n', False)],
+)
+def test_the_lines_of_an_encoder_stay_together_unless_she_changes_its_column_below(between, are_together):
+    table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
+    script = Script(f'features = ["a", "b"]\n{between}X = df[features]\n{SPLIT}', table)
+    recipe = Script(f'features = ["a", "b"]\nX = df[features]\n{SPLIT}', table).search()
+    text = write_recipe(script.regions, recipe)[1]
+    assert (text.index("shop_encoder.transform") < text.index("features = ")) == are_together
+
+
 DAILY = pd.date_range("2023-01-01", "2024-12-31")
 MONTHLY = pd.date_range("2021-01-01", "2024-12-01", freq="MS")
 
