@@ -29,6 +29,7 @@ from ..lab.study.built_in import BuiltInExperiments, time_budget
 from ..lab.study.changes import offered_names
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
+from ..lab.tidying.tidy import loses_member
 from ..runtime.artifacts.shipping import Shipping
 from .families import BY_CLASS
 from .history import MISSING_VALUES, SPARSE_INPUT, facts_of, history_of, look_for_rounds
@@ -145,6 +146,9 @@ def _warnings(code: TunedCode, plan: FilePlan | None, nodes: Sequence[str]) -> I
     if not code.keeps_model and (needs := space.restrictions()):
         limit = f"The tuner tries only models with {listed(needs)}, because your code uses that."
         yield f"{limit} Remove that use to let it try the others, which may be much better."
+    if code.keeps_model and plan is not None and not plan.keep_model:
+        limit = f"The tuner keeps {space.own}, because you compare it with other models, and it cannot add one there."
+        yield f"{limit} Put them into a dict, and score them in a loop, to let it try others."
     if obstacles := space.obstacles():
         arguments = masked_code(listed(obstacles, most=3))
         yield f"The tuner keeps {space.own}, because it cannot carry {arguments} over to another model."
@@ -227,8 +231,17 @@ def _code_of_file(plan: FilePlan, texts: Mapping[TextKey, str], unchanged: Mappi
     above, below = _cells_around(plan, unchanged)
     model = _scored_model(plan, unchanged)
     code = TunedCode(texts, {}, above, below, plan.call, plan.metric, plan.train_rows, model)
-    code = code._replace(keeps_model=plan.keep_model, keeps_inputs=plan.keep_inputs)
-    return code._replace(project=plan.project, is_tidied=plan.context.whole is not None)
+    code = code._replace(keeps_inputs=plan.keep_inputs, project=plan.project, is_tidied=plan.context.whole is not None)
+    return code._replace(keeps_model=plan.keep_model or _is_held_by_comparison(plan, code._replace(texts=unchanged)))
+
+
+def _is_held_by_comparison(plan: FilePlan, hers: TunedCode) -> bool:
+    """Whether she compares her model with others in a way that no further one can join."""
+    space = SearchSpace(hers, ModelInput())
+    other = next((model for model in space.models() if model != space.own), None)
+    if other is None:
+        return False
+    return loses_member(plan, hers.texts, {**hers.texts, **space.texts_for(space.completed(other, {}))})
 
 
 def _scored_model(plan: FilePlan, texts: Mapping[TextKey, str]) -> LocatedModel | None:

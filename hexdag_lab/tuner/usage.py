@@ -78,6 +78,7 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
         needs.add("coef_" if is_linear else need)
     if model.family.has("coef_") and _draws_a_line(nodes):
         needs.add(STRAIGHT_LINE)
+    needs |= {f"{name}, which your loop varies" for name in _varied_arguments(model, nodes)}
     words = set(map(_word, nodes))
     if model.task == "classifier" and words & {"predict_proba", "neg_log_loss", "neg_brier_score", "soft"}:
         needs.add("predict_proba")  # a helper or a scorer may ask for probabilities under any name
@@ -90,6 +91,14 @@ def usage_of(model: EstimatorCall, statements: Sequence[ast.stmt]) -> ModelUsage
         has_weights=any(keyword.endswith("sample_weight") for keyword in fit_keywords),
         search=_own_search(model, calls, statements),
     )
+
+
+def _varied_arguments(model: EstimatorCall, nodes: Sequence[ast.AST]) -> set[str]:
+    """As in `for k in ks: KNeighborsClassifier(n_neighbors=k)`. Another model would be the same in each turn."""
+    loops = (node for node in nodes if isinstance(node, ast.For) and model.node in ast.walk(node))
+    counters = {name.id for loop in loops for name in name_nodes(loop.target)}
+    varied = {name for name, value in model.arguments.items() if counters & {one.id for one in name_nodes(value)}}
+    return varied - {"random_state", "seed", "random_seed"}
 
 
 def _draws_a_line(nodes: Sequence[ast.AST]) -> bool:

@@ -25,8 +25,8 @@ def side(text, *, edited, tidied):
     return TIDIED.sub(r"\2" if tidied else r"\1", text)
 
 
-def tidied(folder, *cells, modules=None, is_limited=False, is_built_in=True, earlier=None, not_run=()):
-    """Check that some cells are tidied as their marks say. A cell that begins with "md " is Markdown."""
+def change_of(folder, *cells, modules=None, is_limited=False, not_run=()):
+    """Return the plan, her open cells and the agent's. A cell that begins with "md " is Markdown."""
     marked = {number: text for number, text in enumerate(cells, 1) if not text.startswith("md ")} | (modules or {})
     hers = {key: side(text, edited=False, tidied=False) for key, text in marked.items()}
     v4 = nbformat.v4
@@ -39,7 +39,15 @@ def tidied(folder, *cells, modules=None, is_limited=False, is_built_in=True, ear
     whole = read_whole_file(folder / "a.ipynb", own, {key: hers[key] for key in modules or ()}, is_limited=is_limited)
     columns = [SimpleNamespace(name="rf")] * any("df['rf']" in text for text in cells)
     plan = SimpleNamespace(file="a.ipynb", context=CodeContext(whole=whole), columns=columns, metric="accuracy_score")
+    return plan, old, new
+
+
+def tidied(folder, *cells, modules=None, is_built_in=True, earlier=None, **options):
+    """Check that some cells are tidied as their marks say."""
+    plan, old, new = change_of(folder, *cells, modules=modules, **options)
     tidying = tidy(plan, old, old, new, earlier or Tidying(), is_built_in=is_built_in)
+    marked = {number: text for number, text in enumerate(cells, 1) if not text.startswith("md ")} | (modules or {})
+    hers = {key: side(text, edited=False, tidied=False) for key, text in marked.items()}
     result = hers | new | {key: text for key, (_, text) in tidying.edits.items()}
     assert result == {key: side(text, edited=True, tidied=True) for key, text in marked.items()}
     return tidying
@@ -78,12 +86,12 @@ RENAMES = {
     ),
     "a name that is taken": (f"lgbm = 1\n«rf→lightgbm» = {FOREST}\n«rf→lightgbm».score(T)",),
     "another model's label": (
-        f"«lr→svm» = {LOGISTIC}\nknn = KNeighborsClassifier()\nresults = {{}}",
+        f"«lr→svm» = {LOGISTIC}\nknn = load('knn.pkl')\nresults = {{}}",
         "results['«Logistic Regression→SVM»'] = «lr→svm».score(T)\nresults['KNN'] = knn.score(T)",
         "print(results['«Logistic Regression→SVM»'])",
     ),
     "names beside scores": (
-        f"a = {FOREST}.score(T)\nb = SVC().score(T)",
+        f"a = {FOREST}.score(T)\nb = load('svm.pkl').score(T)",
         "pd.DataFrame({'model': ['«RF→LGBM»', 'SVM'], 'value': [a, b]})",
     ),
     "comments": (
@@ -136,6 +144,10 @@ RENAMES = {
         "pipe.score(T), pipe.named_steps['«bow→tfidf»']",
     ),
     "a dict of scores": (f"all = {{'«RF→LGBM»': score({FOREST}), 'SVM': score(SVC())}}\nprint(all)",),
+    "a title in a variable": (
+        f"m = {FOREST}\ntitle = 'Errors of «Random Forest→LightGBM»: {{}}'.format(m.score(T))\nplt.title(title)",
+    ),
+    "an article": ("# Fit a «decision tree→gradient boosting model»\n‹DecisionTree→HistGradientBoosting›Regressor()",),
     "other strings": (f"if __name__ == '__main__':\n    show('', {FOREST}.score(T))",),
     "a kernel": ("print('«SVM (RBF)→Ridge»:', ‹SVR(kernel='linear')→Ridge()›.score(T))",),
     "an ensemble": (f"vote = VotingClassifier([('«rf→lgbm»', {FOREST}), ('svm', SVC())])\nvote.score(T)",),
@@ -324,3 +336,51 @@ def test_the_tidying_stays_with_the_model_when_another_agent_builds_on_it(tmp_pa
 def test_a_plot_that_shares_her_columns_is_named_until_it_has_its_own_list(tmp_path, plot, grows):
     change = "‹→df['c'] = df['a'] * df['b']\n›features = ['a', 'b'‹→, 'c'›]\nX = df[features]\nmodel.score(X)"
     assert listed(tidied(tmp_path, "df.hist()", change, plot)) == [("grown_plot", 3)] * grows
+
+
+DEPTH = "m = DecisionTreeClassifier(max_depth=‹4→6›, random_state=4)"
+
+
+@pytest.mark.parametrize(
+    ("cell", "stale"),
+    [
+        (f"# max_depth=«4→6» → against overfitting\n# Step 4\n{DEPTH}", 0),
+        (f"# A tree of depth «4→6», with 4 columns\n{DEPTH}  # «4→6» levels", 0),
+        ("m = RandomForestClassifier(\n    n_estimators=‹100→300›,  # «100→300» trees\n)", 0),
+        ("m = KNeighborsClassifier(n_neighbors=‹5→9›)\nprint(f'KNN (k=«5→9»): {m.score(T):.5f}')", 0),
+        ("v = TfidfVectorizer(max_features=‹500→None›)  # top 5000", 0),
+        (f"# max_depth=4 gave the best score\n{DEPTH}", 1),
+        (f"{DEPTH}  # 4 will do", 1),
+        (f"# m = DecisionTreeClassifier(max_depth=4)\n{DEPTH}", 0),
+    ],
+)
+def test_a_quoted_setting_gets_its_new_value_or_is_listed(tmp_path, cell, stale):
+    assert listed(tidied(tmp_path, cell)) == [("stale_text", 1)] * stale
+
+
+def test_another_agent_is_told_of_a_quoted_setting(tmp_path):
+    assert listed(tidied(tmp_path, f"# max_depth=4\n{DEPTH}", is_built_in=False)) == [("stale_text", 1)]
+
+
+RIDGE = "‹Ridge()→LGBMRegressor()›"
+SEARCHES = {
+    "her dict": (
+        "grid = {\n    «'alpha': [1, 2]→'min_child_samples': [10, 20]»,\n}\n"
+        f"m = GridSearchCV({RIDGE}, «‹grid→{{}}›→grid»)\nm.score(T)"
+    ),
+    "a step": (
+        f"pipe = Pipeline([('«ridge→lgbm»', {RIDGE})])\n"
+        "m = GridSearchCV(pipe, «‹{'ridge__alpha': [1]}→{}›→{'lgbm__min_child_samples': [10, 20]}»)\nm.score(T)"
+    ),
+    "an argument that is tuned": (
+        "m = GridSearchCV(make_pipeline(‹Ridge()→LGBMRegressor(min_child_samples=5)›), "
+        """param_grid=«‹{"ridge__alpha": [1]}→{}›→{"lgbmregressor__reg_lambda": [0.0, 1.0]}»)\nm.score(T)"""
+    ),
+}
+
+
+@pytest.mark.parametrize("cell", SEARCHES.values(), ids=SEARCHES)
+def test_her_search_gets_a_grid_for_the_new_model(tmp_path, cell):
+    tidying = tidied(tmp_path, cell)
+    assert listed(tidying) == []
+    assert ("pointless_search", 1) in listed(tidying.undo())

@@ -120,6 +120,7 @@ def test_the_data_decides_what_is_tried(name, data, models):
         "m = make_pipeline(Ridge())\nm.fit(X, y, ridge__sample_weight=w)",
         "m = Ridge()\nm.set_params(solver='svd')",
         "Ridge().fit(X, y, verbose=False)",
+        "for strength in (1, 10):\n    Ridge(alpha=strength).fit(X, y)",
     ],
 )
 def test_code_that_only_her_class_allows_keeps_that_class(text):

@@ -4,6 +4,7 @@ import asyncio
 import runpy
 from pathlib import Path
 
+import joblib
 import nbformat
 import numpy as np
 import pandas as pd
@@ -112,6 +113,45 @@ def test_the_further_entry_of_her_comparison_gives_the_test_score(lab):
     assert list(names["scores"]) == ["Decision Tree", "Linear", "Gradient Boosting"]
     assert names["scores"]["Decision Tree"] == pytest.approx(proposal.evidence.holdout_before)
     assert names["scores"]["Gradient Boosting"] == pytest.approx(proposal.evidence.holdout_after)
+
+
+APART = """\
+model = DecisionTreeRegressor(max_depth=1).fit(X_train, y_train)
+predicted = model.predict(X_test)
+scores["Decision Tree"] = r2_score(y_test, predicted)
+print("Decision Tree", r2_score(y_test, predicted))
+"""
+RIVAL = APART.replace("DecisionTreeRegressor(max_depth=1)", "LinearRegression()").replace("Decision Tree", "Linear")
+SAVE = 'joblib.dump(model, "model.joblib")\n'
+
+
+@pytest.mark.parametrize("is_last", [True, False], ids=["the last, which she saves", "the first"])
+def test_the_repeated_block_gives_the_test_score_and_hers_stays(lab, is_last):
+    blocks = [RIVAL, APART + SAVE] if is_last else [APART, RIVAL]
+    script = "\n".join([IMPORTS, SPLIT, "scores = {}", *blocks])
+    path = Path("job.py")
+    path.write_text(script)
+    line = script.splitlines().index(APART.splitlines()[2]) + 1
+    study, proposal = approve(lab, "job.py", score=f"{line}:r2_score")
+    assert "dropped_arguments" not in [one.check for one in proposal.evidence.findings]
+    study.run.pull("job.py")
+    assert APART in path.read_text()
+    assert has_same_code(study.run.feed.state, study.plan, path)
+    scores = runpy.run_path("job.py")["scores"]
+    assert scores.keys() == {"Linear", "Decision Tree", "Gradient Boosting"}
+    assert scores["Decision Tree"] == pytest.approx(proposal.evidence.holdout_before)
+    assert scores["Gradient Boosting"] == pytest.approx(proposal.evidence.holdout_after)
+    assert not is_last or "Boosting" in repr(joblib.load("model.joblib"))
+
+
+def test_the_tuner_keeps_her_kind_of_model_if_no_other_can_join_her_comparison(lab):
+    tree = "tree = DecisionTreeRegressor(max_depth=1).fit(X_train, y_train)\nscore = tree.score(X_test, y_test)"
+    linear = "linear = LinearRegression().fit(X_train, y_train).score(X_test, y_test)"
+    Path("job.py").write_text("\n".join([IMPORTS, SPLIT, linear, tree, "print(score - linear)\n"]))
+    study = hx.improve("job.py", lab=lab, agents=[hx.Tuner()], experiments=1, folds=1)
+    study.wait()
+    assert any("keeps DecisionTreeRegressor" in warning for warning in study.terms.warnings)
+    assert "+tree = DecisionTreeRegressor(" in study.experiments[0].diff
 
 
 @pytest.mark.parametrize("above", ['print("Decision', "score = "], ids=["below the score", "above it"])

@@ -24,6 +24,8 @@ class Tidying(NamedTuple):
         vectorizer: Like `model`, for her vectorizer.
         findings_if_undone: What is stale without the edits.
         is_undone: Whether the edits have broken her file, so that this change and those on top of it get none.
+        repeated: If her model stays and its block is repeated for the new one: for each statement of the copy, the
+            cell and the first and last line of hers, and then its own. A script is the cell 1.
     """
 
     edits: Mapping[int | str, Sequence[str]] = {}
@@ -37,10 +39,16 @@ class Tidying(NamedTuple):
     vectorizer: str = ""
     findings_if_undone: str = ""
     is_undone: bool = False
+    repeated: Sequence[Sequence[int]] = ()
+
+    @property
+    def keeps_hers(self) -> bool:
+        """Whether her model stays beside the new one."""
+        return bool(self.moved or self.repeated)
 
     def undo(self) -> Tidying:
         """Return it without its edits."""
-        unedited = self._replace(edits={}, names={}, keys={}, moved=())
+        unedited = self._replace(edits={}, names={}, keys={}, moved=(), repeated=())
         return unedited._replace(findings=self.findings_if_undone, findings_if_undone="", is_undone=True)
 
     def as_param(self) -> dict[str, Any]:

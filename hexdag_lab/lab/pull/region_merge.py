@@ -5,6 +5,7 @@ from __future__ import annotations
 import difflib
 import re
 from collections.abc import Mapping, Sequence
+from itertools import permutations
 from typing import NamedTuple
 
 from ...core.base.errors import Refused
@@ -15,6 +16,7 @@ from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import RegionKey
 from ...core.votes.file_plan import FilePlan
+from ...core.votes.plan_parts import WholeFile
 from .alignment import edited_lines, equal_lines
 from .logical_lines import logical_lines, with_newlines
 from .three_way import SameLine, merge_text
@@ -74,27 +76,64 @@ def _shared(version: str, text: str) -> float:
 
 def merge_blocks(file: str, text: str, history: TextsOverTime, plan: FilePlan | None = None) -> str:
     """Return a script with the changes of its blocks. Raises `Refused` for a conflict."""
+    appended = [texts for texts in _changed(history).values() if texts[-1].startswith(texts[0])]
+    is_appending = any(map(_only_appends, history.values()))
+    if plan is not None and plan.context.whole is not None:
+        history = _with_lines_below(history, plan.context.whole)
     changed = _changed(history)
     if not changed:
         return text
-    if (new := _replace_in_place(text, changed)) is not None:
+    # A merge by lines would mistake those that are appended for their twins in her next block.
+    if (new := _replace_in_place(text, changed, may_have_moved=is_appending)) is not None:
         return new
     try:
-        return _with_own_endings(text, merge_text(script_versions(history, plan), text, is_excerpt=True))
+        new = _with_own_endings(text, merge_text(script_versions(history, plan), text, is_excerpt=True))
     except SameLine as line:
         having = (number for number, texts in changed.items() if str(line) in "".join(texts))
         raise _conflict(file, f"the code at {place(file, next(having, min(changed)))}", str(line)) from None
+    for texts in appended:
+        lines = texts[-1].removeprefix(texts[0]).lstrip("\n")
+        first = lines.partition("\n")[0]
+        if not contains(text, f"{first}\n") and not contains(new, lines):
+            raise _conflict(file, "the code around the new lines", first)
+    return new
 
 
-def _replace_in_place(text: str, history: TextsOverTime) -> str | None:
+def _only_appends(texts: Sequence[str]) -> bool:
+    return any(new.startswith(old) for old, new in permutations(set(texts), 2))
+
+
+def _with_lines_below(history: TextsOverTime, whole: WholeFile) -> TextsOverTime:
+    """If a change only appends to a block, her next lines tell whether her script has it. They may look much alike."""
+    lines = lines_of(whole.cells[0][1])
+    blocks = {number: list(texts) for number, texts in sorted(history.items())}
+    for number in list(blocks):
+        while number in blocks and _only_appends(blocks[number]):
+            texts = blocks[number]
+            below = number + len(lines_of(texts[0]))
+            if below in blocks and below != number:
+                blocks[number] = [text + more for text, more in zip(texts, blocks.pop(below), strict=True)]
+            elif below <= len(lines) and below not in whole.with_secrets:
+                blocks[number] = [text + lines[below - 1] for text in texts]
+            else:
+                break
+    return blocks
+
+
+def _replace_in_place(text: str, history: TextsOverTime, *, may_have_moved: bool) -> str | None:
     """Replace the blocks if all are where the study had them. Their line numbers tell them from any twin."""
     lines = lines_of(text)
+    bare = _bare_lines(text)
     parts: list[str] = []
     end = shift = 0
     for number, texts in history.items():
         start = number - 1 + shift
         blocks = [_bare_lines(version) for version in dict.fromkeys(texts)]
-        found = [block for block in blocks if _bare_lines("".join(lines[start : start + len(block)])) == block]
+        starts = [at for at in range(end, len(bare)) if any(bare[at : at + len(block)] == block for block in blocks)]
+        if may_have_moved and len(starts) == 1:
+            start = starts[0]
+            shift = start - number + 1
+        found = [block for block in blocks if bare[start : start + len(block)] == block]
         # If one version begins another, her next line may be the rest of that one, edited.
         if not found or sum(block[: len(found[0])] == found[0] for block in blocks) > 1:
             return None

@@ -6,7 +6,7 @@ import ast
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from typing import Literal, NamedTuple
 
 from ...core.dag.cells import is_notebook, statements_of
@@ -84,6 +84,11 @@ class ParsedCode:
     def fields(self, string: ast.JoinedStr) -> list[tuple[int, int]]:
         """Return where an f-string has code."""
         return [match.span() for match in _FIELD.finditer(self.text, *span(self.text, string)) if match[0] != "{{"]
+
+    def piece_of(self, statement: ast.stmt) -> CodePiece:
+        """Return the region in which a statement begins."""
+        ends = accumulate(len(lines_of(piece.text)) for piece in self.pieces)
+        return next(piece for piece, end in zip(self.pieces, ends, strict=True) if statement.lineno <= end)
 
     def _piece_at(self, edit: TextEdit) -> tuple[int, CodePiece] | None:
         start = 0

@@ -60,9 +60,14 @@ def comments_on_arguments(model: ReplacedModel, hers: ast.Call) -> Iterator[Code
     """Yield the comments at the new model that explain an argument which only her model had."""
     text, call = model.new.text, model.new.call
     dropped = {keyword.arg for keyword in hers.keywords} - {keyword.arg for keyword in call.keywords}
+    for comment in comments_at(text, call):
+        if not dropped.isdisjoint(re.findall(r"\w+_\w+|\w+(?==)", comment.value)):
+            yield comment
+
+
+def comments_at(text: ParsedCode, call: ast.Call) -> Iterator[CodeComment]:
+    """Yield the comments above and within the statement of a call, except code that she has put aside."""
     for comment in _comments_in(text):
-        if dropped.isdisjoint(re.findall(r"\w+_\w+|\w+(?==)", comment.value)):
-            continue
         is_old_code = re.search(r"\w\(", comment.value) and _OLD_CODE.match(comment.value)
         if _statement_at(comment) is text.statement_of(call) and not is_old_code:
             yield comment

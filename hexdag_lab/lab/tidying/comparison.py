@@ -131,7 +131,7 @@ def _is_comparison(flow: ModelFlow, found: EntryList) -> bool:
     elif name := _adds_to(statement):
         uses = flow.variable_of[next(node for node in names if node.id == name)].uses
     else:
-        return isinstance(statement, ast.Return) or not _fills_fixed_plots(statement)
+        return isinstance(statement, ast.Return) or not fills_fixed_plots(statement)
     is_taken_in_turn = False
     for text, node in uses:
         user = text.statement_of(node)
@@ -141,14 +141,14 @@ def _is_comparison(flow: ModelFlow, found: EntryList) -> bool:
             case ast.Subscript(slice=ast.Constant() | ast.UnaryOp()) | ast.Attribute(attr="append"):
                 continue
         calls = [called_name(outer) for outer in text.around(node) if isinstance(outer, ast.Call)]
-        if any(map(_ENSEMBLE.search, calls)) or _fills_fixed_plots(user):
+        if any(map(_ENSEMBLE.search, calls)) or fills_fixed_plots(user):
             return False
         is_taken_in_turn |= user is not statement
     return is_taken_in_turn
 
 
-def _fills_fixed_plots(statement: ast.stmt) -> bool:
-    """A figure with one panel for each of her models has none for a further one."""
+def fills_fixed_plots(statement: ast.stmt) -> bool:
+    """Return whether it is a loop over a figure with a panel for each of her models, and none for a further one."""
     return isinstance(statement, ast.For) and bool(re.search(r"\b(axe?s\b|ax\[|subplot\(\d)", ast.unparse(statement)))
 
 

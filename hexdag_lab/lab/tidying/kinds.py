@@ -193,6 +193,8 @@ class Renaming(NamedTuple):
                 written = self.new_class
             else:
                 written = self._label_like(mention, text)
+            if re.search(r"(?i)\b(an?|the) $", text[: mention.start]) and re.match(r"\s*([.,:!'\"]|$)", rest):
+                written += " model" * written.lower().endswith("boosting")  # "a forest" is one, "a boosting" is not
             if written.lower().endswith("regression"):
                 rest = re.sub(r"(?i)^ regression", "", rest)
             text = text[: mention.start] + written + re.sub(rf"(?i)^{VARIANT}", "", rest)

@@ -107,6 +107,8 @@ def _is_shown(string: CodeString) -> bool:
                 return bool(_SHOWS.fullmatch(called_name(outer)))
             case ast.Expr():  # a docstring
                 return inner is string.node
+            case ast.Assign([ast.Name(name)]):
+                return "title" in name.lower()
             case ast.BinOp() | ast.Call() | ast.Attribute(attr="format" | "center" | "upper" | "ljust"):
                 inner = outer
             case _:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from difflib import SequenceMatcher
 from functools import cached_property
 from typing import NamedTuple
@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ...core.dag.code.syntax import ImportStatement
 from ...core.votes.plan_parts import WholeFile
 from .classes import ModelClasses
-from .code import ParsedCode
+from .code import ParsedCode, PlacedEdits, apply_edits
 from .flow import ModelFlow, Models
 from .kinds import KINDS, VECTORIZERS, ModelKind, Renaming, kind_of, mentions
 
@@ -27,7 +27,8 @@ class ModelSite(NamedTuple):
     class_name: str
 
 
-def _sites_in(code: Sequence[ParsedCode], kinds: Sequence[ModelKind]) -> list[ModelSite]:
+def sites_in(code: Sequence[ParsedCode], kinds: Sequence[ModelKind]) -> list[ModelSite]:
+    """Return the models of some kinds, from the top."""
     classes = ModelClasses(code, kinds)
     return [ModelSite(text, call, classes.name_of(call)) for text in code for call in classes.calls(text.nodes)]
 
@@ -36,8 +37,8 @@ def find_replacement(
     before: Sequence[ParsedCode], after: Sequence[ParsedCode], kinds: Sequence[ModelKind] = KINDS
 ) -> tuple[ModelSite, ModelSite] | None:
     """Return her model and the one of another class that stands in its place; None if there is none."""
-    old = _sites_in(before, kinds)
-    new = _sites_in(after, kinds)
+    old = sites_in(before, kinds)
+    new = sites_in(after, kinds)
     if len(old) == len(new):
         pairs = list(zip(old, new, strict=True))
     else:
@@ -60,10 +61,11 @@ def _as_she_would_say(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[
 class ReplacedModel:
     """The new model in her code. `classes` are those that it has had, whose names the code may still use."""
 
-    def __init__(self, code: Sequence[ParsedCode], new: ModelSite, classes: Iterable[str], whole: WholeFile) -> None:
+    def __init__(self, code: Sequence[ParsedCode], new: ModelSite, classes: Sequence[str], whole: WholeFile) -> None:
         self.code = code
         self.new = new
         self.whole = whole
+        self._classes = classes
         kind = kind_of(new.class_name)
         assert kind is not None
         self.flow = ModelFlow(code, VECTORIZERS if kind in VECTORIZERS else KINDS)
@@ -72,6 +74,12 @@ class ReplacedModel:
         calls = (call for text in code for call in self.flow.classes.calls(text.nodes))
         #: her other models of the old kind, which have a right to its name
         self.namesakes = frozenset(call for call in calls if self.flow.classes.kind_of(call) in old)
+
+    def after(self, edits: PlacedEdits) -> ReplacedModel:
+        """Return it in the code with some edits, which add or remove no model."""
+        code = apply_edits(self.code, edits)
+        index = sites_in(self.code, self.flow.classes.kinds).index(self.new)
+        return ReplacedModel(code, sites_in(code, self.flow.classes.kinds)[index], self._classes, self.whole)
 
     def is_about_new(self, models: Models) -> bool:
         """Return whether the old name can only mean the new model, in code that uses some models."""

@@ -17,6 +17,7 @@ from .flow import FlowVariable, ModelFlow
 from .kinds import ALL_KINDS, mentions
 from .labels import CodeString
 from .replacement import ReplacedModel
+from .settings import QuotedSetting
 
 MAX_QUOTE_LENGTH = 70
 MAX_LINE_LENGTH = 400
@@ -50,6 +51,13 @@ def stale_prose(model: ReplacedModel) -> Iterator[StaleSpot]:
             start = max(0, found[0].end - MAX_QUOTE_LENGTH + 20)
             excerpt = "…" + line[start:].partition(" ")[2] if start else line.strip("# ")
             yield StaleSpot(cell, None, f"{'the heading' if line.startswith('#') else 'the text'} {_quote(excerpt)}")
+
+
+def stale_verdicts(model: ReplacedModel) -> Iterator[StaleSpot]:
+    """Yield the prose that names her model below its code. If it stays, a heading above it is still true."""
+    uses = (text.key for one in model.flow.variables if one.models == {model.new.call} for text, _ in one.uses)
+    last = max((key for key in uses if isinstance(key, int)), default=0)
+    return (spot for spot in stale_prose(model) if isinstance(spot.key, int) and spot.key > last)
 
 
 def _introduces_namesake(model: ReplacedModel, cell: int) -> bool:
@@ -90,6 +98,12 @@ def stale_attributes(model: ReplacedModel) -> Iterator[StaleSpot]:
                 case ast.Assign([ast.Attribute(attr=name) as target], value) if model.renaming.mentions(name):
                     if target not in model.flow.variable_of and model.is_about_new(model.flow.models_of(value)):
                         yield StaleSpot(text.key, node.lineno, f"the name `{shortened(name, MAX_QUOTE_LENGTH)}`")
+
+
+def stale_settings(quotes: Iterable[QuotedSetting]) -> Iterator[StaleSpot]:
+    """Yield the comments and labels that have the old value of an argument."""
+    for one in quotes:
+        yield StaleSpot(one.text.key, one.line, f"the old `{one.argument}`: {_quote(one.quote.strip('# '))}")
 
 
 def pointless_searches(model: ReplacedModel, before: Sequence[ParsedCode]) -> Iterator[StaleSpot]:

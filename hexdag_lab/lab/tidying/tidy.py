@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
 from typing import NamedTuple
 
 from ...core.base.codec import encode
 from ...core.dag.cells import Place, is_notebook
+from ...core.dag.code.syntax import first_line
 from ...core.dag.regions import RegionKey
 from ...core.dag.tidying import Tidying
 from ...core.votes.file_plan import FilePlan
@@ -19,11 +21,15 @@ from .code import ParsedCode, apply_edits, read_code
 from .comments import comments_on_arguments, rename_comments
 from .comparison import add_entry, compared_in, label_in_parallel
 from .flow import ModelFlow
+from .grids import fill_grid
 from .grown_plots import GrownPlot, grown_plots
 from .imports import imports_in, tidy_imports
+from .joining import StatementPlace, join_model, numbered_statements
 from .kinds import VECTORIZERS
 from .labels import rename_labels
 from .replacement import ModelSite, ReplacedModel, find_replacement
+from .rivals import rivals_of
+from .settings import allowed_edits, quoted_settings
 from .variables import rename_variables
 
 MAX_LISTED = 8  #: findings of each check; they have to fit into an event, and onto the card
@@ -55,12 +61,20 @@ def tidy(
     plots = [_grown_finding(plan, plot, code, before) for plot in islice(grown_plots(before, code), MAX_LISTED)]
     found = list(plots)
     found_untidied = list(plots)
-    if pair := find_replacement(before, code, VECTORIZERS):
+    last = max((key for key in old if isinstance(key, int)), default=0)
+    twins: list[tuple[StatementPlace, StatementPlace]] = []
+    if quotes := list(quoted_settings(before, code)):
+        requoted = allowed_edits(quotes) if is_built_in else []
+        tidied = apply_edits(code, requoted)
+        left = [one for one in quotes if (one.text, one.edit) not in requoted]
+        found += _findings(plan, list(stale.stale_settings(left)), code, before, "")
+        found_untidied += _findings(plan, list(stale.stale_settings(quotes)), code, before, "")
+    if pair := find_replacement(before, tidied, VECTORIZERS):
         hers, site = pair
         if (is_built_in and find_replacement(between, code, VECTORIZERS)) or site.class_name == earlier.vectorizer:
             result = result._replace(vectorizer=site.class_name)
-        vectorizer = ReplacedModel(code, site, [hers.class_name], whole)
-        renamed = _rename(plan, vectorizer, hers, before, result, is_allowed=bool(result.vectorizer))
+        vectorizer = ReplacedModel(tidied, site, [hers.class_name], whole)
+        renamed = _rename(plan, vectorizer, hers, before, result, last, is_allowed=bool(result.vectorizer))
         tidied, result = renamed.code, renamed.tidying
         found += _findings(plan, renamed.spots, code, before, hers.class_name)
         found_untidied += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
@@ -73,21 +87,44 @@ def tidy(
         if step is not None or site.class_name == earlier.model:
             result = result._replace(model=site.class_name, replaced=tuple(sorted(replaced)))
         model = ReplacedModel(tidied, site, sorted(replaced), whole)
-        renamed = _rename(plan, model, hers, before, result, is_allowed=bool(result.model))
-        tidied, result = renamed.code, renamed.tidying
+        if result.model and (grid := fill_grid(model, before, keeps_hers=bool(rivals_of(model)))):
+            searches = list(stale.pointless_searches(model, before))
+            found_untidied += _findings(plan, searches, code, before, hers.class_name)
+            model = model.after(grid)
+        renamed = _rename(plan, model, hers, before, result, last, is_allowed=bool(result.model))
+        tidied, result, twins = renamed.code, renamed.tidying, list(renamed.twins)
         found += _findings(plan, renamed.spots, code, before, hers.class_name)
         found_untidied += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
     result = result._replace(findings=_as_json(found))
     if result.model or result.imports:
-        last = max((key for key in old if isinstance(key, int)), default=0)
         kept = set(whole.shared_names)
         if not (result.model or is_built_in):  # what another agent leaves unused is its own business
             kept |= {line.split()[-1] for _, line in imports_in(before)}
         tidied = tidy_imports(tidied, before, result.imports, kept, last)
+    result = result._replace(repeated=tuple(_lines(tidied, hers) + _lines(tidied, copy) for hers, copy in twins))
     pieces = (zip(one.pieces, other.pieces, strict=True) for one, other in zip(code, tidied, strict=True))
     edits = {one.key: (one.text, other.text) for pairs in pieces for one, other in pairs if one.text != other.text}
     result = result._replace(edits=edits, findings_if_undone=_as_json(found_untidied) if edits else "")
     return result.undo() if earlier.is_undone and edits else result
+
+
+def loses_member(plan: FilePlan, old: RegionTexts, new: RegionTexts) -> bool:
+    """Return whether a built-in agent's new model would push hers out of a comparison, because it cannot join it."""
+    whole = plan.context.whole
+    if whole is None:
+        return False
+    with suppress(RecursionError):  # an expression of hers is too deep to follow
+        before, code = (read_code(plan.file, whole, regions, old) for regions in (old, new))
+        pair = find_replacement(before, code)
+        if pair is not None and rivals_of(ReplacedModel(code, pair[1], [pair[0].class_name], whole)):
+            return not tidy(plan, old, old, new, Tidying(), is_built_in=True).keeps_hers
+    return False
+
+
+def _lines(code: Sequence[ParsedCode], place: StatementPlace) -> list[int]:
+    text = code[place[0]]
+    node = numbered_statements(text)[place[1]]
+    return [int(text.key), first_line(node), node.end_lineno or node.lineno]
 
 
 def _as_json(findings: Sequence[Finding]) -> str:
@@ -101,6 +138,7 @@ class _RenamedCode(NamedTuple):
     tidying: Tidying
     spots: list[stale.StaleSpot]
     untidied_spots: list[stale.StaleSpot]
+    twins: Sequence[tuple[StatementPlace, StatementPlace]] = ()
 
 
 def _rename(
@@ -109,6 +147,7 @@ def _rename(
     hers: ModelSite,
     before: Sequence[ParsedCode],
     result: Tidying,
+    last: int,
     *,
     is_allowed: bool,
 ) -> _RenamedCode:
@@ -133,6 +172,10 @@ def _rename(
     if compared and her_list and has_own_label and (moved := add_entry(model, compared, hers, her_list, edits)):
         result = result._replace(moved=(compared.position, len(compared.entries)))
         return _RenamedCode(apply_edits(model.code, moved), result, spots, untidied)
+    is_compared = model.flow.classes.kinds is not VECTORIZERS and rivals_of(model)
+    if is_compared and (joined := join_model(model, hers, before, variables, [*labels.edits, *comment_edits], last)):
+        result = result._replace(names={**result.names, **joined.names})
+        return _RenamedCode(joined.code, result, list(stale.stale_verdicts(model)), untidied, joined.twins)
     return _RenamedCode(apply_edits(model.code, edits), result, [*spots, *without_hers], untidied)
 
 
@@ -169,11 +212,8 @@ def _findings(
     ordered = sorted(set(spots), key=lambda spot: (isinstance(spot.key, str), spot.key, spot.line or 0, spot.what))
     for spot in [spot for spot in ordered if spot.is_search][:MAX_LISTED]:
         yield caution("pointless_search", spot.what, "delete it, or adapt it to the new model").at(place_of(spot))
-    found = [
-        caution("stale_text", f"Still about {old_class}: {spot.what}").at(place_of(spot))
-        for spot in ordered
-        if not spot.is_search
-    ]
+    about = f"Still about {old_class}:" if old_class else "Still quotes"
+    found = [caution("stale_text", f"{about} {spot.what}").at(place_of(spot)) for spot in ordered if not spot.is_search]
     yield from found[:MAX_LISTED]
     if rest := found[MAX_LISTED:]:
-        yield replace(rest[0], text=f"Still about {old_class}: {len(rest)} more, from here on")
+        yield replace(rest[0], text=f"{about} {len(rest)} more, from here on")

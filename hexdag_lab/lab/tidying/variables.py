@@ -33,7 +33,7 @@ def rename_variables(model: ReplacedModel, frozen: Container[str]) -> RenamedVar
         taken = {*model.words, *result.names.values(), *vars(builtins)}
         free = (name for name in model.renaming.names_for(variable.name) if name not in taken)
         name = result.names.get(variable.name) or next(free)
-        edits = _edits(variable, name)
+        edits = edits_of(variable, name)
         is_fixed = variable.is_fixed or variable.name in in_text or _is_in_function(variable, frozen)
         if not edits or is_fixed or _is_shared(model, variable) or _has_two_models(model, variable):
             result.kept.append(variable)
@@ -106,8 +106,8 @@ def _names_in_text(model: ReplacedModel) -> Iterator[str]:
                 yield from re.findall(r"\w+", " ".join(strings))
 
 
-def _edits(variable: FlowVariable, name: str) -> PlacedEdits:
-    """Return none unless each use can be edited."""
+def edits_of(variable: FlowVariable, name: str) -> PlacedEdits:
+    """Return the edits that rename a variable; none unless each use can be edited."""
     edits: PlacedEdits = []
     for text, node in variable.uses:
         before = r"(?<=def )" if isinstance(node, Function) else r"(?<![\w.'\"])"

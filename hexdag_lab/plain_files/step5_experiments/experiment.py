@@ -64,6 +64,7 @@ class FileExperiment:
         if tidying is not None and tidying.edits:
             self._untidied = given.program.edit(texts, files)
             self._program, texts, files, self._dumps = tidy_program(given.program, texts, files, tidying)
+        self._keeps_hers = tidying is not None and tidying.keeps_hers
         self._seed = seed
         self._root = prepare_process(given.program.packages, given.program.directory)
         code = self._program.edit(texts, files)
@@ -152,13 +153,15 @@ class FileExperiment:
             return {"predictions": [], "blocker": blocker}
         loaded = sorted(self._loaded | run.loaded)
         is_saved = any(saved.is_scored for saved in self._program.saved_models)
+        # A model of hers that stays keeps its settings. A requirement holds for the new one too.
+        dropped = [argument for argument in run.dropped if argument.is_requirement or not self._keeps_hers]
         return {
             "predictions": [predicted.predictions],
             "loaded": loaded,
             "failures": run.failures_as_data(),
             "why_not_saved": run.why_not_saved if is_saved else None,
             "changed_inputs": run.changed_inputs if is_saved else "",
-            "dropped": [list(argument) for argument in run.dropped],
+            "dropped": [list(argument) for argument in dropped],
             "is_broken_by_tidying": is_broken_by_tidying,
         }
 

@@ -100,6 +100,7 @@ class FileProgram(NamedTuple):
         sandbox: What she has allowed it; None for everything.
         is_score_direct: Whether her metric gets the predictions of one model as they are.
         lags: The code of her lags of the label, which must stay.
+        unscored: The lines whose scores do not count, because a tidied change repeats them for the new model.
     """
 
     file: PlainFile
@@ -125,6 +126,7 @@ class FileProgram(NamedTuple):
     is_score_direct: bool = False
     model: ModelDescription | None = None
     lags: Sequence[str] = ()
+    unscored: frozenset[tuple[str, int]] = frozenset()
 
     def all_text(self) -> str:
         """Return the text of her file and her modules."""

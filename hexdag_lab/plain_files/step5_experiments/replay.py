@@ -214,7 +214,7 @@ class ProgramReplay(Dealer):
             return False
         if call.function.__name__ == "cross_val_predict":
             return True
-        if self.index < self.code.scope or self.route() != score.route:
+        if not self._counts() or self.route() != score.route:
             return False
         self._occurrences += 1
         return self._occurrences == score.occurrence
@@ -251,7 +251,7 @@ class ProgramReplay(Dealer):
     def on_metric(self, call: MetricCall) -> None:
         """Take the predictions, if this is her score."""
         score = self.program.score
-        if self.has_ended or self.index < self.code.scope or not self._is_her_metric(call):
+        if self.has_ended or not self._counts() or not self._is_her_metric(call):
             return
         if self.backtest is not None:
             labels, predictions = self._arguments_of(call)
@@ -263,6 +263,11 @@ class ProgramReplay(Dealer):
             self.predicted = predicted
             if score.route is not None and self.deals:
                 self.end()
+
+    def _counts(self) -> bool:
+        """Whether the present call stands where her score may be."""
+        is_unscored = any((site.file, site.line) in self.program.unscored for site in self.calls)
+        return self.index >= self.code.scope and not is_unscored
 
     def _is_her_metric(self, call: MetricCall) -> bool:
         score = self.program.score

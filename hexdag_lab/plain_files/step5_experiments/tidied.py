@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
+from ...core.dag.cells import is_notebook
 from ...core.dag.code.syntax import Function, ImportStatement
 from ...core.dag.tidying import Tidying
-from ..step1_source.source import CellStatement
+from ..step1_source.source import CellStatement, PlainFile
 from ..tracing.following import CallRoute
 from .program import FileProgram, statement_keys
 
@@ -36,8 +37,12 @@ def tidy_program(
     texts = {**texts, **{key: new for key, (_, new) in cells.items()}}
     files = {**files, **{key: new for key, (_, new) in tidying.edits.items() if isinstance(key, str)}}
     # A plot that could be skipped, or a line that fails anyway, stays what it was under another name.
-    twins = dict(_twins(untidied, program.edit(texts, files).statements))
+    statements = program.edit(texts, files).statements
+    copies = _copies(program.file, statements, tidying)
+    twins = dict(_twins(untidied, statements, copies))
     dumps = {old[0]: new[0] for old, new in twins.items()}
+    if tidying.repeated:
+        program = _with_copies(program, statements, copies, tidying)
     route = program.score.route
     program = program._replace(
         side_statements={twins.get(key, key): side for key, side in program.side_statements.items()},
@@ -54,8 +59,37 @@ def tidy_program(
     return TidiedProgram(program, texts, files, dumps)
 
 
-def _twins(old: Sequence[CellStatement], new: Sequence[CellStatement]) -> Iterator[tuple[CountedDump, CountedDump]]:
-    old_keys, new_keys = statement_keys(old), statement_keys(new)
+def _cell_of(file: PlainFile, statement: CellStatement) -> int:
+    return statement.cell if is_notebook(file.name) else 1
+
+
+def _copies(file: PlainFile, statements: Sequence[CellStatement], tidying: Tidying) -> dict[int, int]:
+    """Return, by the index of each statement that repeats one of hers, the index of that."""
+    indexes = {(_cell_of(file, one), one.first): index for index, one in enumerate(statements)}
+    pairs = (((cell, line), (her_cell, her_line)) for her_cell, her_line, _, cell, line, _ in tidying.repeated)
+    return {indexes[copy]: indexes[hers] for copy, hers in pairs if copy in indexes and hers in indexes}
+
+
+def _with_copies(
+    program: FileProgram, statements: Sequence[CellStatement], copies: Mapping[int, int], tidying: Tidying
+) -> FileProgram:
+    """The copy of her block takes its place: its scores count, and the run goes on to the copy of her score."""
+    hers = [index for index in range(len(statements)) if index not in copies]
+    last = hers[len(hers) - program.later - 1]
+    end = max([last, *(copy for copy, original in copies.items() if original <= last)]) + 1
+    names = {_cell_of(program.file, one): one.filename for one in statements}
+    unscored = {(names[cell], line) for cell, first, final, *_ in tidying.repeated for line in range(first, final + 1)}
+    dumps = [(ast.dump(statements[copy].node), ast.dump(statements[index].node)) for copy, index in copies.items()]
+    excused = program.excused | {copy for copy, original in dumps if original in program.excused}
+    return program._replace(later=len(statements) - end, unscored=frozenset(unscored), excused=excused)
+
+
+def _twins(
+    old: Sequence[CellStatement], new: Sequence[CellStatement], copies: Container[int]
+) -> Iterator[tuple[CountedDump, CountedDump]]:
+    old_keys = statement_keys(old)
+    new_keys = [key for index, key in enumerate(statement_keys(new)) if index not in copies]
+    new = [statement for index, statement in enumerate(new) if index not in copies]
     before, after = ([_shape(statement.node) for statement in side] for side in (old, new))
     for tag, start, end, new_start, new_end in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
         if tag == "equal" or end - start == new_end - new_start:

@@ -1,0 +1,100 @@
+"""Gives her search a grid for the new model. The tuner empties hers, whose arguments only her model has."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator, Sequence
+
+from ...core.dag.text_edits import TextEdit, margin_at, span
+from .code import ParsedCode, PlacedEdits, are_allowed, called_name
+from .replacement import ReplacedModel
+
+#: By class, what to search. Each list has the default, so the model of the experiment is among the candidates.
+_GRIDS = {
+    "HistGradientBoosting": {
+        "min_samples_leaf": "[10, 20]",
+        "l2_regularization": "[0.0, 1.0]",
+        "max_depth": "[6, None]",
+    },
+    "LGBM": {"min_child_samples": "[10, 20]", "reg_lambda": "[0.0, 1.0]", "max_depth": "[6, -1]"},
+    "GradientBoosting": {"min_samples_leaf": "[1, 5]", "min_samples_split": "[2, 10]"},
+    "RandomForest": {"max_depth": "[20, None]", "min_samples_split": "[2, 5]"},
+    "ExtraTrees": {"max_depth": "[20, None]", "min_samples_split": "[2, 5]"},
+    "LogisticRegression": {"C": "[0.1, 1, 10]"},
+    "Ridge": {"alpha": "[0.1, 1, 10]"},
+    "SVC": {"C": "[1, 10]", "gamma": '["scale", "auto"]'},
+}
+
+
+def searches_in(code: Sequence[ParsedCode]) -> Iterator[tuple[ParsedCode, ast.Call]]:
+    """Yield the calls of `GridSearchCV` and its like."""
+    for text in code:
+        calls = (node for node in text.nodes if isinstance(node, ast.Call))
+        yield from ((text, call) for call in calls if called_name(call).endswith("SearchCV"))
+
+
+def fill_grid(model: ReplacedModel, before: Sequence[ParsedCode], *, keeps_hers: bool) -> PlacedEdits:
+    """Return the edits that replace an empty grid; none if there is none, or we know nothing to search."""
+    hers, searches = list(searches_in(before)), list(searches_in(model.code))
+    for (old_text, old), (text, search) in zip(hers, searches, strict=True) if len(hers) == len(searches) else ():
+        grid, old_grid = _grid_of(search), _grid_of(old)
+        if grid is None or old_grid is None or ast.unparse(grid) != "{}" or ast.unparse(old_grid) == "{}":
+            continue
+        if model.flow.models_of(search) != {model.new.call} or not (item := _item(model)):
+            continue
+        inline = [(text, TextEdit(*span(text.text, grid), _written(item, old_text, old_grid)))]
+        unused = (one for one in model.flow.variables if one.name == ast.unparse(old_grid) and not one.is_read)
+        variable = None if keeps_hers else next(unused, None)
+        if variable is not None and len(variable.values) == 1 and isinstance(value := variable.values[0], ast.Dict):
+            home = variable.uses[0][0]
+            edits = [
+                (text, TextEdit(*span(text.text, grid), variable.name)),
+                (home, TextEdit(*span(home.text, value), _written(item, home, value))),
+            ]
+            return edits if are_allowed(edits) else inline
+        return inline
+    return []
+
+
+def _grid_of(search: ast.Call) -> ast.expr | None:
+    named = (one.value for one in search.keywords if one.arg in ("param_grid", "param_distributions"))
+    return next(named, search.args[1] if len(search.args) > 1 else None)
+
+
+def _item(model: ReplacedModel) -> str:
+    """Return a key with its values, for an argument that the tuner has left alone; else ""."""
+    written = {keyword.arg for keyword in model.new.call.keywords}
+    grid = _GRIDS.get(model.new.class_name.removesuffix("Classifier").removesuffix("Regressor"), {})
+    name = next((name for name in grid if name not in written), "")
+    prefix = _prefix(model)
+    return f'"{prefix}{name}": {grid[name]}' if name and prefix is not None else ""
+
+
+def _prefix(model: ReplacedModel) -> str | None:
+    """Return what a key needs to reach the model in her pipeline; None if we cannot tell."""
+    text, call = model.new.text, model.new.call
+    calls = (node for other in model.code for node in other.nodes if isinstance(node, ast.Call))
+    wrappers = [
+        node
+        for node in calls
+        if called_name(node).endswith(("ipeline", "Classifier", "Regressor")) and node is not call
+        if call in model.flow.models_of(node)
+    ]
+    match wrappers, text.parents[call]:
+        case [], _:
+            return ""
+        case [wrapper], parent if wrapper is parent and called_name(wrapper) == "make_pipeline":
+            return f"{model.new.class_name.lower()}__"
+        case [wrapper], ast.Tuple([ast.Constant(str(step)), _]) if called_name(wrapper) == "Pipeline":
+            return f"{step}__"
+    return None
+
+
+def _written(item: str, text: ParsedCode, hers: ast.expr) -> str:
+    """Return the grid with her quotation marks, and on as many lines as hers."""
+    if "'" in text.source(hers):
+        item = item.replace('"', "'")
+    if isinstance(hers, ast.Dict) and hers.values and hers.values[0].lineno > hers.lineno:
+        inner, outer = (margin_at(text.text, span(text.text, node)[0]) for node in (hers.values[0], hers))
+        return f"{{\n{inner}{item},\n{outer}}}"
+    return f"{{{item}}}"

@@ -1,0 +1,340 @@
+"""If she compares models in separate variables, keeps hers, and repeats its block for the new one.
+
+The other passes say how each line would read if the new model stayed in her place. That is the text of the copy.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator, Sequence
+from itertools import count
+from typing import NamedTuple
+
+from ...core.dag.code.syntax import ImportStatement, first_line, lines_of, name_nodes
+from ...core.dag.text_edits import TextEdit, edited, margin_at, span
+from .block import BlockStatement, CannotJoin, ModelBlock, StatementRun
+from .code import ParsedCode, PlacedEdits, apply_edits, are_allowed
+from .flow import FlowVariable, ModelFlow
+from .grids import searches_in
+from .replacement import ModelSite, ReplacedModel
+from .tables import entries_of
+from .variables import RenamedVariables, edits_of
+
+MAX_REPEATED_LINES = 30  #: a longer block makes a change that nobody reads
+_STEPS_OF_TUNER = {"make_pipeline", "SimpleImputer", "StandardScaler"}
+
+StatementPlace = tuple[int, int]
+"""The index of a text, and that of a statement among `numbered_statements`. Tidy imports do not change it."""
+
+
+class JoinedCode(NamedTuple):
+    """The code with both models.
+
+    Attributes:
+        names: What the new block calls each of her variables.
+        twins: Each repeated statement and its copy. A heading that only the copy has is paired with the line below.
+    """
+
+    code: list[ParsedCode]
+    names: dict[str, str]
+    twins: list[tuple[StatementPlace, StatementPlace]]
+
+
+class _CopiedStatement(NamedTuple):
+    hers: BlockStatement
+    above: str  #: blank lines and comments
+    code: str
+
+
+def numbered_statements(text: ParsedCode) -> list[ast.stmt]:
+    """Return all statements but imports, from the top."""
+    found = (node for node in text.nodes if isinstance(node, ast.stmt) and not isinstance(node, ImportStatement))
+    return sorted(found, key=lambda node: (node.lineno, node.col_offset))
+
+
+def join_model(
+    model: ReplacedModel,
+    hers: ModelSite,
+    before: Sequence[ParsedCode],
+    variables: RenamedVariables,
+    wording: PlacedEdits,
+    last: int,
+) -> JoinedCode | None:
+    """Return the code in which the new model follows hers; None if that cannot be written safely.
+
+    Args:
+        model: The new one, in the place of hers.
+        hers: In her unchanged code.
+        before: That code.
+        variables: How these would be renamed.
+        wording: The edits of labels and comments.
+        last: The last cell or block that leads to the score.
+    """
+    try:
+        return _BlockWriter(model, ModelBlock(model, last), variables, wording).write(hers, before)
+    except CannotJoin:
+        return None
+
+
+class _BlockWriter:
+    def __init__(self, model: ReplacedModel, block: ModelBlock, renamed: RenamedVariables, wording: PlacedEdits):
+        self._model = model
+        self._block = block
+        self._wording = wording
+        self._names: dict[str, str] = {}
+        self._edits = list(wording)
+        for variable, name in self._new_names(renamed):
+            edits = edits_of(variable, name)
+            is_shared = variable.is_global and variable.name in model.whole.shared_names
+            if not edits or variable.is_fixed or is_shared:
+                raise CannotJoin
+            self._names[variable.name] = name
+            self._edits += edits
+
+    # -- names
+
+    def _new_names(self, renamed: RenamedVariables) -> Iterator[tuple[FlowVariable, str]]:
+        block = self._block
+        repeated = [one for run in block.runs for one in run.statements]
+        of_copy = {variable for one in repeated for variable in block.set_by(one)}
+        of_followers = {variable for one in block.followers for variable in block.set_by(one)}
+        for variable in block.variables:
+            if variable not in of_copy | of_followers:
+                continue
+            if variable.name in renamed.names:
+                yield variable, renamed.names[variable.name]
+            elif variable in of_copy and not self._can_be_reused(variable):
+                yield variable, self._names.get(variable.name) or self._free_name(variable.name)
+
+    def _can_be_reused(self, variable: FlowVariable) -> bool:
+        """If she calls each model `clf`, so does the copy, unless later code still wants hers."""
+        block = self._block
+        users = [one for one in block.statements if variable in block.variables_in(one.node)]
+        if len(users) == 1 and hasattr(users[0].node, "body") and not variable.is_global:  # of a repeated function
+            return True
+        namesakes = (one for one in self._model.flow.variables if one.name == variable.name and one is not variable)
+        if not any(one.models for one in namesakes) and users[0].node is not _loop_of(variable):
+            return False
+        run = next(run for run in block.runs if any(one in users for one in run.statements))
+        inside = block.statements[block.statements.index(run.statements[0]) : block.statements.index(run.anchor) + 1]
+        return all(one in inside or one in block.followers for one in users)
+
+    def _free_name(self, name: str) -> str:
+        taken = {*self._model.words, *self._names.values()}
+        short = self._model.renaming.new.abbreviation
+        if self._model.renaming.mentions(name):
+            choices = self._model.renaming.names_for(name)
+        elif numbered := re.fullmatch(r"((?:model|clf|reg|classifier|\w*pred\w*?|acc\w*?|score)_?)(\d)", name):
+            choices = (f"{numbered[1]}{number}" for number in count(int(numbered[2]) + 1))
+        else:
+            choices = (f"{name}_{short}{number or ''}" for number in count())
+        return next(choice for choice in choices if choice not in taken)
+
+    # -- text
+
+    def _edits_in(self, text: ParsedCode, start: int, end: int) -> list[TextEdit]:
+        return list(dict.fromkeys(edit for owner, edit in self._edits if owner is text and start <= edit.start < end))
+
+    def _reworded(self, text: ParsedCode, start: int, end: int, *more: TextEdit) -> str:
+        edits = [*self._edits_in(text, start, end), *more]
+        return edited(text.text[start:end], (TextEdit(one.start - start, one.end - start, one.text) for one in edits))
+
+    def _has_label(self, text: ParsedCode, start: int, end: int) -> bool:
+        return any(owner is text and start <= edit.start < end for owner, edit in self._wording)
+
+    def _names_hers(self, text: str) -> bool:
+        return any(found.is_certain for found in self._model.renaming.mentions(text))
+
+    def _relabelled(self, label: str) -> str:
+        return self._model.renaming.reworded(label, self._model.renaming.mentions(label))
+
+    def _copy_of(self, statement: BlockStatement, *, is_first: bool) -> _CopiedStatement:
+        text = statement.text
+        start, end = _lines_span(statement)
+        stop = span(text.text, statement.node)[1]
+        code = self._reworded(text, start, stop, *self._printing(statement))
+        if self._names_hers(re.sub(r"#.*", "", code)):
+            raise CannotJoin
+        remark = self._reworded(text, stop, end).rstrip()
+        has_news = re.search(r"\d", remark) or self._names_hers(remark)  # such as the score that she got
+        above = ""
+        for first, last in _lines_above(statement):
+            line = self._reworded(text, first, last)
+            if not line.strip():
+                above += line * (bool(above) or not is_first)
+            elif re.search(r"\d|\w ?=|\w\(", line) or self._names_hers(line):  # a numbered step, or old code
+                continue
+            elif not is_first or self._has_label(text, first, last):
+                above += line
+        return _CopiedStatement(statement, re.sub(r"\n\s*\n", "\n\n", above), code + ("" if has_news else remark))
+
+    def _printing(self, statement: BlockStatement) -> list[TextEdit]:
+        """A notebook shows only the last value of a cell."""
+        if not (statement.is_displayed and statement.node is statement.text.statements[-1]):
+            return []
+        node = statement.node
+        assert isinstance(node, ast.Expr)
+        is_hers = isinstance(node.value, ast.Call) and self._model.flow.function_of(node.value)
+        if is_hers or len(statement.text.pieces) > 1:  # her function prints, and a script shows nothing
+            return []
+        start, end = span(statement.text.text, node)
+        return [TextEdit(start, start, "print("), TextEdit(end, end, ")")]
+
+    def _copies_of(self, run: StatementRun) -> list[_CopiedStatement]:
+        copies = [self._copy_of(one, is_first=one is run.statements[0]) for one in run.statements]
+        first, label = copies[0], self._model.renaming.new.label
+        margin = margin_at(first.code, 0)
+        prints = [copy for copy in copies if copy.code.lstrip().startswith("print(")]
+        if prints and not any(self._has_label(copy.hers.text, *_lines_span(copy.hers)) for copy in copies):
+            # Her output would have two sets of numbers, and nothing to tell them apart.
+            mark = "'" if "'" in prints[0].code and '"' not in prints[0].code else '"'
+            heading = prints[0]._replace(code=f"{margin}print({mark}{label}{mark})")
+            index = copies.index(prints[0])
+            copies[index : index + 1] = [heading, prints[0]._replace(above="")]
+        is_block = len(run.statements) > 2 and self._model.new.call in ast.walk(first.hers.node)
+        if is_block and not copies[0].above:
+            copies[0] = copies[0]._replace(above=f"{margin}# {label}\n")
+        return copies
+
+    # -- the whole
+
+    def write(self, hers: ModelSite, before: Sequence[ParsedCode]) -> JoinedCode:
+        """Return the code with her model, the copies and the further entries."""
+        edits = [
+            self._restored(hers),
+            *self._restored_searches(hers, before),
+            *self._of_followers(),
+            *self._of_tables(),
+        ]
+        insertions = []
+        for run in self._block.runs:
+            copies = self._copies_of(run)
+            anchor = run.anchor
+            end = _end_of(anchor)
+            gap = "\n" * (len(run.statements) > 1 or bool(copies[0].above) or hasattr(anchor.node, "body"))
+            gap += "\n" * (isinstance(anchor.node, ast.FunctionDef) and anchor.parent is None)
+            edits += [(anchor.text, edit) for edit in self._printing(anchor)]
+            written = "".join(f"\n{copy.above}{copy.code}" for copy in copies)
+            insertions.append((anchor, copies))
+            edits.append((anchor.text, TextEdit(end, end, gap + written)))
+        length = sum(len(lines_of(copy.code)) for _, copies in insertions for copy in copies)
+        if length > MAX_REPEATED_LINES or not are_allowed(edits):
+            raise CannotJoin
+        code = apply_edits(self._model.code, edits)
+        if any(old.statements and not new.statements for old, new in zip(self._model.code, code, strict=True)):
+            raise CannotJoin
+        return JoinedCode(code, self._names, list(self._twins(insertions, edits, code)))
+
+    def _restored(self, hers: ModelSite) -> tuple[ParsedCode, TextEdit]:
+        text, call = self._model.new.text, self._model.new.call
+        new, old = text.statement_of(call), hers.text.statement_of(hers.call)
+        added = {name.id for name in name_nodes(new)} - {name.id for name in name_nodes(old, call)}
+        if added <= _STEPS_OF_TUNER:
+            return text, TextEdit(*span(text.text, new), hers.text.source(old))
+        # Her model needs the steps for the new columns too.
+        return text, TextEdit(*span(text.text, call), hers.text.source(hers.call))
+
+    def _restored_searches(
+        self, hers: ModelSite, before: Sequence[ParsedCode]
+    ) -> Iterator[tuple[ParsedCode, TextEdit]]:
+        """The tuner may have taken away her search, or its grid."""
+        flow = ModelFlow(before)
+        repeated = [one for run in self._block.runs for one in run.statements]
+        for text, search in searches_in(before):
+            old = text.statement_of(search)
+            if hers.call not in flow.models_of(search) or hers.call in ast.walk(old):
+                continue
+            target = ast.unparse(old).partition(" = ")[0]
+            new = [one for one in repeated if one.code.partition(" = ")[0] == target]
+            if len(new) != 1:
+                raise CannotJoin
+            yield new[0].text, TextEdit(*span(new[0].text.text, new[0].node), text.source(old))
+
+    def _of_followers(self) -> Iterator[tuple[ParsedCode, TextEdit]]:
+        statements = self._block.statements
+        for one, below in zip(statements, [*statements[1:], None], strict=True):
+            if one in self._block.followers:
+                start, end = _lines_span(one)
+                start = min([start, *(first for first, _ in _lines_above(one))])
+                if below is not None and below.text is one.text and below.role == "neutral" and below.is_print:
+                    end = _lines_span(below)[1]
+                yield from ((one.text, edit) for edit in self._edits_in(one.text, start, end))
+
+    def _of_tables(self) -> Iterator[tuple[ParsedCode, TextEdit]]:
+        for entry in entries_of(self._model, self._block, self._wording):
+            new = self._reworded(entry.text, entry.start, entry.end)
+            if isinstance(entry.container, ast.If):  # as in `best = "Lasso"`, which no other string has to match
+                new = re.sub(r"(?<= = )(['\"])[\w ]+\1", lambda found: self._relabelled(found[0]), new)
+            if self._names_hers(new) or (entry.needs_label and not self._has_label(entry.text, entry.start, entry.end)):
+                raise CannotJoin
+            yield entry.text, entry.twin(new)
+
+    def _twins(
+        self,
+        insertions: Sequence[tuple[BlockStatement, list[_CopiedStatement]]],
+        edits: PlacedEdits,
+        code: Sequence[ParsedCode],
+    ) -> Iterator[tuple[StatementPlace, StatementPlace]]:
+        def moved(text: ParsedCode, offset: int) -> int:
+            earlier = {edit for owner, edit in edits if owner is text and edit.end <= offset}
+            return offset + sum(len(edit.text) - (edit.end - edit.start) for edit in earlier)
+
+        def place(text: ParsedCode, offset: int) -> StatementPlace:
+            index = list(self._model.code).index(text)
+            line = code[index].text.count("\n", 0, offset) + 1
+            lines = [first_line(node) for node in numbered_statements(code[index])]
+            if line not in lines:
+                raise CannotJoin
+            return index, lines.index(line)
+
+        for anchor, copies in insertions:
+            offset = moved(anchor.text, _end_of(anchor))
+            for copy in reversed(copies):
+                offset -= len(copy.code)
+                hers = copy.hers.text
+                # Her line begins after the line break, whatever is put in at its start.
+                start = moved(hers, _lines_span(copy.hers)[0] - 1) + 1
+                yield place(hers, start), place(anchor.text, offset)
+                offset -= len(copy.above) + 1
+
+
+def _loop_of(variable: FlowVariable) -> ast.stmt | None:
+    text, first = variable.uses[0]
+    statement = text.statement_of(first)
+    return statement if isinstance(statement, ast.For) else None
+
+
+def _lines_span(statement: BlockStatement) -> tuple[int, int]:
+    """Return where its first line starts and its last one ends."""
+    lines, node = lines_of(statement.text.text), statement.node
+    start = sum(map(len, lines[: first_line(node) - 1]))
+    end = len("".join(lines[: node.end_lineno]).removesuffix("\n"))
+    first, last = span(statement.text.text, node)
+    shares_line = statement.text.text[last:end].partition("#")[0].strip(" \t\r;")
+    if shares_line or (
+        node.lineno == first_line(node) and statement.text.text[start:first].strip() not in ("", "%time")
+    ):
+        raise CannotJoin
+    return start, end
+
+
+def _end_of(anchor: BlockStatement) -> int:
+    """The comments that end her cell stay with her block."""
+    end = _lines_span(anchor)[1]
+    is_last = anchor.node is anchor.text.statements[-1] and len(anchor.text.pieces) == 1
+    return max(end, len(anchor.text.text.rstrip())) if is_last else end
+
+
+def _lines_above(statement: BlockStatement) -> list[tuple[int, int]]:
+    """Return where the comments and blank lines are that stand above a statement and its imports."""
+    lines = lines_of(statement.text.text)[: first_line(statement.node) - 1]
+    end = sum(map(len, lines))
+    found = []
+    for line in reversed(lines):
+        if re.match(r"\s*(#(?!\s*(%%|In ?\[))|$)", line):
+            found.append((end - len(line), end))
+        elif not re.match(r"\s*(from \S+ +)?import |from  ", line):
+            break
+        end -= len(line)
+    return found[::-1]
