@@ -127,3 +127,9 @@ def test_a_repeated_block_is_pulled_and_taken_back_although_her_next_block_is_mu
     assert merge_blocks("a.py", top + before, {2: history}, plan) == top + after
     assert merge_blocks("a.py", top + after, {2: history}, plan) == top + after
     assert merge_blocks("a.py", top + after, {2: [*history, hers]}, plan) == top + before
+
+
+def test_a_label_that_her_app_uses_gets_a_further_one(tmp_path):
+    (tmp_path / "app.py").write_text("all = joblib.load('all.pkl')\nall['Random Forest']")
+    table = "all = {'SVM': svm_acc, 'Random Forest': rf_acc«→, 'LightGBM': lgbm_acc»}\ndump(all, 'all.pkl')"
+    assert tidied(tmp_path, SVM, BLOCK, table).keeps_hers

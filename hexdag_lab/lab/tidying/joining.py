@@ -22,6 +22,7 @@ from .tables import entries_of
 from .variables import RenamedVariables, edits_of
 
 MAX_REPEATED_LINES = 30  #: a longer block makes a change that nobody reads
+_LABEL = re.compile(r"""(?<![\w\[])(['"])[\w ]+\1""")  #: but no key that is looked up
 _STEPS_OF_TUNER = {"make_pipeline", "SimpleImputer", "StandardScaler"}
 
 StatementPlace = tuple[int, int]
@@ -136,7 +137,7 @@ class _BlockWriter:
     def _edits_in(self, text: ParsedCode, start: int, end: int) -> list[TextEdit]:
         return list(dict.fromkeys(edit for owner, edit in self._edits if owner is text and start <= edit.start < end))
 
-    def _reworded(self, text: ParsedCode, start: int, end: int, *more: TextEdit) -> str:
+    def _reword(self, text: ParsedCode, start: int, end: int, *more: TextEdit) -> str:
         edits = [*self._edits_in(text, start, end), *more]
         return edited(text.text[start:end], (TextEdit(one.start - start, one.end - start, one.text) for one in edits))
 
@@ -146,21 +147,21 @@ class _BlockWriter:
     def _names_hers(self, text: str) -> bool:
         return any(found.is_certain for found in self._model.renaming.mentions(text))
 
-    def _relabelled(self, label: str) -> str:
+    def _relabel(self, label: str) -> str:
         return self._model.renaming.reworded(label, self._model.renaming.mentions(label))
 
     def _copy_of(self, statement: BlockStatement, *, is_first: bool) -> _CopiedStatement:
         text = statement.text
         start, end = _lines_span(statement)
         stop = span(text.text, statement.node)[1]
-        code = self._reworded(text, start, stop, *self._printing(statement))
+        code = self._reword(text, start, stop, *self._printing(statement))
         if self._names_hers(re.sub(r"#.*", "", code)):
             raise CannotJoin
-        remark = self._reworded(text, stop, end).rstrip()
+        remark = self._reword(text, stop, end).rstrip()
         has_news = re.search(r"\d", remark) or self._names_hers(remark)  # such as the score that she got
         above = ""
         for first, last in _lines_above(statement):
-            line = self._reworded(text, first, last)
+            line = self._reword(text, first, last)
             if not line.strip():
                 above += line * (bool(above) or not is_first)
             elif re.search(r"\d|\w ?=|\w\(", line) or self._names_hers(line):  # a numbered step, or old code
@@ -202,8 +203,8 @@ class _BlockWriter:
     def write(self, hers: ModelSite, before: Sequence[ParsedCode]) -> JoinedCode:
         """Return the code with her model, the copies and the further entries."""
         edits = [
-            self._restored(hers),
-            *self._restored_searches(hers, before),
+            self._restore(hers),
+            *self._restore_searches(hers, before),
             *self._of_followers(),
             *self._of_tables(),
         ]
@@ -226,7 +227,7 @@ class _BlockWriter:
             raise CannotJoin
         return JoinedCode(code, self._names, list(self._twins(insertions, edits, code)))
 
-    def _restored(self, hers: ModelSite) -> tuple[ParsedCode, TextEdit]:
+    def _restore(self, hers: ModelSite) -> tuple[ParsedCode, TextEdit]:
         text, call = self._model.new.text, self._model.new.call
         new, old = text.statement_of(call), hers.text.statement_of(hers.call)
         added = {name.id for name in name_nodes(new)} - {name.id for name in name_nodes(old, call)}
@@ -235,9 +236,7 @@ class _BlockWriter:
         # Her model needs the steps for the new columns too.
         return text, TextEdit(*span(text.text, call), hers.text.source(hers.call))
 
-    def _restored_searches(
-        self, hers: ModelSite, before: Sequence[ParsedCode]
-    ) -> Iterator[tuple[ParsedCode, TextEdit]]:
+    def _restore_searches(self, hers: ModelSite, before: Sequence[ParsedCode]) -> Iterator[tuple[ParsedCode, TextEdit]]:
         """The tuner may have taken away her search, or its grid."""
         flow = ModelFlow(before)
         repeated = [one for run in self._block.runs for one in run.statements]
@@ -263,10 +262,13 @@ class _BlockWriter:
 
     def _of_tables(self) -> Iterator[tuple[ParsedCode, TextEdit]]:
         for entry in entries_of(self._model, self._block, self._wording):
-            new = self._reworded(entry.text, entry.start, entry.end)
-            if isinstance(entry.container, ast.If):  # as in `best = "Lasso"`, which no other string has to match
-                new = re.sub(r"(?<= = )(['\"])[\w ]+\1", lambda found: self._relabelled(found[0]), new)
-            if self._names_hers(new) or (entry.needs_label and not self._has_label(entry.text, entry.start, entry.end)):
+            new = self._reword(entry.text, entry.start, entry.end)
+            is_labelled = self._has_label(entry.text, entry.start, entry.end)
+            if not is_labelled:  # her label stays for whatever has to match it, so the further one is free
+                relabelled = _LABEL.sub(lambda found: self._relabel(found[0]), new)
+                is_labelled = relabelled != new
+                new = relabelled
+            if self._names_hers(new) or (entry.needs_label and not is_labelled):
                 raise CannotJoin
             yield entry.text, entry.twin(new)
 
