@@ -207,5 +207,6 @@ def _has_same_rows(frame: pd.DataFrame, other: pd.DataFrame) -> bool:
     if not (frame.index.is_unique and other.index.is_unique):
         return len(frame) == len(other)
     shared = frame.index.intersection(other.index)[:MIN_ROWS]
-    equal = frame.loc[shared].astype(str) == other.loc[shared].astype(str)
+    # From pandas 3, a gap stays one as a text, and equals nothing.
+    equal = frame.loc[shared].astype(str).fillna("") == other.loc[shared].astype(str).fillna("")
     return len(shared) > 0 and bool(equal.all().mean() > 0.5)
