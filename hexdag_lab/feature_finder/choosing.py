@@ -10,12 +10,13 @@ import pandas as pd
 from .candidates import fill_gaps
 from .categories import MAX_CATEGORIES, spellings
 from .recipe import Feature
-from .screening import Matrix, Screening, TrainingSample
+from .screening import Matrix, Screening, TrainingSample, association
 from .sites import SeenSite
 from .wiring import Wiring
 
 MIN_UNSCREENED_ROWS = 3_000
 MAX_UNSCREENED = 2
+MIN_STEP_ASSOCIATION = 4.0  #: standard deviations above chance, for a step that is not screened
 MAX_ENCODERS = 2  #: of one search, since each takes three lines
 MAX_VECTORIZERS = 3
 
@@ -41,6 +42,7 @@ class FeatureChoice:
         self._sample = sample
         self._other_clocks = clocks[:MAX_UNSCREENED]
         self._screening = Screening(sample, candidates)
+        self._steps = {feature: values for feature, values in candidates.items() if feature.step}
         averaged = (step.sources[0] for step in candidates if step.step == "means")
         self._large = {name for name in averaged if name in rows and rows[name].nunique() > MAX_CATEGORIES}
         self._finished: dict[Feature, Feature | None] = {}
@@ -55,6 +57,10 @@ class FeatureChoice:
 
         chosen = self._screening.select(limit, can_write)
         weights = self._screening.weigh(chosen)
+        if further := self._further_steps(chosen):
+            counts = [feature for feature in chosen if feature.setup and not feature.group]
+            # The last are left out if the lines do not fit, and a count says less than a step does.
+            chosen = [*(feature for feature in chosen if feature not in counts), *further, *counts]
         chosen += [clock for clock in self._clocks() if clock not in chosen]
         finished = [done._replace(weight=weights.get(one)) for one in chosen[:limit] if (done := self._finish(one))]
         stepped = {feature.sources for feature in finished if feature.step}
@@ -64,6 +70,24 @@ class FeatureChoice:
             *[feature for feature in finished if feature.name in self._rows and feature.sources in stepped],
         ]
         return tuple(feature for feature in finished if feature not in too_many)
+
+    def _further_steps(self, chosen: Sequence[Feature]) -> list[Feature]:
+        """Beside a fitted step, another takes hardly a line, and a real model gets more from it than the quick one."""
+        stepped = {feature.sources for feature in chosen if feature.step}
+        if not stepped or len(self._rows) < MIN_UNSCREENED_ROWS:
+            return []
+        has_words = any(feature.has_words for feature in chosen)
+        telling = [
+            step
+            for step, values in self._steps.items()
+            if step not in chosen
+            and (has_words or not step.has_words)
+            and association(values[:, :1], self._sample.targets) > MIN_STEP_ASSOCIATION
+        ]
+        # She is asked about each further column, so that has to tell something new.
+        of_other_columns = self._screening.promising((step for step in telling if step.sources not in stepped), chosen)
+        further = [*(step for step in telling if step.sources in stepped), *of_other_columns]
+        return sorted(further, key=lambda step: step.has_words)
 
     def _clocks(self) -> list[Feature]:
         """Many trees find detail in a date that the quick model misses. Where one has paid, the experiment decides."""
@@ -88,8 +112,8 @@ def as_step(feature: Feature) -> Feature:
 
 
 def _is_weaker_encoding(feature: Feature, columns: Container[str]) -> bool:
-    """A count, or indicators for the commonest of many categories, say less than target encoding."""
-    return feature.sources[0] in columns and (bool(feature.setup) or not feature.expression)
+    """Indicators for the commonest of many categories say less than target encoding."""
+    return feature.sources[0] in columns and not feature.expression
 
 
 def _ways_to_write(feature: Feature, seen: SeenSite, rows: pd.DataFrame) -> Iterator[Feature]:

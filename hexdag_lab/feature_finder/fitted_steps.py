@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
@@ -19,10 +20,12 @@ from .screening import Matrix, TrainingSample, as_matrix
 
 FOLDS = 4
 MIN_TARGET_CATEGORIES = MAX_CATEGORIES // 2  #: fewer are easier to read as indicators
-MIN_REPEATED_SHARE = 0.25  #: of the rows, whose category another row has too
+MIN_REPEATED_SHARE = 0.15  #: of the rows, whose category another row has too
 MIN_ID_ROWS = 10  #: for each value of an id, such as a shop's. With fewer, it names an order or a case
 MIN_SPREAD = 0.02  #: of the labels' variance, which must be left within the categories
 MIN_PHRASE_SHARE = 0.2  #: of the texts, which have several words
+MIN_COMPRESSED_TERMS = 80  #: twice the components, so that each fold has enough
+MAX_COUNTED_TEXTS = 1_000
 MAX_CHARACTERS = 2_000  #: of a text, as far as the screening reads it
 #: A model that remembers people would not do as well for new ones, and she has left that column out.
 _PERSON = re.compile(r"(?i)patient|subject|customer|client|user|session|person|participant|member|account|employee")
@@ -56,7 +59,14 @@ def steps_for(
     if written.map(_UNSPACED_SCRIPT.search).notna().mean() >= MIN_PHRASE_SHARE:
         yield Feature(f"{name}_tfidf", "", (name,), step="characters")
     elif written.map(_TWO_WORDS.search).notna().mean() >= MIN_PHRASE_SHARE:
-        yield Feature(f"{name}_tfidf", "", (name,), step="words")
+        yield Feature(f"{name}_tfidf", "", (name,), step="words", has_many_terms=_has_many_terms(written))
+
+
+def _has_many_terms(texts: pd.Series) -> bool:
+    """Words count as they do for `TfidfVectorizer(min_df=2)`."""
+    split = TfidfVectorizer().build_analyzer()
+    counts = Counter(word for text in texts.head(MAX_COUNTED_TEXTS) for word in set(split(text[:MAX_CHARACTERS])))
+    return sum(count > 1 for count in counts.values()) >= MIN_COMPRESSED_TERMS
 
 
 def _names_things(numbers: pd.Series) -> bool:

@@ -25,6 +25,7 @@ class Feature(NamedTuple):
         group: If it makes several columns, as an encoder does, the variable that has their names; else "".
         weight: By how much it has lowered the loss of the screening; None if it was not screened.
         step: What a fitted step of her model makes of its source; "" for a line of pandas.
+        has_many_terms: Whether its texts have so many different words that a dense matrix needs them compressed.
     """
 
     name: str
@@ -36,6 +37,7 @@ class Feature(NamedTuple):
     group: str = ""
     weight: float | None = None
     step: Literal["", "words", "characters", "means", "indicators"] = ""
+    has_many_terms: bool = False
 
     @property
     def has_words(self) -> bool:

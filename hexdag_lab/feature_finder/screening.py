@@ -146,6 +146,10 @@ class Screening:
                 misses += 1
         return self._prune(chosen, residuals)
 
+    def promising(self, features: Iterable[Feature], chosen: Sequence[Feature]) -> list[Feature]:
+        """Return those that say something of what the `chosen` leave unexplained, the most promising first."""
+        return self._rank(filter(self.is_new, features), chosen, self._residuals(chosen))
+
     def weigh(self, chosen: Sequence[Feature]) -> dict[Feature, float]:
         """Return by how much each feature lowers the loss, on top of those before it."""
         if len(chosen) < 2:

@@ -24,9 +24,10 @@ MAX_TARGETS = 2  #: places at which the columns are joined
 MAX_KEPT_ROUTES = 3
 MAX_UNSCALED = 10  #: beside a larger number, logistic regression does not converge for the words
 MAX_DUMMY_CELLS = 20_000_000
+MIN_FRACTIONAL_SHARE = 0.5  #: of the labels, so that no part of the rows has only whole numbers
 ROUTING_SECONDS = 20.0
 _LIBRARIES = ("sklearn", "lightgbm", "xgboost", "catboost", "scipy")
-_NEW_NAMES = ("encoder", "texts", "categories")
+_NEW_NAMES = ("encoder", "texts", "categories", "vectorizer")
 
 
 class StepRouter:
@@ -126,7 +127,7 @@ class StepRouter:
             imports=self._imports,
             taken=tuple(sorted(name for name in names if name.endswith(_NEW_NAMES))),
             cleaning=_cleaning(self._frame[list(columns)]),
-            target_encoder=_target_encoder(are_classes=self._unchanged.has_classes),
+            target_encoder=_target_encoder(self._unchanged),
             other_steps=tuple(_steps_beside_words(self._unchanged)),
         )
 
@@ -192,9 +193,10 @@ def _cleaning(columns: pd.DataFrame) -> str:
     return '.astype(str).fillna("")'
 
 
-def _target_encoder(*, are_classes: bool) -> str:
+def _target_encoder(fit: FitInput) -> str:
     # Whole numbers would count as classes.
-    arguments = [] if are_classes else ['target_type="continuous"']
+    is_evident = fit.has_classes or np.mean(np.asarray(fit.labels, float) % 1 != 0) > MIN_FRACTIONAL_SHARE
+    arguments = [] if is_evident else ['target_type="continuous"']
     seed = signature(TargetEncoder).parameters.get("random_state")
     if seed is not None and seed.default is None:
         arguments.append("random_state=0")

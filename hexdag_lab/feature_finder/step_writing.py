@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from ..core.dag.code.slicing import bound_by
@@ -13,14 +13,17 @@ from ..core.dag.text_edits import margin_at
 from ..tuner.families import LIGHTGBM, Family
 from ..tuner.pipelines import ModelPipeline, column_transformer_of, pipeline_around
 from ..tuner.reading import EstimatorCall, estimator_calls, nodes_in, statements_in
-from ..tuner.writing import WIDTH, TextEdit, edited, span, with_imports
+from ..tuner.writing import WIDTH, TextEdit, edited, fill_lines, span, with_imports
 from .placing import insert_above
 from .reading import Regions, keyed_statements, quotation_mark
 from .recipe import Feature, FeatureSite, StepRoute, quote
 
 MAX_DENSE_TERMS = 200  #: of all text columns together, for a model whose time grows with each column
+COMPONENTS = 40  #: of a text with many terms, for such a model. They keep more than its commonest terms do
+INDENT = "    "
 _MODULES = {
     "make_column_transformer": "sklearn.compose",
+    "TruncatedSVD": "sklearn.decomposition",
     "TfidfVectorizer": "sklearn.feature_extraction.text",
     "SimpleImputer": "sklearn.impute",
     "KFold": "sklearn.model_selection",
@@ -75,6 +78,7 @@ class _StepWriter:
         self._call = _model_call(regions, route)
         takes_sparse = self._call is None or self._call.family.takes_sparse
         self._is_sparse = bool(self._words) and takes_sparse and not route.needs_dense
+        self._is_dense = bool(self._words) and not self._is_sparse and not route.is_beside_sparse
         self._edits: dict[RegionKey, list[TextEdit]] = {region: [] for region in regions}
 
     def write(self) -> dict[RegionKey, str]:
@@ -136,27 +140,45 @@ class _StepWriter:
         return f"[{', '.join(quote(name + self._route.suffix, self._mark) for name in columns)}]"
 
     def _vectorizer(self, step: Feature) -> str:
-        arguments = [f"analyzer={quote('char', self._mark)}"] if step.step == "characters" else []
+        analyzer = f"analyzer={quote('char', self._mark)}, " if step.step == "characters" else ""
+        all_terms = f"TfidfVectorizer({analyzer}ngram_range=(1, 2), min_df=2)"
         if self._is_sparse and (self._call is None or _is_quick_on_words(self._call.family)):
-            arguments += ["ngram_range=(1, 2)", "min_df=2"]
-        else:
-            arguments.append(f"max_features={MAX_DENSE_TERMS // len(self._words)}")
-        return f"TfidfVectorizer({', '.join(arguments)})"
+            return all_terms
+        if self._is_dense and step.has_many_terms:
+            return f"make_pipeline({all_terms}, TruncatedSVD({COMPONENTS}, random_state=0))"
+        return f"TfidfVectorizer({analyzer}max_features={MAX_DENSE_TERMS // len(self._words)})"
 
-    def _item_lines(self, margin: str, *, with_names: bool = False) -> Iterator[str]:
-        for entry in self._entries():
+    @property
+    def _needs_threshold(self) -> bool:
+        """Whether a vectorizer's sparse matrix has to be made dense."""
+        return self._is_dense and not all(step.has_many_terms for step in self._words)
+
+    def _transformer(self, variable: str, margin: str, options: Sequence[str]) -> list[str]:
+        if self._needs_threshold:
+            options = [*options, "sparse_threshold=0"]
+        entries = list(self._entries())
+        shared = [entry for entry in entries if sum(entry.transformer == other.transformer for other in entries) > 1]
+        above, items = [], []
+        if len({entry.transformer for entry in shared}) == 1:  # each column gets a copy of it
+            name = self._free_name("vectorizer")
+            above = [f"{name} = {shared[0].transformer}"]
+            pairs = [f"({name}, {entry.columns})," for entry in shared]
+            items = fill_lines(pairs, WIDTH - len(margin) - len(INDENT))
+            entries = [entry for entry in entries if entry not in shared]
+        items += self._item_lines(entries, margin + INDENT)
+        items += [f"{', '.join(options)},"] if options else []
+        return [*above, f"{variable} = make_column_transformer(", *(INDENT + item for item in items), ")"]
+
+    def _item_lines(
+        self, entries: Iterable[_TransformerEntry], margin: str, *, with_names: bool = False
+    ) -> Iterator[str]:
+        for entry in entries:
             start = f"({quote(entry.name, self._mark)}, " if with_names else "("
             line = f"{start}{entry.transformer}, {entry.columns}),"
             if len(margin + line) <= WIDTH:
                 yield line
             else:
                 yield from (f"{start}{entry.transformer},", f" {entry.columns}),")
-
-    def _transformer(self, variable: str, margin: str, options: Sequence[str]) -> list[str]:
-        if self._words and not self._is_sparse and not self._route.is_beside_sparse:
-            options = [*options, "sparse_threshold=0"]
-        items = [*self._item_lines(margin + "    "), *(f"{option}," for option in options)]
-        return [f"{variable} = make_column_transformer(", *(f"    {item}" for item in items), ")"]
 
     # -- within her model
 
@@ -214,15 +236,14 @@ class _StepWriter:
         margin = text[text.rfind("\n", 0, start) + 1 : start]
         if margin.strip():
             margin = margin_at(text, start) + "    "
-        lines = "".join(
-            f"\n{margin}{line}" for line in self._item_lines(margin, with_names=isinstance(first, ast.List))
-        )
+        new_items = self._item_lines(self._entries(), margin, with_names=isinstance(first, ast.List))
+        lines = "".join(f"\n{margin}{line}" for line in new_items)
         rest = text[end:].partition("\n")[0]
         if rest.partition("#")[0].strip() == ",":  # her comment stays with her step
             self._edits[region].append(TextEdit(end + len(rest), end + len(rest), lines))
         else:
             self._edits[region].append(TextEdit(end, end, "," + lines.removesuffix(",")))
-        if self._words and not self._is_sparse and "sparse_threshold" not in keywords:
+        if self._needs_threshold and "sparse_threshold" not in keywords:
             _, last = span(text, (transformer.keywords or transformer.args)[-1])
             self._edits[region].append(TextEdit(last, last, ", sparse_threshold=0"))
 

@@ -36,10 +36,9 @@ from .history import MISSING_VALUES, SPARSE_INPUT, facts_of, history_of, look_fo
 from .locating import LocatedModel
 from .reading import TextKey, literal, statements_in
 from .space import SearchSpace, TunedCode
+from .sparsity import MatrixTry, has_sparse_words, is_turn_of_sparse
 
 _CodeTexts = Mapping[TextKey, str]
-
-_DENSE = re.compile("toarray|todense|TruncatedSVD|sparse_threshold=0")
 
 
 class Tuner(Agent):
@@ -91,7 +90,7 @@ class Tuning(BuiltInExperiments):
         terms = study.terms
         own = [experiment for experiment in study.experiments if experiment.by == study.agent]
         for base in (_last_of_others(study), study.baseline):
-            space = _space_of(study, base, own)
+            space, past = _space_of(study, base, own)
             if not space.is_empty and not _has_lost_her_model(space, base, terms.plan):
                 break
         else:
@@ -103,15 +102,18 @@ class Tuning(BuiltInExperiments):
         # Later ones may be compared with a model of their own kind.
         noise = next((experiment.noise for experiment in own if experiment.noise), None)
         allowed = time_budget(study).allowed
-        history = history_of(study, own, base, space, partial(_changeable, terms=terms, shipping=study.shipping))
+        read = partial(_changeable, terms=terms, shipping=study.shipping)
+        history = history_of(study, past, base, space, read)
         chosen = next_candidate(space, history, self.seed, noise=noise, allowed=allowed)
         if chosen is None:
             return None
         candidate, reason = chosen
         question = space.open_question(candidate)
-        if question and look_for_rounds(study, base, question, allowed):
+        of_base, _ = read(base.dag)
+        made_sparse = {place: text for place, text in space.texts.items() if text != of_base[place]}
+        if question and look_for_rounds(study, base, question, allowed, made_sparse):
             return self(study) if study.open else None
-        texts = space.texts_for(candidate)
+        texts = made_sparse | space.texts_for(candidate)
         about = {"base": base.id, "reason": reason, "summary": space.summary_of(candidate)}
         if terms.plan is None:
             return {"code": texts, "params": space.params_for(candidate), **about}
@@ -120,18 +122,31 @@ class Tuning(BuiltInExperiments):
         return {"cells": cells, "files": files, **about}
 
 
-def _space_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> SearchSpace:
+def _space_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> tuple[SearchSpace, Sequence[Experiment]]:
+    """Return what to search next, and those of the tuner's experiments that tell about it."""
     terms = study.terms
     errors = [experiment.error or "" for experiment in own]
     code = _code_of(base.dag, study.baseline.dag, terms, study.shipping)
     facts = facts_of(study, base, own)
-    space = SearchSpace(code, _model_input(terms.plan, code, errors), facts)
-    if sparse_code := space.made_sparse():
-        data = _model_input(terms.plan, sparse_code, errors)
-        sparse = SearchSpace(sparse_code, data, facts._replace(was_made_sparse=True))
-        if sparse.models():
-            return sparse
-    return space
+    data = _model_input(terms.plan, code, errors)
+    space = SearchSpace(code, data, facts)
+    sparse_code = space.made_sparse()
+    if sparse_code is None:
+        return space, own
+    sparse_data = _model_input(terms.plan, sparse_code, errors)
+    sparse = SearchSpace(sparse_code, sparse_data, facts._replace(was_made_sparse=True))
+    if not sparse.models():
+        return space, own
+    tries = {one.id: _as_try(study, one) for one in own if one.record.parent == base.id}
+    if is_turn_of_sparse(list(tries.values()), len(sparse.quick_models())):
+        return sparse, [one for one in own if one.id not in tries or tries[one.id].is_sparse]
+    dense = SearchSpace(code, data, facts._replace(was_kept_dense=True))
+    return dense, [one for one in own if one.id in tries and not tries[one.id].is_sparse]
+
+
+def _as_try(study: Study, experiment: Experiment) -> MatrixTry:
+    texts, _ = _changeable(experiment.dag, study.terms, study.shipping)
+    return MatrixTry(has_sparse_words(texts), experiment.gain, experiment.noise)
 
 
 def _has_lost_her_model(space: SearchSpace, base: Experiment, plan: FilePlan | None) -> bool:
@@ -177,6 +192,8 @@ def write_model(
     It serves a smaller proposal, whose model may have lost its pipeline. None if there is no such model."""
     candidate = SearchSpace(_code_of_file(plan, before, hers), ModelInput()).candidate_in(after, {})
     code = _code_of_file(plan, texts, hers)
+    if has_sparse_words(after) and not has_sparse_words(before):
+        code = SearchSpace(code, ModelInput()).made_sparse() or code
     data = _model_input(plan, code, [])
 
     def has_added(step: str) -> bool:
@@ -190,7 +207,7 @@ def write_model(
     candidate = space.completed(*candidate)
     if candidate == space.completed(space.own, {}) and not has_added("Scaler("):  # it only tuned a step that is gone
         return texts
-    return {**texts, **space.texts_for(candidate)}
+    return {**code.texts, **space.texts_for(candidate)}
 
 
 def _last_of_others(study: Study) -> Experiment:
@@ -205,9 +222,8 @@ def _model_input(plan: FilePlan | None, code: TunedCode, errors: list[str]) -> M
     """What the plan and the code say of the model's input, and what failed experiments have shown."""
     data = ModelInput() if plan is None else plan.model.input
     text = "\n".join(code.texts.values())
-    is_vectorized = "Vectorizer(" in text and not _DENSE.search(text)
     has_gaps = (data.has_gaps and "SimpleImputer()" not in text) or any(map(MISSING_VALUES.search, errors))
-    is_sparse = data.is_sparse or is_vectorized or any(map(SPARSE_INPUT.search, errors))
+    is_sparse = data.is_sparse or has_sparse_words(code.texts) or any(map(SPARSE_INPUT.search, errors))
     is_positive = data.has_positive_labels and "TransformedTargetRegressor" not in text
     return replace(data, has_gaps=has_gaps, is_sparse=is_sparse, has_positive_labels=is_positive)
 

@@ -58,7 +58,7 @@ class Family(NamedTuple):
         starts: The arguments that a practitioner would try first.
         large_starts: Those for a large table, if they differ.
         class_starts: Those for classes. Their labels say less, so they are more cautious.
-        word_starts: Those for a sparse matrix, as of words.
+        word_starts: Those for a matrix of words.
         aliases: The names of each argument that has several. The first wins over the others.
         takes_targets: Whether it predicts several columns at once.
         if_new: Arguments that it gets in the place of another model.
@@ -147,6 +147,7 @@ BOOSTING = Family(
         {"learning_rate": 0.05, "max_iter": 200, "max_leaf_nodes": 20, "max_features": 0.4},
         {"learning_rate": 0.04, "max_iter": 200, "max_leaf_nodes": 6, "min_samples_leaf": 40, "max_features": 0.3},
     ),
+    word_starts=({"learning_rate": 0.06, "max_iter": 250, "min_samples_leaf": 8, "max_features": 0.3},),
     losses=Losses("loss", "squared_error", "absolute_error", "gamma"), rounds="max_iter",
     offers="predict_proba decision_function staged_predict random_state class_weight",
     takes_missing=True, takes_sparse=False, takes_categories=not _IS_OLD_SKLEARN,

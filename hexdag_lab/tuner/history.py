@@ -23,7 +23,9 @@ MISSING_VALUES = re.compile(r"Input X contains NaN")
 SPARSE_INPUT = re.compile(r"dense data is required|Cannot center sparse", re.IGNORECASE)
 _FIND_ROUNDS = """import json
 from hexdag_lab.tuner.rounds import find_rounds
-print(json.dumps([{model!r}, {arguments!r}, find_rounds(_pipeline, {model!r}, dict({arguments!r}), {seconds:.2f})]))"""
+rounds = find_rounds(_pipeline, {model!r}, dict({arguments!r}), {seconds:.2f}, {texts!r})
+print(json.dumps([{model!r}, {arguments!r}, rounds]))"""
+MAX_LOOK_LENGTH = 40_000  #: characters of her code, so that the cell of a look is accepted
 FAST_SHARE = 1 / 40  #: of the study's time, up to which an experiment with her own model is fast
 ROUNDS_SHARE = 0.4  #: of a candidate's time, that its first settings may take; their successors have more trees
 
@@ -115,11 +117,17 @@ def _answer_of(look: Experiment) -> tuple[RoundsQuestion, int] | None:
         return None
 
 
-def look_for_rounds(study: Study, base: Experiment, question: RoundsQuestion, allowed: float) -> bool:
-    """Let the sandbox find a number of trees, and return whether it was asked. After one failure, guesses serve."""
+def look_for_rounds(
+    study: Study, base: Experiment, question: RoundsQuestion, allowed: float, texts: Mapping[TextKey, str]
+) -> bool:
+    """Let the sandbox find a number of trees, and return whether it was asked. After one failure, guesses serve.
+
+    `texts` replace those of `base`, if the trees get another matrix than its model does."""
     plan = study.terms.plan
     if plan is None or study_of(study.feed.state).full or not all(map(_answer_of, _looks_at(study, base))):
         return False
+    if len(repr(texts)) > MAX_LOOK_LENGTH:
+        return False
     seconds = ROUNDS_SHARE * allowed / plan.folds
-    study.look(_FIND_ROUNDS.format(**question._asdict(), seconds=seconds), base=base).wait()
+    study.look(_FIND_ROUNDS.format(**question._asdict(), seconds=seconds, texts=texts), base=base).wait()
     return True

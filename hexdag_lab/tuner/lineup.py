@@ -35,6 +35,7 @@ class SearchFacts(NamedTuple):
         too_slow: Those that have only run out of time.
         rounds: The numbers of trees that were found for this code.
         was_made_sparse: Whether the code has lost a step that its present model needs.
+        was_kept_dense: Whether it keeps that step, and the other models get their turns without it.
     """
 
     is_hers_fast: bool = False
@@ -42,6 +43,7 @@ class SearchFacts(NamedTuple):
     too_slow: frozenset[str] = frozenset()
     rounds: Mapping[RoundsQuestion, int] = {}
     was_made_sparse: bool = False
+    was_kept_dense: bool = False
 
 
 class Lineup(NamedTuple):
@@ -70,20 +72,25 @@ class Lineup(NamedTuple):
 
     def models(self) -> list[str]:
         """Return the names of the classes: the `quick_models` first, and of each kind the most promising."""
-        slow = [families.FOREST, families.EXTRA_TREES]
-        if self.data.is_sparse:  # deep trees are slow on words, and a linear model tells classes better
-            slow = [families.EXTRA_TREES] if self.task == "regressor" else []
+        if self.facts.was_kept_dense:
+            return self.quick_models()
+        # Deep trees are slow on words, and boosting or a linear model does better.
+        slow = [] if self.data.is_sparse else [families.FOREST, families.EXTRA_TREES]
         if self.facts.too_slow.intersection(self._names(slow)):  # the one costs about as much as the other
             slow = [family for family in slow if family.class_for(self.task) in self.facts.too_slow]
         is_small = self.rows <= MAX_KERNEL_ROWS and not self.data.is_sparse
         if self.task == "classifier" and is_small and (self.is_scaled or self._allows_pipeline):
             slow.append(families.KERNEL)
-        suited = list(filter(self._suits, [*slow, self.hers]))
+        if not (self.data.is_sparse and self.hers in (families.FOREST, families.EXTRA_TREES)):
+            slow.append(self.hers)
+        suited = list(filter(self._suits, slow))
         present = [] if self.facts.was_made_sparse else [self.present]
         return list(dict.fromkeys([*self.quick_models(), *self._names([*suited, *present])]))
 
     def quick_models(self) -> list[str]:
         """Return the classes that are cheap and often the best."""
+        if self.facts.was_kept_dense:
+            return self._names([self.present])
         linear = list(filter(self._suits, [families.LOGISTIC, families.RIDGE]))
         is_hers_quick = self.facts.is_hers_fast and self.hers is self.present and not self.facts.was_made_sparse
         hers = [self.hers] if is_hers_quick else []
@@ -130,7 +137,8 @@ class Lineup(NamedTuple):
         return *(with_losses or [dict(first)]), *others
 
     def _usual_starts(self, family: Family) -> tuple[StartingPoint, ...]:
-        if self.data.is_sparse and family.word_starts:
+        has_words = self.data.is_sparse or (self.facts.was_kept_dense and self.task == "regressor")
+        if has_words and family.word_starts:
             return family.word_starts
         if self.task == "classifier" and family.class_starts and self.rows >= MIN_STOPPING_ROWS:
             return family.class_starts

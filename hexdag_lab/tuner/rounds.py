@@ -16,6 +16,7 @@ from sklearn.utils import _safe_indexing
 from threadpoolctl import threadpool_limits
 
 from .families import BY_CLASS, LIGHTGBM, KnobValue
+from .reading import TextKey
 
 STEP = 10  #: trees between two scores
 FIRST_ROUNDS = 100
@@ -26,7 +27,9 @@ MIN_GAIN = 0.001  #: of the loss, for which more trees are worth their time
 MORE_ROWS = 1.2  #: her model is fitted on more rows than these, and can then use more trees
 
 
-def find_rounds(pipeline: Any, model: str, arguments: Mapping[str, KnobValue], seconds: float) -> int | None:
+def find_rounds(
+    pipeline: Any, model: str, arguments: Mapping[str, KnobValue], seconds: float, texts: Mapping[TextKey, str] = {}
+) -> int | None:
     """Return the number of trees for a class with some arguments; None if her model's `fit` is not reached.
 
     Args:
@@ -34,6 +37,7 @@ def find_rounds(pipeline: Any, model: str, arguments: Mapping[str, KnobValue], s
         model: The name of the class.
         arguments: Its settings, without the number of trees.
         seconds: What one fit may take. The number is lowered to that.
+        texts: What to run in the place of some of her code.
     """
     with (
         redirect_stdout(io.StringIO()),
@@ -41,7 +45,7 @@ def find_rounds(pipeline: Any, model: str, arguments: Mapping[str, KnobValue], s
         warnings.catch_warnings(action="ignore"),
         threadpool_limits(1),  # the other cores run experiments
     ):
-        fit = pipeline.run_to_fit(pipeline.regions)
+        fit = pipeline.run_to_fit({**pipeline.regions, **texts})
         if fit is None:
             return None
         curves = [

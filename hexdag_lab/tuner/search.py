@@ -250,10 +250,27 @@ def _suggested(
             search.sampler = optuna.samplers.RandomSampler(seed=number)
         drawn = search.ask(ranges).params
         candidate = Candidate(model, {setting: knob.rounded(drawn[str(setting)]) for setting, knob in knobs.items()})
+        candidate = _with_enough_trees(candidate, knobs, attempts)
         is_new = all(past.candidate != candidate or past.is_earlier for past in attempts)
         if is_new and _expected_seconds(candidate, attempts) <= allowed:
             return candidate
     return None
+
+
+def _with_enough_trees(candidate: Candidate, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted]) -> Candidate:
+    """Half the rate needs twice the trees. Drawn by themselves, the two give mostly models that stop too early."""
+    scored = [past for past in attempts if past.gain is not None]
+    rounds = BY_CLASS[candidate.model][0].rounds if candidate.model else ""
+    keys = {name: (where, name) for where, name in knobs}
+    if not scored or rounds not in keys or "learning_rate" not in keys:
+        return candidate
+    trees, rate = keys[rounds], keys["learning_rate"]
+    best = max(scored, key=lambda past: past.gain or 0.0).candidate
+    match best.values[trees], best.values[rate], candidate.values[rate]:
+        case int(best_trees), float(best_rate), float(new_rate):
+            enough = knobs[trees].rounded(best_trees * best_rate / new_rate)
+            return candidate._replace(values={**candidate.values, trees: enough})
+    return candidate
 
 
 def _distribution(knob: Knob) -> BaseDistribution:

@@ -17,6 +17,7 @@ from .families import Family, Knob, KnobValue
 from .lineup import Lineup, RoundsQuestion, SearchFacts
 from .locating import LocatedModel, remembered_calls, scored_calls
 from .reading import EstimatorCall, TextKey, grid_keys, imported_names, literal, nodes_in, statements_in
+from .sparsity import made_sparse
 from .usage import OwnSearch, usage_of, with_loaders
 from .vectorizers import Vectorizers
 
@@ -103,6 +104,7 @@ class SearchSpace:
 
     def __init__(self, code: TunedCode, data: ModelInput, facts: SearchFacts = SearchFacts()) -> None:  # noqa: B008
         self._code = code
+        self.texts = code.texts
         self._facts = facts
         self._vectorizers = Vectorizers(code.texts, code.score)
         self._word_knobs = {} if code.keeps_inputs else self._vectorizers.knobs(stays_sparse=data.is_sparse)
@@ -196,7 +198,7 @@ class SearchSpace:
         """Return the code with a sparse matrix of words, if it has a dense one only for the sake of its model."""
         if not self._calls or self._model.family.takes_sparse or self._code.keeps_model:
             return None
-        texts = vectorizers.made_sparse(self._code.texts, self._model)
+        texts = made_sparse(self._code.texts, self._model)
         return None if texts is None else self._code._replace(texts=texts)
 
     def restrictions(self) -> list[str]:

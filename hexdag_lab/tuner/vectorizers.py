@@ -9,8 +9,7 @@ from typing import NamedTuple
 from . import writing
 from .families import Knob, KnobValue, Verbatim
 from .locating import reaching_score
-from .pipelines import column_transformer_of, pipeline_around
-from .reading import EstimatorCall, TextKey, called_name, literal, nodes_in
+from .reading import TextKey, called_name, literal, nodes_in
 
 MODULE = "sklearn.feature_extraction.text"
 COUNTS = Verbatim("CountVectorizer")
@@ -139,23 +138,3 @@ class Vectorizers:
             arguments["sublinear_tf"] = "True"
             arguments.pop("dtype", None)
         return writing.with_call(text, call.node, function, arguments)
-
-
-def made_sparse(texts: Mapping[TextKey, str], model: EstimatorCall) -> dict[TextKey, str] | None:
-    """Return the texts without the `sparse_threshold=0` that only the model needs; None if there is none."""
-    text = texts[model.place]
-    pipeline = pipeline_around(text, model.node)
-    if pipeline is None or len(pipeline.steps) != 1:
-        return None
-    [step] = pipeline.steps
-    place, transformer = column_transformer_of(step, texts, model.place) or (None, None)
-    names = (node for other in texts.values() for node in nodes_in(other) if isinstance(node, ast.Name))
-    is_shared = sum(name.id == ast.unparse(step) for name in names) > 2
-    if transformer is None or place != model.place or is_shared or "Vectorizer(" not in ast.unparse(transformer):
-        return None
-    items: list[ast.expr | ast.keyword] = [*transformer.args, *transformer.keywords]
-    last = items[-1]
-    if not isinstance(last, ast.keyword) or last.arg != "sparse_threshold" or literal(last.value) != 0:
-        return None
-    removal = writing.TextEdit(writing.span(text, items[-2])[1], writing.span(text, last)[1], "")
-    return {**texts, place: writing.edited(text, [removal])}

@@ -98,7 +98,7 @@ def wrapped(text: str, call: EstimatorCall) -> str:
             if len(margin) + 4 + len(rows[0]) > WIDTH:
                 rows = [text[slice(*span(text, item))] + "," for item in items]
             if outer is call.node:
-                rows = _fill_lines(rows, WIDTH - len(margin) - 4)
+                rows = fill_lines(rows, WIDTH - len(margin) - 4)
             broken = "".join(f"\n{margin}    {row}" for row in rows) + f"\n{margin}"
             return edited(text, [TextEdit(start + 1, end - 1, broken)])
     return text
@@ -110,7 +110,8 @@ def _only_names_precede(outer: ast.Call | ast.List, call: EstimatorCall) -> bool
     return outer.args[-1:] == [call.node] and all(isinstance(step, ast.Name) for step in outer.args[:-1])
 
 
-def _fill_lines(arguments: Sequence[str], width: int) -> list[str]:
+def fill_lines(arguments: Sequence[str], width: int) -> list[str]:
+    """Return arguments, each with its comma, on as few lines as hold them."""
     lines = [arguments[0]]
     for argument in arguments[1:]:
         if len(lines[-1]) + len(argument) < width:

@@ -194,3 +194,40 @@ def test_the_encoder_of_a_small_category_is_saved_with_her_model():
 def test_a_further_search_does_not_encode_a_large_category_again():
     text = "# TargetEncoder() has the store\n" + BY_LIST + RIDGE
     assert "store" not in [feature.name for feature in Script(text, tickets()).search().features]
+
+
+def test_many_terms_are_compressed_for_a_dense_model_and_two_texts_share_a_vectorizer():
+    rng = np.random.default_rng(2)
+    plain = ["".join(rng.choice(list("abcdefgh"), 6)) for _ in range(120)]
+    table = tickets(plain=plain)
+    is_new = rng.integers(2, size=ROWS)
+    table["title"] = [" ".join([*rng.choice(plain, 5), ("used", "mint")[new]]) for new in is_new]
+    table["y"] += 4 * is_new
+    script = Script(BY_LIST + BOOSTING, table)
+    regions = write_recipe(script.regions, script.search())
+    assert regions[1].count("TfidfVectorizer(") == regions[1].count("TruncatedSVD(") == 1
+    assert regions[1].count("(vectorizer, ") == 2
+    assert "sparse_threshold" not in regions[1]
+    assert script.score(regions) > script.score(script.regions) + 0.6
+
+
+def test_in_a_large_table_a_text_with_words_gets_its_means_too_but_noise_gets_nothing(monkeypatch):
+    table = tickets()
+    table["note"] = [f"{('smoke', 'later')[row % 2]} in room{row % 41}" for row in range(ROWS)]
+    table["y"] = table["a"] + 4 * table["note"].str.contains("smoke") + table["c"] / 4
+
+    def find_steps():
+        return {feature.name for feature in Script(BY_LIST + RIDGE, table).search().features if feature.step}
+
+    assert find_steps() == {"note_tfidf"}
+    monkeypatch.setattr("hexdag_lab.feature_finder.choosing.MIN_UNSCREENED_ROWS", 100)
+    assert find_steps() == {"note_tfidf", "note_target_mean"}
+
+
+def test_a_table_with_gaps_in_most_columns_gets_each_line_once():
+    table = tickets(effect=0).drop(columns=["note", "store"])
+    table.loc[::2, ["day", "c", "shop", "size"]] = None
+    table["y"] += 2 * table["c"].isna()
+    script = Script(BY_LIST + RIDGE, table)
+    lines = write_recipe(script.regions, script.search())[1].splitlines()
+    assert len(set(lines)) == len(lines) > len(script.regions[1].splitlines())

@@ -6,6 +6,7 @@ from hexdag_lab.core.votes.plan_parts import ModelInput
 from hexdag_lab.tuner.lineup import SearchFacts
 from hexdag_lab.tuner.search import next_candidate
 from hexdag_lab.tuner.space import WORDS, Attempted, SearchSpace, TunedCode
+from hexdag_lab.tuner.sparsity import MatrixTry, has_sparse_words, is_turn_of_sparse
 
 IMPORT = "from sklearn.feature_extraction.text import CountVectorizer\n"
 REVIEWS = """words = CountVectorizer(stop_words="english", max_features=2000)
@@ -17,6 +18,11 @@ DENSE = """encoder = make_column_transformer(
     remainder="passthrough",
     sparse_threshold=0,
 )
+model = make_pipeline(encoder, HistGradientBoostingRegressor())
+"""
+COMPRESSED = """from sklearn.decomposition import TruncatedSVD
+vectorizer = make_pipeline(TfidfVectorizer(min_df=2), TruncatedSVD(40, random_state=0))
+encoder = make_column_transformer((vectorizer, "title"), (vectorizer, "maker"), remainder="passthrough")
 model = make_pipeline(encoder, HistGradientBoostingRegressor())
 """
 SPARSE = ModelInput(is_sparse=True, suits_lightgbm=False)
@@ -84,3 +90,54 @@ def test_a_matrix_that_is_dense_only_for_its_model_becomes_sparse_for_the_others
     text = space.texts_for(space.starts(space.models()[0])[0])[1]
     assert '(TfidfVectorizer(ngram_range=(1, 2), min_df=2), "title"),\n    remainder="passthrough",\n)' in text
     assert space_of(DENSE + "other = make_pipeline(encoder, GaussianNB())", ModelInput()).made_sparse() is None
+
+
+def test_compressed_words_become_sparse_and_lose_their_import():
+    texts = space_of(COMPRESSED, ModelInput()).made_sparse().texts
+    assert texts[1].splitlines() == ["vectorizer = TfidfVectorizer(min_df=2)", *COMPRESSED.splitlines()[2:]]
+    assert has_sparse_words(texts)
+    assert not has_sparse_words({1: COMPRESSED})
+
+
+def test_compressed_numbers_stay_as_they_are():
+    text = COMPRESSED.replace("TfidfVectorizer(min_df=2)", "StandardScaler()")
+    assert space_of(text, ModelInput()).made_sparse() is None
+
+
+def test_only_the_model_that_needs_it_is_tuned_on_the_dense_matrix():
+    space = SearchSpace(TunedCode({1: COMPRESSED}, rows=4000), ModelInput(), SearchFacts(was_kept_dense=True))
+    assert space.models() == ["HistGradientBoostingRegressor"]
+    candidate, _ = next_candidate(space, [Attempted(space.unchanged(), 0.0)], 0)
+    text = space.texts_for(candidate)[1]
+    assert "max_features=0.3" in text
+    assert text.splitlines()[:3] == COMPRESSED.splitlines()[:3]
+
+
+@pytest.mark.parametrize(
+    ("sparse_gains", "dense_gains", "is_sparse"),
+    [
+        ([], [], True),
+        ([-3.0], [], True),
+        ([2.0, None], [], False),
+        ([9.0, None], [], True),
+        ([2.0, None], [1.0], True),
+        ([2.0, None], [3.0], False),
+        ([-1.0, -2.0], [None], False),
+    ],
+)
+def test_both_matrices_get_a_try_unless_one_is_far_ahead(sparse_gains, dense_gains, is_sparse):
+    tries = [MatrixTry(True, gain, 1.0) for gain in sparse_gains]
+    tries += [MatrixTry(False, gain, 1.0) for gain in dense_gains]
+    assert is_turn_of_sparse(tries, quick_models=2) == is_sparse
+
+
+def test_optuna_gives_a_lower_rate_more_trees():
+    text = "model = GradientBoostingRegressor(learning_rate=0.1, n_estimators=100, max_features=0.5)"
+    space = space_of(text, ModelInput(), keeps_model=True)
+    history = [Attempted(space.unchanged(), 0.0)]
+    for _ in range(40):
+        history.append(Attempted(next_candidate(space, history, 0)[0], -1.0))
+    for past in history[-8:]:
+        assert past.candidate.values[0, "learning_rate"] * past.candidate.values[0, "n_estimators"] == pytest.approx(
+            10, rel=0.06
+        )
