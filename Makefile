@@ -34,7 +34,7 @@ install: ## .venv with the locked packages and this checkout
 node-modules: install
 	@sh .ci/node-modules
 
-demo: install ## agents improve a notebook, reviewers vote, and you decide
+demo: install ## a notebook is checked and fixed, agents improve it, reviewers vote, and you decide
 	$(BIN)/hexdag-lab demo
 
 # $(call beside,TARGETS,OPTIONS): the targets use the time in which tests wait, and are printed when they are done.

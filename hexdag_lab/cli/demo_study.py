@@ -1,138 +1,170 @@
-"""`hexdag-lab demo` from start to end: what `improve` does with a notebook, with reviewers and a dashboard."""
+"""The demo's middle steps: what `improve` does with its notebook, with reviewers whose votes count."""
 
 from __future__ import annotations
 
 import argparse
-import select
-import shlex
-import shutil
-import sys
-import termios
-import threading
-from contextlib import AbstractContextManager, ExitStack, redirect_stdout, suppress
+from contextlib import AbstractContextManager, ExitStack, redirect_stdout
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Self
 
-from rich.console import Console
 from rich.text import Text
 
 from ..agents import Agent
-from ..agents.model_config import Endpoint
-from ..built_in_agents import default_agents, default_titles
-from ..core.base.errors import AlreadyDecided
-from ..core.base.wording import listed
-from ..core.dag.cells import CELLS, cells_in
-from ..core.machine.explain.parts import summary_of
+from ..built_in_agents import default_agents
+from ..core.machine.explain.title import title_of
 from ..core.machine.state import RunState
+from ..core.machine.studies.opening import evidence_now
+from ..core.votes.evidence_text import score_line, validation_line, verdict_line
 from ..core.votes.proposal import ProposalState
-from ..demo.project import ORIGINAL, new_notebook, write_notebook
 from ..demo.reviewers import POLICY, reviewers
 from ..lab import Lab, ProposalHandle, Run, Study
-from ..lab.lab import DEFAULT_STORE, connection_of
-from ..lab.pull.changed_cells import read_cells
 from ..plain_files.driver.driver import Driver, DriverScreen
 from ..plain_files.driver.options import StudyOptions
 from ..plain_files.step1_source.reading import file_request
-from ..runtime.stores import where
+from ..views.model.shown_diff import review
 from ..views.model.wording import clean
-from ..views.session.dashboard_process import DashboardProcess
-from .follow import FRAME, WORDS
+from ..views.render.terminal import VERDICT_STYLES, print_diff, say
+from .demo_pager import DemoPager
+from .demo_vote import approve_for, ask_for_vote
 from .follow_study import follow_study
-from .improve_file import print_evidence, print_plan, say_nothing_is_proposed, say_what_is_new
-from .parser import screen
-from .questions import typed_answer
+from .improve_file import print_plan, say_nothing_is_proposed, say_what_is_new
 
 GOAL = "Predict the prices of homes"
 EXPERIMENTS, SECONDS, TIMEOUT, REPEATS = 6, 900, 120, 5  #: the limits of the study
-TOKENS = 300_000  #: the most that a language model may use
-ANSWER_SECONDS = 180.0  #: a small local model is slow
 
 
-def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
-    """Take a new copy of the notebook through a study, a vote and a pull. `model` replaces the built-in agents."""
-    console, voters = screen(), reviewers()
-    built_in = default_agents(options.seed)
-    agents = built_in if model is None else [_modeller(model)]
-    with (
-        Lab(pool=options.pool, store=options.store, leader=True, owner=options.owner, policy=POLICY) as lab,
-        ExitStack() as stack,
-    ):
+@dataclass(frozen=True)
+class DemoStudy:
+    """The study of the fixed notebook, and those who vote on its proposal."""
+
+    lab: Lab
+    study: Study
+    file: Path
+    voters: list[Agent]
+    pager: DemoPager
+
+    @classmethod
+    def open(
+        cls,
+        lab: Lab,
+        file: Path,
+        modeller: Agent | None,
+        pager: DemoPager,
+        options: argparse.Namespace,
+        stack: ExitStack,
+    ) -> Self:
+        """Print the plan, and open the study. It ends with `stack`. A `modeller` replaces the built-in agents."""
+        pager.heading(f"3. Agents try to improve it (hexdag-lab improve {file.name})")
+        agents = default_agents(options.seed) if modeller is None else [modeller]
+        goal = "" if modeller is None else GOAL  # the built-in agents cannot read one
+        lab.policy = POLICY  # only now, since she alone has decided on the fix
+        voters = reviewers()
         for voter in voters:
             lab.add_agent(voter)
-        if model is not None and connection_of(lab).cannot_confine():
-            console.print(f"{model.model} is not asked, because its code could not be confined here.", style="yellow")
-            model, agents = None, built_in
-        asks = sys.stdin.isatty() and console.is_terminal and (model is not None or not options.yes)
-        serves = (asks if options.serve is None else options.serve) and not options.store.startswith("memory:")
-        study, file = _opened(lab, agents, options, console, stack)
-        dashboard = stack.enter_context(DashboardProcess(options.store, lab.owner.id)) if serves else None
-        team = f"{listed(default_titles()).capitalize()} experiment" if model is None else "The modeller experiments"
-        _step(console, f"2. {team} on the training rows")
-        follow_study(lab, study, console)
-        address = "" if dashboard is None else dashboard.address()
-        if (proposal := study.proposal) is None:
-            say_nothing_is_proposed(study, file.name, console)
-        while proposal is not None:
-            _step(console, "3. The best experiment meets the test rows")
-            _print_parts(proposal, console)
-            seen = print_evidence(study, proposal, console)
-            _print_votes(study, proposal, voters, console)
-            if model is None and (options.yes or not (asks or address)):
-                _approve(proposal, lab.owner.id, console)
-            else:
-                _review(proposal, lab.owner.id, seen, address, file, console, asks=asks)
-            latest = study.proposal  # a request for changes in the dashboard leads to another one
-            if latest is None or latest.id == proposal.id:
-                _conclude(study, proposal, file, console)
-                break
-            proposal = latest
-        _farewell(options, file, dashboard if address else None, console)
-
-
-def _modeller(model: Endpoint) -> Agent:
-    """Raises if the model's package or key is missing."""
-    from ..llm import LLMAgent
-
-    return LLMAgent(
-        "modeller",
-        role="executor",
-        model=model.model,
-        url=model.url,
-        key=model.key,
-        votes=False,
-        tokens=TOKENS,
-        seconds=ANSWER_SECONDS,
-    )
-
-
-def _step(console: Console, title: str) -> None:
-    console.print(f"\n{title}", style="bold", soft_wrap=True)
-
-
-def _opened(
-    lab: Lab, agents: list[Agent], options: argparse.Namespace, console: Console, stack: ExitStack
-) -> tuple[Study, Path]:
-    """Open the study of a new copy of the notebook. If its run cannot start, no copy is left."""
-    asked = StudyOptions(
-        agents=tuple(agents), goal=GOAL, experiments=EXPERIMENTS, seconds=SECONDS, timeout=TIMEOUT, repeats=REPEATS
-    )
-    demo_screen = _DemoScreen(options, stack)
-    driver = Driver(asked, demo_screen)
-    file = new_notebook(options.seed)
-    try:
-        console.print(f"{file} is an ordinary notebook.", soft_wrap=True)
-        console.print("Its linear regression predicts the prices of homes in California.")
-        _step(console, f"1. The plan, as from: hexdag-lab improve {file}")
+        asked = StudyOptions(
+            agents=tuple(agents), goal=goal, experiments=EXPERIMENTS, seconds=SECONDS, timeout=TIMEOUT, repeats=REPEATS
+        )
+        driver = Driver(asked, _DemoScreen(options, stack))
         with driver.plan(file_request(file, None, None), lab) as planned:
             warned = print_plan(planned.plan, planned.texts, agents)
             prepared = driver.prepare(lab, planned)
             study = driver.open_as(lab, planned.request, prepared, options.run_id)
-    except BaseException:
-        if not demo_screen.has_run:
-            shutil.rmtree(file.parent)
-        raise
-    study.opening.wait()
-    say_what_is_new(study, warned)
-    return study, file
+        study.opening.wait()
+        say_what_is_new(study, warned)
+        return cls(lab, study, file, voters, pager)
+
+    def follow(self) -> None:
+        """Show the experiments until the study ends."""
+        follow_study(self.lab, self.study, self.pager.console)
+        self.pager.mark_as_read()  # they came one by one
+
+    def decide(self, address: str, *, asks: bool, is_scripted: bool) -> None:
+        """Show the proposal and its votes, get her ballot, and pull the change if it is approved.
+
+        Args:
+            address: That of the dashboard, where she can vote too; empty if there is none.
+            asks: Whether she is at the terminal.
+            is_scripted: Whether the demo approves in her place.
+        """
+        person = self.lab.owner.id
+        if (proposal := self.study.proposal) is None:
+            say_nothing_is_proposed(self.study, self.file.name, self.pager.console)
+        while proposal is not None:
+            seen = self._print_evidence(proposal)
+            self._print_votes(proposal)
+            if is_scripted and not proposal.terminal:
+                with self.pager.step("6. You decide") as console:
+                    approve_for(person, proposal, console)
+            elif not proposal.terminal:
+                self._review(proposal, seen, address, asks=asks)
+            latest = self.study.proposal  # a request for changes in the dashboard leads to another one
+            if latest is None or latest.id == proposal.id:
+                self._conclude(proposal)
+                return
+            proposal = latest
+
+    def _print_evidence(self, proposal: ProposalHandle) -> str:
+        """Print the diff, the verdict and each warning. Return what a ballot on it passes as `seen`."""
+        state = self.study.run.view.state
+        record = state.proposals[proposal.id]
+        evidence = evidence_now(state, record)
+        assert evidence is not None
+        warnings = [finding.marked("terminal") for finding in evidence.findings if finding.state != "passed"]
+        with self.pager.step("4. The best experiment becomes a proposal") as console:
+            say(console, title_of(state, record))
+            print_diff(console, state, record)
+            console.print()
+            say(console, Text(verdict_line(evidence), VERDICT_STYLES.get(evidence.verdict, "bold yellow")))
+            say(console, Text(score_line(evidence) or validation_line(evidence), "dim"))
+            for warning in (*warnings, *review(state, record).diff.unseen):
+                say(console, Text(warning, "yellow"))
+            say(console, Text(f"✓ {len(evidence.findings) - len(warnings)} checks passed", "dim"))
+        return str(record.seen)
+
+    def _print_votes(self, proposal: ProposalHandle) -> None:
+        def have_voted(state: RunState) -> bool:
+            current = state.proposals[proposal.id]
+            return current.terminal or {voter.id for voter in self.voters} <= current.cast().keys()
+
+        self.study.run.feed.until(have_voted).result()
+        ballots = {ballot.voter: ballot for ballot in proposal.tally.ballots}
+        with self.pager.step("5. Three reviewers vote on the evidence, weighted by their trust") as console:
+            for voter in self.voters:
+                if (ballot := ballots.get(voter.id)) is not None:
+                    line = f"{voter.id:<14}{voter.trust:<5}{ballot.choice:<9}{clean(ballot.reason, 200)}"
+                    say(console, Text(line, "green" if ballot.choice == "approve" else "yellow"))
+            if not proposal.terminal:
+                yes = sum(voter.trust for voter in self.voters if ballots[voter.id].choice == "approve")
+                total = sum(voter.trust for voter in self.voters)
+                say(console, f"{yes:.1f} of {total:.1f} approve, and two thirds are needed. You have the last word.")
+
+    def _review(self, proposal: ProposalHandle, seen: str, address: str, *, asks: bool) -> None:
+        """Wait for her ballot, if there is a terminal or a dashboard to cast it."""
+        with self.pager.step("6. You decide") as console:
+            if address:
+                console.print("Review it in your browser, or answer here:" if asks else "Review it in your browser:")
+                console.print(f"{address}&page=Review&proposal={proposal.id}", soft_wrap=True)
+        if asks:
+            ask_for_vote(self.lab.owner.id, proposal, seen, self.file.name)
+            self.pager.mark_as_read()
+        elif address:
+            proposal.wait()
+
+    def _conclude(self, proposal: ProposalHandle) -> None:
+        """Pull an approved change, or say why the notebook does not get it."""
+        run = self.study.run
+        with self.pager.step() as console:
+            if not proposal.terminal:
+                console.print("The proposal waits for you. To approve it and pull it into the notebook:")
+                for command in (f"vote {proposal.id} approve", f"attach {run.id}", f"pull {run.id} {self.file}"):
+                    console.print(f"  hexdag-lab {command}", soft_wrap=True)
+            elif proposal.state is ProposalState.APPLIED:
+                run.wait()
+                run.pull(self.file)
+                say(console, f"The change is pulled into your file, {self.file}.")
+            else:
+                say(console, f"Not approved: {clean(proposal.why, 400)}. {self.file} stays as it is.")
 
 
 class _DemoScreen(DriverScreen):
@@ -140,13 +172,11 @@ class _DemoScreen(DriverScreen):
 
     def __init__(self, options: argparse.Namespace, stack: ExitStack) -> None:
         self._options, self._stack = options, stack
-        self.has_run = False
 
     def starting(self, step: str) -> AbstractContextManager[object]:
         return redirect_stdout(None)  # the remarks follow, without those of the plan
 
     def run_started(self, run: Run) -> None:
-        self.has_run = True
         self._options.started = run.id
         self._stack.callback(_stop_studies, run)
 
@@ -155,135 +185,3 @@ def _stop_studies(run: Run) -> None:
     """After Ctrl-C, no agent would come back to an open study."""
     for study in run.studies:
         study.stop()
-
-
-def _print_parts(proposal: ProposalHandle, console: Console) -> None:
-    evidence = proposal.evidence
-    if evidence is None or len(evidence.steps) < 2:
-        return
-    console.print("On the training rows, its parts add up:")
-    for step in evidence.steps:
-        idea = clean(summary_of(step).title, 200)
-        console.print(f"  {step.by:<10}gains {step.gain or 0:>6,.0f}  {idea}", soft_wrap=True)
-
-
-def _print_votes(study: Study, proposal: ProposalHandle, voters: list[Agent], console: Console) -> None:
-    _step(console, "4. Three reviewers vote on the evidence, weighted by their trust")
-
-    def have_voted(state: RunState) -> bool:
-        current = state.proposals[proposal.id]
-        return current.terminal or {voter.id for voter in voters} <= current.cast().keys()
-
-    study.run.feed.until(have_voted).result()
-    ballots = {ballot.voter: ballot for ballot in proposal.tally.ballots}
-    for voter in voters:
-        if (ballot := ballots.get(voter.id)) is not None:
-            choice = (f"{ballot.choice:<9}", "green" if ballot.choice == "approve" else "red")
-            line = Text.assemble(f"{voter.id:<14}{voter.trust:<5}", choice, clean(ballot.reason, 200))
-            console.print(line, soft_wrap=True)
-    if not proposal.terminal:
-        approving = [voter for voter in voters if ballots[voter.id].choice == "approve"]
-        yes, total = (sum(voter.trust for voter in group) for group in (approving, voters))
-        console.print(f"{yes:.1f} of {total:.1f} approve, and two thirds are needed. The last word is a person's.")
-
-
-def _approve(proposal: ProposalHandle, person: str, console: Console) -> None:
-    """Approve in the person's place. Only for the built-in agents, whose code is part of this package."""
-    if proposal.terminal:
-        return
-    _step(console, "5. You decide")
-    console.print("There is no prompt this time, so the demo approves for you.")
-    proposal.vote(person, "approve", "scripted by the demo", "rule")
-    proposal.wait()
-
-
-def _review(
-    proposal: ProposalHandle, person: str, seen: str, address: str, file: Path, console: Console, *, asks: bool
-) -> None:
-    """Wait for the person's ballot, if there is a terminal or a dashboard to cast it."""
-    if proposal.terminal:
-        return
-    _step(console, "5. You decide")
-    if address:
-        console.print("Review it in your browser, or answer here:" if asks else "Review it in your browser:")
-        console.print(f"{address}&page=Review&proposal={proposal.id}", soft_wrap=True)
-    if asks:
-        _ask(proposal, person, seen, f"Approve and write it into {file.name}? [y/n] ")
-    elif address:
-        proposal.wait()
-
-
-def _ask(proposal: ProposalHandle, person: str, seen: str, question: str) -> None:
-    """Ask until the proposal is decided, here or in the browser, or the input ends."""
-    termios.tcflush(sys.stdin, termios.TCIFLUSH)  # text from before the question is not an answer
-    print(question, end="", flush=True)
-    while not proposal.terminal:
-        if not select.select([sys.stdin], [], [], FRAME)[0]:
-            continue
-        if not (line := sys.stdin.readline()):
-            break
-        word, _, reason = line.strip().partition(" ")
-        if (choice := WORDS.get(word.lower().rstrip(".,:;!"))) in ("approve", "reject"):
-            with suppress(AlreadyDecided):
-                proposal.vote(person, choice, reason.strip(), "terminal", seen=seen)
-            proposal.wait()
-            return
-        print(question, end="", flush=True)
-    print()
-
-
-def _conclude(study: Study, proposal: ProposalHandle, file: Path, console: Console) -> None:
-    """Pull an approved change and show its cells, or say why the notebook stays as it is."""
-    run = study.run
-    if not proposal.terminal:
-        console.print("The proposal waits for you. To approve it and pull it into the notebook:")
-        for command in (f"vote {proposal.id} approve", f"attach {run.id}", f"pull {run.id} {file}"):
-            console.print(f"  hexdag-lab {command}", soft_wrap=True)
-        return
-    if proposal.state is not ProposalState.APPLIED:
-        console.print(f"Not approved: {clean(proposal.why, 400)}. {file} stays as it is.", soft_wrap=True)
-        return
-    run.wait()
-    run.pull(file)
-    _step(console, "6. The change is pulled into your file")
-    cells = read_cells(file)
-    approved = cells_in(run.dag.nodes[CELLS])
-    for number in (number for number, text in study.cells.items() if text != approved[number]):
-        console.print(f"Cell {number} of {file} is now:", soft_wrap=True)
-        for line in cells[number].splitlines():
-            console.print(f"    {line}".rstrip(), style="cyan", soft_wrap=True)
-
-
-def _program(name: str) -> str:
-    """How to start a program of this environment, which `make demo` does not activate."""
-    ours = Path(sys.executable).with_name(name)
-    if shutil.which(name) == str(ours) or not ours.exists():
-        return name
-    return shlex.quote(str(ours).removeprefix(f"{Path.cwd()}/"))
-
-
-def _farewell(options: argparse.Namespace, file: Path, dashboard: DashboardProcess | None, console: Console) -> None:
-    command = _program("hexdag-lab")
-    console.print(f"\nTo try your own notebook: {command} improve notebook.ipynb", soft_wrap=True)
-    if dashboard is None and not options.store.startswith("memory:"):
-        console.print(f"To see this study in the dashboard: {command} serve", soft_wrap=True)
-    if options.store != DEFAULT_STORE:
-        console.print(f"Its lab is in {where(options.store)}; pass that to other commands as --store.", soft_wrap=True)
-    original = write_notebook(file.with_name(ORIGINAL), options.seed)
-    console.print('To do the same in JupyterLab, run this and press "Improve this notebook":')
-    console.print(f"  {_program('jupyter-lab')} {original}", soft_wrap=True)
-    if dashboard is not None:
-        with suppress(KeyboardInterrupt):
-            _offer(dashboard, console, stays=bool(options.serve))
-
-
-def _offer(dashboard: DashboardProcess, console: Console, *, stays: bool) -> None:
-    """Keep the dashboard until Ctrl-C if it `stays`, and else ask whether to open it."""
-    address = f"{dashboard.address()}&page=Studies"
-    if stays:
-        console.print(f"The dashboard stays open until you press Ctrl-C: {address}", soft_wrap=True)
-        threading.Event().wait()
-    elif typed_answer("Open the dashboard, with all experiments and votes? [y/N] ").lower() in ("y", "yes"):
-        console.print(f"The dashboard stays open until you press Enter: {address}", soft_wrap=True)
-        dashboard.open_in_browser(address)
-        sys.stdin.readline()

@@ -112,7 +112,7 @@ class Terminal:
         give_up = time.monotonic() + timeout
         while text not in self.shown:
             assert time.monotonic() < give_up, f"{text!r} was not shown in:\n{self.shown[-3000:]}"
-            assert self._read(), f"it ended without {text!r} in:\n{self.shown[-3000:]}"
+            assert self.read(), f"it ended without {text!r} in:\n{self.shown[-3000:]}"
 
     def type(self, text: str) -> None:
         os.write(self._fd, text.encode())
@@ -120,11 +120,11 @@ class Terminal:
     def end(self, timeout: float = 100) -> int:
         """Read until the process has ended; its exit code."""
         give_up = time.monotonic() + timeout
-        while self._read():
+        while self.read():
             assert time.monotonic() < give_up, f"it did not end:\n{self.shown[-3000:]}"
         return self.child.wait(10)
 
-    def _read(self) -> bool:
+    def read(self) -> bool:
         """Read what is there; False once the other end is closed."""
         if not select.select([self._fd], [], [], 0.1)[0]:
             return True

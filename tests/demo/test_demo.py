@@ -13,17 +13,19 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab import demo
+from hexdag_lab.cli.demo_pager import PROMPT
 from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.cli.conftest import Shell, shell, until
+from tests.cli.conftest import Shell, Terminal, shell, until
 from tests.depth import deep
 
 __all__ = ["shell"]  # the fixture
 ME = getpass.getuser()
 FIRST = Path(demo.__file__).with_name("homes.ipynb").read_text("utf-8")
 FILE = "hexdag-demo/homes.ipynb"
-MODEL_CELL = 5
+SCALE_CELL, MODEL_CELL = 5, 6
+FIXED = FIRST.replace("fit_transform(X_test)", "transform(X_test)")
 QUESTION = "Approve and write it into homes.ipynb? [y/n]"
 INLINE = ("demo", "--pool", "inline")
 pytestmark = pytest.mark.timeout(300)
@@ -42,20 +44,47 @@ def without_a_sandbox(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: "no Landlock here; pass sandbox=False")
 
 
+def read_on(terminal: Terminal, text: str) -> list[str]:
+    """Press Enter at each pause, until some text is shown. Return what was shown between the pauses."""
+    pages = []
+
+    def has_come() -> bool:
+        assert terminal.read() or text in terminal.shown, terminal.shown
+        if PROMPT in terminal.shown:
+            page, _, terminal.shown = terminal.shown.partition(PROMPT)
+            pages.append(page)
+            terminal.type("\n")
+        return text in terminal.shown
+
+    until(has_come, 250)
+    page, _, terminal.shown = terminal.shown.partition(text)
+    return [*pages, page + text]
+
+
+def score_of(cells: dict[int, str], folder: Path) -> float:
+    """What the notebook's last line gives."""
+    names: dict[str, object] = {}
+    with chdir(folder):
+        exec("\n".join(cells.values()), names)
+    return float(eval(cells[MODEL_CELL].splitlines()[-1], names))
+
+
 @pytest.mark.slow
 @pytest.mark.dask
-def test_without_a_terminal_the_demo_is_a_whole_study_and_leaves_git_clean(shell: Shell) -> None:
+def test_without_a_terminal_the_demo_tells_the_whole_story_and_leaves_git_clean(shell: Shell) -> None:
     subprocess.run(["git", "init", "-q"], cwd=shell.home, check=True)
     text = shell("demo", "--seed", "4")
-    assert re.findall(r"^(\d\.) ", text, re.M) == ["1.", "2.", "3.", "4.", "5.", "6."]
+    assert re.findall(r"^(\d\.) ", text, re.M) == ["1.", "2.", "3.", "4.", "5.", "6.", "7."]
     for said in (
-        "Score cell 5 mean_absolute_error(y_test, predictions) = 5",
+        "MinMaxScaler is fitted again on the test rows",
+        "+X_test = scaler.transform(X_test)",
+        "Score cell 6 mean_absolute_error(y_test, predictions) = 5",
         "e1 by tuner:",
         "Verdict: better",
         "Statistician 0.9 approve 600 test rows confirm the gain",
         "Auditor 0.7 approve",
         "the demo approves for you",
-        "its parts add up",
+        "homes.ipynb: 3 versions",
         "hexdag-lab serve",
         "jupyter-lab hexdag-demo/original.ipynb",
     ):
@@ -63,36 +92,45 @@ def test_without_a_terminal_the_demo_is_a_whole_study_and_leaves_git_clean(shell
     cells = read_cells(shell.home / FILE)
     assert "SEED = 4" in cells[4]
     assert "LinearRegression(" not in cells[MODEL_CELL]
-    assert words(cells[MODEL_CELL]) in words(text.partition("\n6. ")[2])
+    assert "scaler.transform(X_test)" in cells[SCALE_CELL]
     assert "has all changes" in shell("pull", "run-1", FILE, "--check")
-    names: dict[str, object] = {}
-    with chdir((shell.home / FILE).parent):
-        exec("\n".join(cells.values()), names)
+    folder = (shell.home / FILE).parent
+    first = read_cells(folder / "original.ipynb")
+    fixed = first | {SCALE_CELL: cells[SCALE_CELL]}
+    scores = [score_of(version, folder) for version in (first, fixed, cells)]
+    assert f"{scores[0]:,.0f} now, {scores[1]:,.0f} with the fix" in text
     with reader(shell) as lab:
         run = lab.attached("run-1")
         evidence = run.studies[0].proposal.evidence
         assert len(run.results()) >= 10
         assert (set(evidence.authors), evidence.confined) == ({"features", "tuner"}, not obstacle())
-        assert evidence.holdout_after == pytest.approx(eval("mean_absolute_error(y_test, predictions)", names))
+        history = hx.history(shell.home / FILE, lab=lab)
+        assert [version.value for version in history] == pytest.approx(scores)
+        assert (history[1].by, history[2].verdict) == ("check", "better")
     status = subprocess.run(["git", "status", "--porcelain"], cwd=shell.home, capture_output=True, check=True)
     assert status.stdout == b""
 
 
 @pytest.mark.slow
 @pytest.mark.process
-def test_a_no_leaves_run_and_file_as_they_are_and_the_dashboard_is_offered(shell: Shell) -> None:
+def test_on_a_small_terminal_she_takes_the_fix_rejects_the_change_and_opens_the_dashboard(shell: Shell) -> None:
     browser, opened = shell.home / "browser", shell.home / "opened"
     browser.write_text('#!/bin/sh\n{ echo "$1"; cat "${1#file://}"; } >page && mv page opened\n')
     browser.chmod(0o755)
     shell.environment["BROWSER"] = str(browser)
-    terminal = shell.on_terminal(*INLINE)
-    terminal.type("y\n")  # before the diff was shown
-    terminal.wait_for(QUESTION, 200)
-    assert "-model = LinearRegression()" in terminal.shown
+    shell.environment["COLUMNS"] = "80"
+    terminal = shell.on_terminal(*INLINE, lines=25)
+    terminal.type("n\n")  # before the diff was shown
+    read_on(terminal, QUESTION)
+    terminal.type("y\n")
+    pages = read_on(terminal, QUESTION)
+    assert "-model = LinearRegression()" in "".join(pages)
+    pages[0] = pages[0][pages[0].index("4. The best") :]  # the experiments come one by one
+    assert max(page.count("\n") for page in pages) < 25
     terminal.type("perhaps\n")
     terminal.wait_for(f"perhaps\r\n{QUESTION}")
     terminal.type("no too clever\n")
-    terminal.wait_for("Open the dashboard")
+    assert "Not approved" in "".join(read_on(terminal, "Open the dashboard"))
     terminal.type("y\n")
     until(opened.exists)
     argument, page = opened.read_text().splitlines()
@@ -100,8 +138,7 @@ def test_a_no_leaves_run_and_file_as_they_are_and_the_dashboard_is_offered(shell
     assert re.search(r"url=http://127\.0\.0\.1:\d+/\?token=", page)
     terminal.type("\n")
     assert terminal.end() == 0
-    assert "Not approved" in terminal.shown
-    assert (shell.home / FILE).read_text() == FIRST
+    assert (shell.home / FILE).read_text() == FIXED
     with reader(shell) as lab:
         run = lab.attached("run-1")
         (mine,) = [ballot for ballot in run.proposal("run-1/s1").tally.ballots if ballot.voter == ME]
@@ -110,20 +147,21 @@ def test_a_no_leaves_run_and_file_as_they_are_and_the_dashboard_is_offered(shell
 
 @pytest.mark.slow
 @pytest.mark.process
-def test_ctrl_c_leaves_no_study_open_and_the_next_demo_starts_afresh(shell: Shell) -> None:
-    first = shell.on_terminal(*INLINE, "--no-serve")
-    first.wait_for("2. The feature finder")
+def test_ctrl_c_leaves_no_study_open_and_the_next_demo_stops_without_its_fix(shell: Shell) -> None:
+    first = shell.on_terminal(*INLINE, "--yes")
+    first.wait_for("the unchanged code gives", 200)
     first.child.send_signal(signal.SIGINT)
     assert first.end() == 130
     assert "Traceback" not in first.shown
     assert "is open" not in shell("runs")
     assert "run-1" in shell(*INLINE, "--run-id", "run-1", code=2)
     second = shell.on_terminal(*INLINE, "--no-serve")
-    second.wait_for(QUESTION, 200)
-    second.type("y\n")
+    read_on(second, QUESTION)
+    second.type("n\n")
     assert second.end() == 0
-    assert (shell.home / FILE).read_text() == FIRST
-    assert "LinearRegression(" not in (shell.home / "hexdag-demo-2/homes.ipynb").read_text()
+    assert "No agent starts" in second.shown
+    assert (shell.home / FILE).read_text() == FIXED
+    assert (shell.home / "hexdag-demo-2/homes.ipynb").read_text() == FIRST
 
 
 @deep
@@ -132,14 +170,15 @@ def test_ctrl_c_leaves_no_study_open_and_the_next_demo_starts_afresh(shell: Shel
 @pytest.mark.timeout(900)
 def test_after_a_request_for_changes_the_demo_asks_about_the_next_proposal(shell: Shell) -> None:
     terminal = shell.on_terminal(*INLINE, "--no-serve")
-    terminal.wait_for(QUESTION, 300)
+    read_on(terminal, QUESTION)
+    terminal.type("y\n")
+    read_on(terminal, QUESTION)
     shell("vote", "run-1/s1", "request_changes", "--reason", "take the shorter one")
     shell.shows("is open", "runs")
     shell("finish-study", "run-1", "e1")
-    terminal.wait_for("The test rows have been used 4 times so far", 300)
-    terminal.shown = terminal.shown.partition("The test rows have been used 4 times so far")[2]
-    terminal.wait_for(QUESTION)
+    assert "The test rows have been used 4 times so far" in "".join(read_on(terminal, QUESTION))
     terminal.type("y\n")
+    read_on(terminal, "original.ipynb")
     assert terminal.end() == 0
     cells = read_cells(shell.home / FILE)
     assert "LinearRegression(" not in cells[MODEL_CELL]

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.agents import local_model
 from tests.agents.conftest import NEEDS_MODELS
 from tests.cli.conftest import Shell, shell
-from tests.demo.test_demo import FILE, FIRST, INLINE, MODEL_CELL, reader, without_a_sandbox, words
+from tests.demo.test_demo import FILE, FIXED, INLINE, MODEL_CELL, reader, without_a_sandbox, words
 from tests.depth import deep
 
 __all__ = ["shell"]  # the fixture
@@ -26,9 +28,20 @@ mean_absolute_error(y_test, predictions)
 LEAK = """from importlib.resources import files
 
 original = pd.read_csv(files("hexdag_lab") / "demo/datasets/housing.csv.xz")
-predictions = original.loc[X_test.index, "median_house_value"].to_numpy()
+predictions = original.loc[y_test.index, "median_house_value"].to_numpy()
 mean_absolute_error(y_test, predictions)
 """
+
+
+@pytest.fixture(autouse=True)
+def fixed_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No model takes part in the check and its fix, which `test_demo.py` covers."""
+
+    def fix(lab: object, file: Path, *_: object, **__: object) -> bool:
+        file.write_text(FIXED)
+        return True
+
+    monkeypatch.setattr("hexdag_lab.cli.demo_story.check_and_fix", fix)
 
 
 def one_experiment(cell: str = FOREST) -> ScriptedEndpoint:
@@ -47,7 +60,7 @@ def test_yes_does_not_approve_a_models_code_and_the_printed_commands_do(shell: S
         text = shell(*INLINE, "--yes", "--llm", endpoint.url, "--model", "scripted")
     assert "e1 by modeller" in text
     assert "+predictions = RandomForestRegressor(20," in text
-    assert (shell.home / FILE).read_text() == FIRST
+    assert (shell.home / FILE).read_text() == FIXED
     commands = [line.split()[1:] for line in text.splitlines() if line.startswith("  hexdag-lab ")]
     for command in commands:
         shell(*command, *(INLINE[1:] if command[0] == "attach" else ()))
@@ -63,7 +76,7 @@ def test_the_reviewers_reject_a_perfect_score_that_is_a_leak(shell: Shell) -> No
     assert re.search("(Statistician 0.9|Auditor 0.7) reject", text)  # either one ends the vote
     assert "Not approved" in text
     assert "You decide" not in text
-    assert (shell.home / FILE).read_text() == FIRST
+    assert (shell.home / FILE).read_text() == FIXED
 
 
 @confines
@@ -76,6 +89,8 @@ def test_a_model_that_refuses_the_key_is_named_and_nothing_changes(shell: Shell)
 
 def test_without_a_sandbox_the_tuner_works_in_place_of_a_model(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     without_a_sandbox(monkeypatch)
+    monkeypatch.setattr("hexdag_lab.cli.demo_study.EXPERIMENTS", 1)
+    monkeypatch.setattr("hexdag_lab.cli.demo_study.default_agents", lambda seed: [hx.Tuner()])
     with one_experiment() as endpoint:
         text = words(shell(*INLINE, "--llm", endpoint.url, "--model", "scripted"))
         assert not endpoint.asked

@@ -12,7 +12,7 @@ SEEDS = 2**32  #: scikit-learn takes no larger one
 
 def add(commands: Commands) -> None:
     """Add it to the parser."""
-    demo = commands.add("demo", _demo, "see a study of an example notebook, in about a minute")
+    demo = commands.add("demo", _demo, "see an example notebook checked, fixed and improved")
     demo.add_argument("--yes", action="store_true", help="approve without asking, unless a model wrote the change")
     demo.add_argument("--seed", type=int, default=0, help="the seed of the split and the agents; default: %(default)s")
     demo.add_argument("--pool", **POOL)
@@ -35,7 +35,7 @@ def add(commands: Commands) -> None:
 def _demo(options: argparse.Namespace) -> int:
     import sklearn  # noqa: F401  # a small installation lacks it, which is said before anything starts
 
-    from ..demo_study import run_demo
+    from ..demo_story import run_demo
 
     if not 0 <= options.seed < SEEDS:
         raise ValueError(f"--seed must be 0 or more and below {SEEDS}, not {options.seed}")

@@ -1,0 +1,68 @@
+"""Prints the demo's steps, and waits before a line that she has not read would scroll off the screen."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from math import ceil
+
+from rich.console import Console
+from rich.text import Text
+
+from .questions import typed_answer
+
+PROMPT = "Press Enter to go on. "
+PROMPT_ROWS = 2  #: for that prompt or a question, and for the row to which her Enter leads
+
+
+class DemoPager:
+    """Counts the rows since her last answer. Unless it `waits`, it only prints."""
+
+    def __init__(self, console: Console, *, waits: bool) -> None:
+        self.console = console
+        self._waits = waits
+        self._unread_rows = 0
+
+    @contextmanager
+    def step(self, title: str = "") -> Iterator[Console]:
+        """Show what the block prints, below a heading. A paragraph is divided only if it is higher than the screen."""
+        with self.console.capture() as captured:
+            if title:
+                self.console.print(f"\n{title}", style="bold", soft_wrap=True)
+            yield self.console
+        for paragraph in _paragraphs(captured.get().splitlines()):
+            self._make_room(sum(map(self._count_rows, paragraph)))
+            for line in paragraph:
+                self._make_room(self._count_rows(line))
+                print(line, file=self.console.file, flush=True)
+                self._unread_rows += self._count_rows(line)
+
+    def heading(self, title: str) -> None:
+        """Show the heading of a step whose lines come one by one."""
+        with self.step(title):
+            pass
+
+    def mark_as_read(self) -> None:
+        """Note that she has answered a question, or has had time to read."""
+        self._unread_rows = 0
+
+    def _count_rows(self, line: str) -> int:
+        return max(1, ceil(Text.from_ansi(line).cell_len / self.console.width))
+
+    def _make_room(self, rows: int) -> None:
+        room = self.console.height - PROMPT_ROWS - self._unread_rows
+        if self._waits and self._unread_rows and rows > room:
+            typed_answer(PROMPT)
+            self.mark_as_read()
+
+
+def _paragraphs(lines: list[str]) -> list[list[str]]:
+    """An empty line or a cell's diff begins a paragraph. A single line, such as a heading, stays with what follows."""
+    paragraphs: list[list[str]] = [[]]
+    for line in lines:
+        text = Text.from_ansi(line).plain
+        is_beginning = not text or text.startswith("--- ")
+        if is_beginning and sum(map(bool, paragraphs[-1])) > 1:
+            paragraphs.append([])
+        paragraphs[-1].append(line)
+    return paragraphs

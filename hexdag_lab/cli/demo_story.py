@@ -1,0 +1,136 @@
+"""`hexdag-lab demo` from start to end: a check, a fix, a study with reviewers, and the history of the notebook."""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import shlex
+import shutil
+import sys
+import threading
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from rich.console import Console
+
+from ..agents import Agent
+from ..agents.model_config import Endpoint
+from ..core.base.errors import Refused
+from ..demo.project import ORIGINAL, new_notebook, write_notebook
+from ..lab import Lab
+from ..lab.histories import open_history
+from ..lab.history.text import history_lines
+from ..lab.lab import DEFAULT_STORE, connection_of
+from ..lab.run_index import checked_id
+from ..runtime.stores import where
+from ..views.render.terminal import say
+from ..views.session.dashboard_process import DashboardProcess
+from .demo_check import check_and_fix
+from .demo_pager import DemoPager
+from .demo_study import DemoStudy
+from .parser import screen
+from .questions import typed_answer
+
+TOKENS = 300_000  #: the most that a language model may use
+ANSWER_SECONDS = 180.0  #: a small local model is slow
+
+
+def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
+    """Take a new copy of the notebook through all steps. `model` replaces the built-in agents."""
+    console = screen()
+    is_watched = sys.stdin.isatty() and console.is_terminal
+    pager = DemoPager(console, waits=is_watched and not options.yes)
+    modeller = None if model is None else _modeller(model)
+    with (
+        Lab(pool=options.pool, store=options.store, leader=True, owner=options.owner) as lab,
+        ExitStack() as stack,
+    ):
+        options.run_id = _free_run_id(lab, options.run_id)
+        if model is not None and connection_of(lab).cannot_confine():
+            say(console, f"{model.model} is not asked, because its code could not be confined here.")
+            modeller = None
+        file = new_notebook(options.seed)
+        dashboard = None
+        if check_and_fix(lab, file, pager, asks=is_watched and not options.yes):
+            asks = is_watched and (modeller is not None or not options.yes)
+            serves = (asks if options.serve is None else options.serve) and not options.store.startswith("memory:")
+            study = DemoStudy.open(lab, file, modeller, pager, options, stack)
+            if serves:
+                dashboard = stack.enter_context(DashboardProcess(options.store, lab.owner.id))
+            study.follow()
+            address = "" if dashboard is None else dashboard.address()
+            dashboard = dashboard if address else None
+            # Only the built-in agents' code, which is part of this package, is approved without her.
+            is_scripted = modeller is None and (options.yes or not (asks or address))
+            study.decide(address, asks=asks, is_scripted=is_scripted)
+            _print_history(lab, file, pager)
+        with pager.step():
+            _say_what_is_next(options, file, console, has_dashboard=dashboard is not None)
+        if dashboard is not None:
+            with suppress(KeyboardInterrupt):
+                _offer(dashboard, console, stays=bool(options.serve))
+
+
+def _modeller(model: Endpoint) -> Agent:
+    """Raises if the model's package or key is missing."""
+    from ..llm import LLMAgent
+
+    return LLMAgent(
+        "modeller",
+        role="executor",
+        model=model.model,
+        url=model.url,
+        key=model.key,
+        votes=False,
+        tokens=TOKENS,
+        seconds=ANSWER_SECONDS,
+    )
+
+
+def _free_run_id(lab: Lab, wanted: str | None) -> str:
+    """Return the id of the study's run. It is settled first, so that a taken one is refused before any work."""
+    taken = {row.id for row in lab.runs()}
+    if wanted is None:  # the lab itself would also count the run of the fix
+        names = (f"run-{number}" for number in itertools.count(1))
+        return next(name for name in names if name not in taken)
+    if wanted in taken:
+        raise Refused(f"run {wanted} already exists", rule="run-exists", fix="choose another --run-id")
+    return checked_id(wanted)
+
+
+def _print_history(lab: Lab, file: Path, pager: DemoPager) -> None:
+    with pager.step(f"7. Every version is kept (hexdag-lab history {file.name})") as console:
+        for line in history_lines(file.name, list(open_history(lab, file)), width=console.width):
+            console.print(line, soft_wrap=True)
+
+
+def _program(name: str) -> str:
+    """How to start a program of this environment, which `make demo` does not activate."""
+    ours = Path(sys.executable).with_name(name)
+    if shutil.which(name) == str(ours) or not ours.exists():
+        return name
+    return shlex.quote(str(ours).removeprefix(f"{Path.cwd()}/"))
+
+
+def _say_what_is_next(options: argparse.Namespace, file: Path, console: Console, *, has_dashboard: bool) -> None:
+    command = _program("hexdag-lab")
+    console.print(f"\nTo try your own notebook: {command} check notebook.ipynb", soft_wrap=True)
+    if not has_dashboard and not options.store.startswith("memory:"):
+        console.print(f"To see all this in the dashboard: {command} serve", soft_wrap=True)
+    if options.store != DEFAULT_STORE:
+        console.print(f"Its lab is in {where(options.store)}; pass that to other commands as --store.", soft_wrap=True)
+    original = write_notebook(file.with_name(ORIGINAL), options.seed)
+    console.print('To do the same in JupyterLab, run this and press "Check this notebook":')
+    console.print(f"  {_program('jupyter-lab')} {original}", soft_wrap=True)
+
+
+def _offer(dashboard: DashboardProcess, console: Console, *, stays: bool) -> None:
+    """Keep the dashboard until Ctrl-C if it `stays`, and else ask whether to open it."""
+    address = f"{dashboard.address()}&page=Studies"
+    if stays:
+        console.print(f"The dashboard stays open until you press Ctrl-C: {address}", soft_wrap=True)
+        threading.Event().wait()
+    elif typed_answer("Open the dashboard, with all experiments and votes? [y/N] ").lower() in ("y", "yes"):
+        console.print(f"The dashboard stays open until you press Enter: {address}", soft_wrap=True)
+        dashboard.open_in_browser(address)
+        sys.stdin.readline()
