@@ -49,7 +49,7 @@ def _check(lab: Lab, file: Path, pager: DemoPager) -> Report:
     with pager.step() as console:
         say(console, f"{file} is an ordinary notebook.")
         say(console, "Its linear regression predicts the prices of homes in California.")
-    pager.heading(f"1. Is its score true? (hexdag-lab check {file.name})")
+    pager.heading(f"1. Is its score true? (hexdag-lab check {file})")
     options = CheckOptions(may_go_unconfined=True)  # the notebook is part of this package
     report = check_request(file_request(file, None, None), lab, options, CheckScreen())
     text = report.text._replace(edit=None)  # a deleted copy of an earlier demo may have left a version

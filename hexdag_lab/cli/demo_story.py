@@ -99,7 +99,7 @@ def _free_run_id(lab: Lab, wanted: str | None) -> str:
 
 
 def _print_history(lab: Lab, file: Path, pager: DemoPager) -> None:
-    with pager.step(f"7. Every version is kept (hexdag-lab history {file.name})") as console:
+    with pager.step(f"7. Every version is kept (hexdag-lab history {file})") as console:
         for line in history_lines(file.name, list(open_history(lab, file)), width=console.width):
             console.print(line, soft_wrap=True)
 

@@ -55,7 +55,7 @@ class DemoStudy:
         stack: ExitStack,
     ) -> Self:
         """Print the plan, and open the study. It ends with `stack`. A `modeller` replaces the built-in agents."""
-        pager.heading(f"3. Agents try to improve it (hexdag-lab improve {file.name})")
+        pager.heading(f"3. Agents try to improve it (hexdag-lab improve {file})")
         agents = default_agents(options.seed) if modeller is None else [modeller]
         goal = "" if modeller is None else GOAL  # the built-in agents cannot read one
         lab.policy = POLICY  # only now, since she alone has decided on the fix
