@@ -6,6 +6,7 @@ import getpass
 import re
 import signal
 import subprocess
+import sys
 from contextlib import chdir
 from pathlib import Path
 
@@ -17,7 +18,7 @@ from hexdag_lab.cli.demo_pager import PROMPT
 from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.worker.sandbox.confine import obstacle
-from tests.cli.conftest import Shell, Terminal, shell, until
+from tests.cli.conftest import COMMAND, Shell, Terminal, shell, until
 from tests.depth import deep
 
 __all__ = ["shell"]  # the fixture
@@ -28,6 +29,7 @@ SCALE_CELL, MODEL_CELL = 5, 6
 FIXED = FIRST.replace("fit_transform(X_test)", "transform(X_test)")
 QUESTION = "Approve and write it into homes.ipynb? [y/n]"
 INLINE = ("demo", "--pool", "inline")
+SHORTENED = [sys.executable, "-m", "tests.demo.shortened"]
 pytestmark = pytest.mark.timeout(300)
 
 
@@ -119,6 +121,7 @@ def test_on_a_small_terminal_she_takes_the_fix_rejects_the_change_and_opens_the_
     browser.chmod(0o755)
     shell.environment["BROWSER"] = str(browser)
     shell.environment["COLUMNS"] = "80"
+    shell.command = [*SHORTENED, "one-experiment"]
     terminal = shell.on_terminal(*INLINE, lines=25)
     terminal.type("n\n")  # before the diff was shown
     read_on(terminal, QUESTION)
@@ -148,13 +151,15 @@ def test_on_a_small_terminal_she_takes_the_fix_rejects_the_change_and_opens_the_
 @pytest.mark.slow
 @pytest.mark.process
 def test_ctrl_c_leaves_no_study_open_and_the_next_demo_stops_without_its_fix(shell: Shell) -> None:
+    shell.command = [*SHORTENED, "no-check"]
     first = shell.on_terminal(*INLINE, "--yes")
-    first.wait_for("the unchanged code gives", 200)
+    first.wait_for("unchanged code gives", 200)
     first.child.send_signal(signal.SIGINT)
     assert first.end() == 130
     assert "Traceback" not in first.shown
     assert "is open" not in shell("runs")
     assert "run-1" in shell(*INLINE, "--run-id", "run-1", code=2)
+    shell.command = COMMAND
     second = shell.on_terminal(*INLINE, "--no-serve")
     read_on(second, QUESTION)
     second.type("n\n")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -36,12 +35,9 @@ mean_absolute_error(y_test, predictions)
 @pytest.fixture(autouse=True)
 def fixed_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """No model takes part in the check and its fix, which `test_demo.py` covers."""
+    from tests.demo.shortened import fix_at_once  # it imports all of the demo
 
-    def fix(lab: object, file: Path, *_: object, **__: object) -> bool:
-        file.write_text(FIXED)
-        return True
-
-    monkeypatch.setattr("hexdag_lab.cli.demo_story.check_and_fix", fix)
+    monkeypatch.setattr("hexdag_lab.cli.demo_story.check_and_fix", fix_at_once)
 
 
 def one_experiment(cell: str = FOREST) -> ScriptedEndpoint:
@@ -79,6 +75,7 @@ def test_the_reviewers_reject_a_perfect_score_that_is_a_leak(shell: Shell) -> No
     assert (shell.home / FILE).read_text() == FIXED
 
 
+@deep
 @confines
 def test_a_model_that_refuses_the_key_is_named_and_nothing_changes(shell: Shell) -> None:
     with ScriptedEndpoint(lambda prompt: Misbehaviour(status=401)) as endpoint:
