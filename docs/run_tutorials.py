@@ -1,4 +1,7 @@
-"""Run tutorials, and save their outputs: `python -m docs.run_tutorials 01 03`. Without numbers, it runs all."""
+"""Run tutorials, and save their outputs: `python -m docs.run_tutorials 01 03`. Without numbers, it runs all.
+
+A cell is saved as it looks at the end, so read the diff: in tutorial 7, the repair replaces the failure.
+"""
 
 from __future__ import annotations
 
