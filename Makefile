@@ -140,7 +140,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.large_table
 	$(BIN)/python -m tests.benchmarks.cluster
 
-screenshots: install ## the pictures in README, from a run of the demo
+screenshots: install ## the pictures in README and the manual
 	$(BIN)/python -m docs.make_screenshots
 
 lock: ## remake requirements.lock from pyproject.toml (newer releases: make lock ARGS=--upgrade)

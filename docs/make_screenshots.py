@@ -9,10 +9,12 @@ import re
 import runpy
 import sys
 import tempfile
-from contextlib import chdir, closing
+from collections.abc import Iterator
+from contextlib import chdir, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
+from nbformat import v4
 from playwright.sync_api import Browser, Page, sync_playwright
 
 import hexdag_lab as hx
@@ -22,6 +24,24 @@ from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, startin
 IMAGES = Path(__file__).parent / "images"
 THE_IDEA = Path(__file__).parents[1] / "notebooks" / "the_idea.py"
 PATIENCE = 300_000  # milliseconds
+BARS = 125  #: the height of JupyterLab's own bars, in pixels
+LINEAR = "model = LinearRegression().fit(X_train, y_train)"
+FOREST = "model = RandomForestRegressor(50).fit(X_train, y_train)"
+IMPORTS = """\
+import pandas as pd
+from sklearn.ensemble import RandomForestRegressor
+from sklearn.linear_model import LinearRegression
+from sklearn.metrics import mean_absolute_error
+from sklearn.model_selection import train_test_split"""
+SECTIONS = {
+    "Load": f'{IMPORTS}\n\nhomes = pd.read_csv("housing.csv.xz").sample(2400, random_state=0)',
+    "Explore": "homes.describe()",
+    "Features": 'X = homes[["median_income", "housing_median_age", "latitude", "longitude"]]',
+    "Prices": 'y = homes["median_house_value"]',
+    "Split": "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)",
+    "Model": LINEAR,
+    "Error": "mean_absolute_error(y_test, model.predict(X_test))",
+}
 PIPELINE = """\
 from sklearn import datasets, metrics, model_selection, svm
 
@@ -60,7 +80,7 @@ dag = hx.Dag.of(digits, split, model, report, confusion)
 def main() -> None:
     if CHROMIUM is None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
-    scenes = {"cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
+    scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -101,17 +121,54 @@ def draw_difference() -> None:
     (IMAGES / "diff.svg").write_text(hx.diff(dag, new)._repr_mimebundle_()["image/svg+xml"] + "\n", "utf-8")
 
 
-def shoot_one_cell(browser: Browser) -> None:
-    """Dana improves the demo's notebook in JupyterLab, and asks Marie for a review."""
-    notebook = new_notebook().resolve()
+@contextmanager
+def jupyterlab(browser: Browser, notebook: Path) -> Iterator[Page]:
+    """Open a notebook as Dana, and run its cells."""
     with starting(Path.cwd()) as start:
         server = JupyterLab(start, Path.cwd(), notebook.parent, LOGNAME="dana")
         page = open_page(browser, f"{server.address}/lab/tree/{notebook.name}?token=tok", height=1000)
         page.get_by_text(re.compile(r"Python 3.*\| Idle")).first.wait_for()
         page.keyboard.press("Control+b")  # hides the file browser
-        page.get_by_role("menuitem", name="Run", exact=True).click()
-        page.locator(".lm-Menu").get_by_text("Run All Cells", exact=True).click()
-        page.locator(".jp-OutputArea-executeResult").wait_for()
+        run_all(page)
+        page.locator(".jp-CodeCell").last.locator(".jp-OutputArea-executeResult").wait_for()
+        try:
+            yield page
+        finally:
+            server.end_kernels()
+
+
+def run_all(page: Page) -> None:
+    page.get_by_role("menuitem", name="Run", exact=True).click()
+    page.locator(".lm-Menu").get_by_text("Run All Cells", exact=True).click()
+
+
+def shoot_check(browser: Browser) -> None:
+    """Dana checks her notebook, takes a forest in place of her linear model, and reads the verdict."""
+    notebook = new_notebook().resolve()
+    cells = []
+    for heading, code in SECTIONS.items():
+        cells += [v4.new_markdown_cell(f"### {heading}"), v4.new_code_cell(code)]
+    metadata = v4.reads(notebook.read_text("utf-8")).metadata
+    notebook.write_text(v4.writes(v4.new_notebook(cells=cells, metadata=metadata)), "utf-8")
+    with jupyterlab(browser, notebook) as page:
+        page.get_by_role("button", name="Check this notebook").click()
+        page.get_by_text("History (1 version)").wait_for()
+        edited = page.locator(".jp-CodeCell").nth(list(SECTIONS).index("Model"))
+        edited.locator(".cm-content").click()
+        page.keyboard.press("Control+a")
+        page.keyboard.insert_text(FOREST)
+        run_all(page)
+        page.get_by_text("History (2 versions)").wait_for()
+        page.get_by_role("button", name="Let agents improve it").wait_for()
+        fit_window_to_cell(page)
+        shoot(page, "check")
+
+
+def shoot_one_cell(browser: Browser) -> None:
+    """Dana improves the demo's notebook in JupyterLab, after its fix, and asks Marie for a review."""
+    notebook = new_notebook().resolve()
+    notebook.write_text(notebook.read_text("utf-8").replace("fit_transform(X_test)", "transform(X_test)"), "utf-8")
+    with jupyterlab(browser, notebook) as page:
         page.get_by_role("button", name="Improve this notebook").click()
         page.locator(".tried").get_by_text("e8", exact=True).wait_for()
         press(page, "Review the best now")
@@ -121,14 +178,13 @@ def shoot_one_cell(browser: Browser) -> None:
         press(page, "Request a review")  # closes its form
         fit_window_to_cell(page)
         shoot(page, "one-cell")
-        server.end_kernels()
 
 
 def fit_window_to_cell(page: Page) -> None:
-    hidden = page.locator(".reading").evaluate("part => part.scrollHeight - part.clientHeight")
+    hidden = sum(page.locator(".reading").evaluate_all("all => all.map(one => one.scrollHeight - one.clientHeight)"))
     cell = page.locator(".jp-Cell", has=page.locator(".study-cell"))
     height = cell.evaluate("cell => cell.offsetHeight") + hidden
-    page.set_viewport_size({"width": 1280, "height": height + 125})  # with JupyterLab's own bars
+    page.set_viewport_size({"width": 1280, "height": height + BARS})
     page.wait_for_timeout(1000)
     cell.evaluate("cell => cell.scrollIntoView()")
 
