@@ -19,11 +19,11 @@ NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 export PYTHONDONTWRITEBYTECODE :=
 # See .ci/quick-start.pth. And idle threads of OpenMP and OpenBLAS sleep, or they would spin on another test's core.
 test test-slow: export QUICK_PYTHON_START := 1
-test test-slow: export OMP_WAIT_POLICY := PASSIVE
-test test-slow: export OPENBLAS_THREAD_TIMEOUT := 4
+test test-slow test-deep: export OMP_WAIT_POLICY := PASSIVE
+test test-slow test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
 .PHONY: help install demo test test-slow test-deep test-training test-stalled local-llm lint docs format notebooks pythons bench soak \
-	screenshots lock clean node-modules bundles extension-check
+	screenshots lock clean node-modules bundles extension-check deep-examples deep-slow deep-pythons
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' Makefile
@@ -54,15 +54,24 @@ test-slow: node-modules ## the tests marked slow, such as those with a browser; 
 	$(call beside,extension-check docs,--skip-settled -m "slow and not alone and not local_llm")
 	$(BIN)/python -m pytest $(call DURATIONS,-alone) -m "slow and alone" $(call tests-with,mark\.alone)
 
-test-deep: export HEXDAG_DEPTH := deep
-test-deep: node-modules ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, a small real model
+# The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
+DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)
+DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training deep-pythons
+test-deep deep-examples deep-slow deep-pythons: export HEXDAG_DEPTH := deep
+test-deep: install ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, a small real model
+	@failed=; for stage in $(DEEP_STAGES); do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
+	[ -z "$$failed" ] || { echo "these stages have failed:$$failed" >&2; exit 1; }
+
+deep-examples: node-modules
 	@sh .ci/packages && sh .ci/ipykernel-6 && sh .ci/jupyter-ai && sh .ci/s3
-	$(PYTEST) logical --timeout 3000 $(call tests-with,^from (tests\.depth|hypothesis) import)
-	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 tests/conformance tests/runtime tests/lab tests/plain_files
-	for time in first second third; do $(NOTEBOOKS) || exit; done
-	@sh .ci/local-llm
-	$(BIN)/python -m pytest -m local_llm
-	@$(MAKE) --no-print-directory test-training
+	$(PYTEST) logical -m "not local_llm" --timeout 3000 $(DEEP_FILES)
+
+deep-slow: install
+	@sh .ci/packages
+	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 \
+		tests/conformance tests/runtime tests/lab tests/plain_files $$(printf -- '--ignore=%s ' $(DEEP_FILES))
+
+deep-pythons: install
 	@sh .ci/pythons tests/core tests/laws tests/pythons tests/worker/test_ship.py
 
 test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
