@@ -153,7 +153,7 @@ def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> Non
     copy.replace(f"{workbench}/workbench.js", "go({ pane: name })", "go({ panes: name })")
     copy.replace(f"{workbench}/workbench.js", 'message.t === "there"', 'message.t === "here"')
     copy.replace("hexdag_lab/views/model/messages.py", "    notice: str\n", "    note: str\n")
-    copy.replace("hexdag_lab/views/model/messages.py", "    parts: ShownParts\n", "    pieces: ShownParts\n")
+    copy.replace(f"{workbench}/workbench.js", "this.sources, message.parts", "this.sources, message.pieces")
     assert copy.problems("bundles") == []
     assert {line.split(": ", 1)[1].partition(";")[0] for line in copy.problems("lint")} == {
         'no message has act: "attempt"',
@@ -163,7 +163,7 @@ def test_a_page_that_departs_from_the_declared_messages_fails(copy: Copy) -> Non
         'no message has t: "here"',
         "a screen has no part notice",
         "error TS2551: Property 'notice' does not exist on type 'ShownParts'. Did you mean 'note'? ",
-        "no message has the field parts",
+        "no message has the field pieces",
     }
 
 
