@@ -8,15 +8,17 @@ import re
 import subprocess
 import sys
 import tomllib
+from datetime import date, timedelta
 from importlib.metadata import distributions
 from pathlib import Path
+from random import Random
 from zipfile import ZipFile
 
 import httpx
 import pytest
 from flit_core import buildapi
 
-from tests.depth import DEEP, deep, either
+from tests.depth import deep, either
 from tests.plain_files.samples import notebook_text
 
 pytestmark = pytest.mark.process
@@ -25,16 +27,24 @@ BIN = Path(sys.executable).parent
 PYTHON = getattr(sys, "_base_executable", sys.executable)
 MINORS = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text("utf-8"))
 OLDEST = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["dependency-groups"]["oldest"]
-#: a notebook with the usual imports, a data frame and a plot
+#: a notebook with the usual imports, a data frame and a plot. It leaves a category and a date to the feature finder
 HABITS = [
     "%matplotlib inline\nimport matplotlib.pyplot as plt\nimport pandas as pd\n"
-    "from sklearn.datasets import make_moons\n"
-    "from sklearn.linear_model import LogisticRegression\nfrom sklearn.model_selection import train_test_split",
-    "X, y = make_moons(600, noise=0.2, random_state=0)\nframe = pd.DataFrame(X, columns=['a', 'b']).assign(label=y)\n"
-    "frame.plot.scatter('a', 'b')\nplt.show()",
-    "X_train, X_test, y_train, y_test = train_test_split(frame[['a', 'b']], frame.label, random_state=0)",
-    "model = LogisticRegression().fit(X_train, y_train)\nmodel.score(X_test, y_test)",
+    "from sklearn.linear_model import Ridge\nfrom sklearn.model_selection import train_test_split",
+    "sales = pd.read_csv('sales.csv')\nsales.plot.scatter('area', 'amount')\nplt.show()",
+    "X_train, X_test, y_train, y_test = train_test_split(sales[['area']], sales.amount, random_state=0)",
+    "model = Ridge().fit(X_train, y_train)\nmodel.score(X_test, y_test)",
 ]
+
+
+def sales_table() -> str:
+    random = Random(0)
+    lines = ["area,shop,day,amount"]
+    for row in range(600):
+        area, shop, day = random.uniform(0, 3), random.randrange(30), date(2024, 1, 1) + timedelta(row * 7 % 600)
+        amount = area**2 + shop % 5 + day.weekday() / 2 + random.gauss(0, 0.5)
+        lines.append(f"{area:.2f},shop {shop},{day},{amount:.2f}")
+    return "\n".join(lines)
 
 
 @pytest.fixture(scope="module")
@@ -93,9 +103,15 @@ def output_of(programs: Path, home: Path, *words: str) -> str:
     return done.stdout + done.stderr
 
 
+def check_report(programs: Path, home: Path) -> None:
+    text = " ".join(output_of(programs, home, "check", "sales.ipynb").split())
+    assert re.search(r"Your score holds: r2_score 0\.\d+ on 150 test rows", text), text
+
+
 def check_improve(programs: Path, home: Path) -> None:
-    (home / "moons.ipynb").write_text(notebook_text(HABITS))
-    text = output_of(programs, home, "improve", "moons.ipynb", "--yes", "--experiments", "2")
+    pool = either("inline", "dask")
+    text = output_of(programs, home, "improve", "sales.ipynb", "--yes", "--experiments", "4", "--pool", pool)
+    assert set(re.findall(r"e\d+ by (\w+): 0\.\d", text)) == {"features", "tuner"}, text
     assert "Verdict: better" in text
     assert "fails in" not in text  # the note on a plot that lacks its package
 
@@ -133,42 +149,64 @@ def check_extension(programs: Path, home: Path) -> None:
     assert re.search(r"hexdag-lab v\S+ \S*enabled\S* \S*OK", listing.stdout + listing.stderr)
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(1200)
-@pytest.mark.parametrize("source", ["wheel", pytest.param("clone", marks=deep)])
-def test_a_plain_installation_runs_the_demo_and_its_dashboard(source: str, wheel: Path, tmp_path: Path) -> None:
+def installation(source: str, wheel: Path, folder: Path) -> Path:
     """The wheel goes beside the oldest libraries, which only the oldest Python has. The clone gets the newest."""
     wanted = {"wheel": str(wheel), "clone": f"hexdag-lab @ git+file://{ROOT}"}[source]
     if source == "wheel" and (python := find_python(MINORS[0])):
-        programs = environment(tmp_path / "environment", tuple(OLDEST), (wanted,), python=python)
+        programs = environment(folder, tuple(OLDEST), (wanted,), python=python)
         assert set(OLDEST) <= pins_of(programs)
-    else:
-        programs = environment(tmp_path / "environment", (wanted,))
-    home = tmp_path / "home"
-    home.mkdir()
+        return programs
+    return environment(folder, (wanted,))
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Path:
+    """A folder outside the checkout, with her notebook."""
+    folder = tmp_path / "home"
+    folder.mkdir()
+    (folder / "sales.ipynb").write_text(notebook_text(HABITS))
+    (folder / "sales.csv").write_text(sales_table())
+    return folder
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("source", ["wheel", pytest.param("clone", marks=deep)])
+def test_a_plain_installation_checks_and_improves_a_notebook(
+    source: str, wheel: Path, home: Path, tmp_path: Path
+) -> None:
+    programs = installation(source, wheel, tmp_path / "environment")
     check_extension(programs, home)
     check_first_plot(programs, home)
-    text = output_of(programs, home, "demo", "--yes", "--pool", either("inline", "dask"))
+    check_report(programs, home)
+    check_improve(programs, home)
+    check_dashboard(programs, home)
+
+
+@deep
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("source", ["wheel", "clone"])
+def test_a_plain_installation_runs_the_demo(source: str, wheel: Path, home: Path, tmp_path: Path) -> None:
+    text = output_of(installation(source, wheel, tmp_path / "environment"), home, "demo", "--yes")
     assert set(re.findall(r"e\d+ by (\w+): [\d,]+, gains", text)) == {"features", "tuner"}
     assert "The change is pulled into your file" in text
     assert "fails in" not in text
-    check_dashboard(programs, home)
-    if DEEP:
-        check_improve(programs, home)
 
 
 @deep
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("minor", MINORS)
-def test_a_plain_installation_improves_a_notebook_on_each_python(minor: str, wheel: Path, tmp_path: Path) -> None:
+def test_a_plain_installation_improves_a_notebook_on_each_python(
+    minor: str, wheel: Path, home: Path, tmp_path: Path
+) -> None:
     python = find_python(minor)
     if not python:
         pytest.skip(f"this machine has no Python {minor}")
     programs = environment(tmp_path / "environment", (str(wheel),), python=python)
-    home = tmp_path / "home"
-    home.mkdir()
     assert "improve" in output_of(programs, home, "--help")
+    check_report(programs, home)
     check_improve(programs, home)
     check_dashboard(programs, home)
 
