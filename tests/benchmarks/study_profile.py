@@ -1,6 +1,6 @@
 """Where does the processor's time go in a tuned study of a notebook or script?
 
-    python -m tests.benchmarks.study_profile FILE [--experiments 40] [--stacks FILE] [--write]
+    python -m tests.benchmarks.study_profile FILE [--experiments 40] [--stacks FILE]
 
 py-spy, of the group `bench`, samples the running threads of all processes, from the first import to the verdict. A
 sample counts for the first part below that its stack names. `--stacks` keeps them, for a flame graph.
@@ -15,8 +15,6 @@ import sys
 import tempfile
 from collections import Counter
 from pathlib import Path
-
-from tests.benchmarks.page import publish
 
 STUDY = """import sys, hexdag_lab as hx
 with hx.Lab(store=sys.argv[3]) as lab:
@@ -59,11 +57,8 @@ if __name__ == "__main__":
     parser.add_argument("file", type=Path)
     parser.add_argument("--experiments", type=int, default=40, help="default: %(default)s")
     parser.add_argument("--stacks", type=Path, help="a file for the samples")
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()
     recorded = record(options.file.resolve(strict=True), options.experiments)
     if options.stacks:
         options.stacks.write_text(recorded)
     print(table(recorded))
-    if options.write:
-        publish("study_profile", table(recorded))
