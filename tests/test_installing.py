@@ -103,6 +103,11 @@ def output_of(programs: Path, home: Path, *words: str) -> str:
     return done.stdout + done.stderr
 
 
+def agents_in(text: str) -> set[str]:
+    """Those with an experiment that has a score, at least on its first fold."""
+    return set(re.findall(r"e\d+ by (\w+): (?:\d|stopped, it clearly lost)", text))
+
+
 def check_report(programs: Path, home: Path) -> None:
     text = " ".join(output_of(programs, home, "check", "sales.ipynb").split())
     assert re.search(r"Your score holds: r2_score 0\.\d+ on 150 test rows", text), text
@@ -110,8 +115,8 @@ def check_report(programs: Path, home: Path) -> None:
 
 def check_improve(programs: Path, home: Path) -> None:
     pool = either("inline", "dask")
-    text = output_of(programs, home, "improve", "sales.ipynb", "--yes", "--experiments", "4", "--pool", pool)
-    assert set(re.findall(r"e\d+ by (\w+): 0\.\d", text)) == {"features", "tuner"}, text
+    text = output_of(programs, home, "improve", "sales.ipynb", "--yes", "--experiments", "6", "--pool", pool)
+    assert agents_in(text) == {"features", "tuner"}, text
     assert "Verdict: better" in text
     assert "fails in" not in text  # the note on a plot that lacks its package
 
@@ -189,7 +194,8 @@ def test_a_plain_installation_checks_and_improves_a_notebook(
 @pytest.mark.parametrize("source", ["wheel", "clone"])
 def test_a_plain_installation_runs_the_demo(source: str, wheel: Path, home: Path, tmp_path: Path) -> None:
     text = output_of(installation(source, wheel, tmp_path / "environment"), home, "demo", "--yes")
-    assert set(re.findall(r"e\d+ by (\w+): [\d,]+, gains", text)) == {"features", "tuner"}
+    assert agents_in(text) == {"features", "tuner"}, text
+    assert "Verdict: better" in text
     assert "The change is pulled into your file" in text
     assert "fails in" not in text
 

@@ -160,7 +160,7 @@ def test_the_person_in_the_demo_decides_on_the_address_that_it_prints(start: Sta
     approve_button(page).click()
     demo.line("The dashboard stays open", timeout=90)
     tab(page, "Run")
-    page.get_by_text("Succeeded", exact=True).first.wait_for(timeout=30_000)
+    page.get_by_role("button", name="Diff of v3").wait_for(timeout=30_000)  # after her original and its fix
     assert "The change is pulled into your file" in demo.text()
     demo.stop()
     with pytest.raises(Exception, match="ERR_CONNECTION_REFUSED"):
