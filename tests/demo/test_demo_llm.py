@@ -84,6 +84,7 @@ def test_a_model_that_refuses_the_key_is_named_and_nothing_changes(shell: Shell)
     assert "nothing is proposed" in text
 
 
+@deep
 def test_without_a_sandbox_the_tuner_works_in_place_of_a_model(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     without_a_sandbox(monkeypatch)
     monkeypatch.setattr("hexdag_lab.cli.demo_study.EXPERIMENTS", 1)
