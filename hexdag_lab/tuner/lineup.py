@@ -16,6 +16,8 @@ MAX_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too lon
 MIN_LIGHTGBM_ROWS = 1_000  #: below which its speed is not worth a new import
 MIN_STOPPING_ROWS = 500  #: below which too few are left to find the number of trees
 MIN_LARGE_ROWS = 3_000  #: from which many deep trees pay, and a fit's time counts
+#: Beyond these, scikit-learn's boosting holds out a tenth of the rows, and stops before the trees that were chosen.
+MAX_UNSTOPPED_ROWS = 10_000
 MAX_SINGLE_THREAD_ROWS = 50_000  #: up to which LightGBM gains little from further threads
 
 
@@ -176,6 +178,8 @@ class Lineup(NamedTuple):
         """Return the arguments that a family gets in the place of another model."""
         if "n_jobs" in family.if_new and 0 < self.rows <= MAX_SINGLE_THREAD_ROWS:
             return {**family.if_new, "n_jobs": 1}
+        if family is families.BOOSTING and self.rows > MAX_UNSTOPPED_ROWS:
+            return {"early_stopping": False}
         return family.if_new
 
     def losses(self, family: Family) -> dict[str, Knob]:

@@ -158,3 +158,10 @@ def test_a_tree_stays_if_a_function_between_the_changeable_blocks_draws_it(tmp_p
         study = hx.improve("job.py", lab=lab, agents=[hx.Tuner()], experiments=1, folds=1)
         study.wait()
         assert study.experiments[0].record.summary.new.estimator == "DecisionTreeRegressor"
+
+
+@pytest.mark.parametrize("rows", [10_000, 10_001])
+def test_boosting_on_many_rows_gets_all_of_them_and_all_its_trees(rows):
+    space = SearchSpace(TunedCode({1: "model = Ridge()"}, rows=rows), ModelInput())
+    text = space.texts_for(space.starts("HistGradientBoostingRegressor")[0])[1]
+    assert ("early_stopping=False" in text) == (rows > 10_000)
