@@ -91,7 +91,17 @@ def _without_threshold(text: str, transformer: ast.Call) -> Iterator[writing.Tex
 
 def _without_compression(text: str, parts: Sequence[ast.AST]) -> Iterator[writing.TextEdit]:
     for part in parts:
+        if words := _compressed_by(part):
+            yield writing.TextEdit(*writing.span(text, part), text[slice(*writing.span(text, words))])
         match part:
-            case ast.Call(args=[words, ast.Call() as then]) if called_name(then) == _COMPRESSION:
-                if _is_vectorizer(words):
-                    yield writing.TextEdit(*writing.span(text, part), text[slice(*writing.span(text, words))])
+            case ast.Tuple([*_, step, ast.Constant() as column]) if _compressed_by(step):
+                # The step is now short enough to share a line with its column.
+                yield writing.TextEdit(writing.span(text, step)[1], writing.span(text, column)[0], ", ")
+
+
+def _compressed_by(node: ast.AST) -> ast.expr | None:
+    """Return the vectorizer of `make_pipeline(vectorizer, TruncatedSVD(…))`; None for any other node."""
+    match node:
+        case ast.Call(args=[words, ast.Call() as then]) if called_name(then) == _COMPRESSION and _is_vectorizer(words):
+            return words
+    return None

@@ -99,6 +99,12 @@ def test_compressed_words_become_sparse_and_lose_their_import():
     assert not has_sparse_words({1: COMPRESSED})
 
 
+def test_a_step_that_is_no_longer_compressed_shares_a_line_with_its_column():
+    long_step = 'make_pipeline(TfidfVectorizer(), TruncatedSVD(40)),\n     "title"'
+    text = DENSE.replace('TfidfVectorizer(max_features=300), "title"', long_step)
+    assert '    (TfidfVectorizer(), "title"),\n' in space_of(text, ModelInput()).made_sparse().texts[1]
+
+
 def test_compressed_numbers_stay_as_they_are():
     text = COMPRESSED.replace("TfidfVectorizer(min_df=2)", "StandardScaler()")
     assert space_of(text, ModelInput()).made_sparse() is None
