@@ -189,12 +189,14 @@ def _options(
 ) -> Iterator[tuple[FeatureRecipe, Experiment]]:
     recipe = _recipe_of(search)
     screened = search.parent or study.baseline
+    have_trees_taken_over = False in _model_kinds(study.best) - _model_kinds(screened)
+    for_best = recipe.without_curves() if have_trees_taken_over else recipe
     if not trials or (trials[-1].gain or 0.0) > 0:  # it has helped, but another model has taken the lead meanwhile
-        yield recipe, study.best
+        yield for_best, study.best
     if not trials or _model_kinds(screened) != _model_kinds(trials[0]):
         yield recipe, screened
     if len(trials) == 1:
-        yield recipe._replace(features=recipe.features[: len(recipe.features) // 2]), study.best
+        yield for_best._replace(features=for_best.features[: len(for_best.features) // 2]), study.best
 
 
 def _is_worth_searching(study: Study, searches: Sequence[Experiment]) -> bool:

@@ -97,9 +97,9 @@ def _of_number(values: pd.Series, dialect: Dialect, *, is_unused: bool) -> Itera
     if is_unused:
         yield Feature(name, "", (name,))
     if values.nunique() > 2 and not (is_code(values) or _is_year(values)):
-        yield Feature(f"{name}_squared", f"{_operand(values, dialect)} ** 2", (name,))
+        yield Feature(f"{name}_squared", f"{_operand(values, dialect)} ** 2", (name,), is_curve=True)
         if dialect.numpy and values.min() >= 0:
-            yield Feature(f"log_{name}", f"{dialect.numpy}.log1p({dialect.column(name)})", (name,))
+            yield Feature(f"log_{name}", f"{dialect.numpy}.log1p({dialect.column(name)})", (name,), is_curve=True)
 
 
 def _of_pairs(rows: pd.DataFrame, dialect: Dialect) -> Iterator[Feature]:

@@ -26,6 +26,7 @@ class Feature(NamedTuple):
         weight: By how much it has lowered the loss of the screening; None if it was not screened.
         step: What a fitted step of her model makes of its source; "" for a line of pandas.
         has_many_terms: Whether its texts have so many different words that a dense matrix needs them compressed.
+        is_curve: Whether it only bends one column, as a square does. That helps a linear model, and no tree.
     """
 
     name: str
@@ -38,6 +39,7 @@ class Feature(NamedTuple):
     weight: float | None = None
     step: Literal["", "words", "characters", "means", "indicators"] = ""
     has_many_terms: bool = False
+    is_curve: bool = False
 
     @property
     def has_words(self) -> bool:
@@ -112,6 +114,10 @@ class FeatureRecipe(NamedTuple):
     features: tuple[Feature, ...] = ()
     obstacle: str = ""
     route: StepRoute | None = None
+
+    def without_curves(self) -> FeatureRecipe:
+        """Return it as trees need it."""
+        return self._replace(features=tuple(feature for feature in self.features if not feature.is_curve))
 
     def reason(self) -> str:
         """Return the reason of its experiment."""
