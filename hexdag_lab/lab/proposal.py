@@ -26,7 +26,7 @@ from ..core.votes.budget import Budget
 from ..core.votes.evidence import Evidence
 from ..core.votes.fix_summary import FixSummary
 from ..core.votes.proposal import Proposal, ProposalState, Request
-from ..core.votes.proposed_parts import ProposedPart, proposed_parts
+from ..core.votes.proposed_parts import ProposedPart
 from ..core.votes.steer import Steer
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.receipts import receipt
@@ -139,7 +139,7 @@ class ProposalHandle(ProposalView):
         """What `Study.propose` can leave out: each feature of the finder, the model, and other agents' experiments.
 
         Only the proposal of a notebook's or script's study has parts."""
-        return proposed_parts(self._id, self._proposal.evidence)
+        return self._proposal.parts
 
     @property
     def priority(self) -> int:

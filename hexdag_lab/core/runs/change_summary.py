@@ -6,7 +6,7 @@ Like a reason, a summary is its author's word. Nothing but the wording of a prop
 from __future__ import annotations
 
 import re
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from ..base.codec import record, signable
 from ..base.errors import Refused
@@ -17,7 +17,7 @@ MAX_NAMES_LENGTH = 40  #: characters of the features' names, so that they can sh
 
 
 class ChangeSummary:
-    """A kind of change. Each kind is a record in this module, so that every process can read it in a journal."""
+    """A kind of change. Each kind in a journal is a record in this module, so that every process can read it."""
 
     __slots__ = ()
 
@@ -40,6 +40,10 @@ class ChangeSummary:
         """Return the one change that this and a later one amount to; None if they stay two."""
         return self if later == self else None
 
+    def beside_hers(self) -> ChangeSummary:
+        """Return what it amounts to if her model stays in the file."""
+        return self
+
 
 @record
 class ModelName:
@@ -55,6 +59,10 @@ class ModelName:
 
     def __post_init__(self) -> None:
         _check_all(str, (self.estimator, self.words))
+
+    def words_beside(self, other: ModelName) -> str:
+        """Return what a sentence calls it that names another model too. Two classes are "gradient boosting"."""
+        return self.estimator if self.words == other.words else self.words
 
 
 @record
@@ -93,9 +101,7 @@ class ModelChange(ChangeSummary):
             return f"{self.short_title} and the vectorizer"
         if old == new:
             return f"{self.short_title}, on scaled features" if self.adds_scaling else self.short_title
-        # Two classes are called "gradient boosting".
-        replaced = old.estimator if old.words == new.words else old.words
-        title = f"{self.short_title} instead of {replaced}"
+        title = f"{self.short_title} instead of {old.words_beside(new)}"
         return f"{title}, and tune the vectorizer" if self.tunes_vectorizer else title
 
     @property
@@ -104,7 +110,7 @@ class ModelChange(ChangeSummary):
         if self.new is None:
             return "Tune the parameters"
         if self.new == self.old:
-            return "Tune " + re.sub("^an? ", "the ", self.new.words)
+            return f"Tune {_definite(self.new.words)}"
         return f"Use {self.new.words}"
 
     def followed_by(self, later: ChangeSummary) -> ChangeSummary | None:
@@ -114,6 +120,36 @@ class ModelChange(ChangeSummary):
         is_still_scaled = self.adds_scaling and later.new == self.new
         merged = replace(later, old=self.old, adds_scaling=later.adds_scaling or is_still_scaled)
         return replace(merged, tunes_vectorizer=self.tunes_vectorizer or later.tunes_vectorizer)
+
+    def beside_hers(self) -> ChangeSummary:
+        """Return the new model as an addition."""
+        if self.old is None or self.new is None or self.old == self.new:
+            return self
+        return AddedModel(self.old, self.new, self.tunes_vectorizer)
+
+
+@dataclass(frozen=True)
+class AddedModel(ChangeSummary):
+    """A `ModelChange` whose new model joins her comparison. No journal holds it, because the tidying tells."""
+
+    hers: ModelName
+    new: ModelName
+    tunes_vectorizer: bool
+
+    @property
+    def title(self) -> str:
+        """Such as "Add gradient boosting beside the decision tree"."""
+        title = f"{self.short_title} beside {_definite(self.hers.words_beside(self.new))}"
+        return f"{title}, and tune the vectorizer" if self.tunes_vectorizer else title
+
+    @property
+    def short_title(self) -> str:
+        """The title without her model."""
+        return f"Add {self.new.words}"
+
+
+def _definite(words: str) -> str:
+    return re.sub("^an? ", "the ", words)
 
 
 @record

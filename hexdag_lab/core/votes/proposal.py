@@ -11,8 +11,10 @@ from typing import NamedTuple
 from ..base.canon import hash_of
 from ..base.codec import enum, record
 from ..base.safe_text import safe_line
+from ..dag.cells import CELLS
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
+from ..dag.regions import tidying_in
 from ..runs.experiment import Evaluation
 from .advice import Advice, Reviewer
 from .agent import EXECUTOR
@@ -22,6 +24,7 @@ from .evidence import Evidence
 from .fix_summary import FixSummary
 from .policies.people import opinion_of
 from .policy import Ballots, Electorate, Opinion, Policy, Verdict
+from .proposed_parts import ProposedPart, proposed_parts
 from .signed import Proof
 from .steer import End, Steer
 from .study import THE_STUDY, StudyExtension, StudyTerms
@@ -393,6 +396,16 @@ class Proposal:
         if self.fix is not None:
             return self.fix.title
         return self.changeset.summary if self.raises is None else f"the budget raised by {self.raises}"
+
+    @property
+    def keeps_her_model(self) -> bool:
+        """Whether its new model joins a comparison in her file, where hers stays."""
+        return tidying_in(self.changeset.new_specs.get(CELLS)).keeps_hers
+
+    @property
+    def parts(self) -> list[ProposedPart]:
+        """What she may leave out; nothing unless the study of a file has proposed it."""
+        return proposed_parts(self.id, self.evidence, keeps_her_model=self.keeps_her_model)
 
     @property
     def action(self) -> str:

@@ -63,7 +63,9 @@ class ProposedPart:
         return f"{self.title}: {self.gain_text}"
 
 
-def proposed_parts(proposal: str, evidence: EvidenceFigures | None) -> list[ProposedPart]:
+def proposed_parts(
+    proposal: str, evidence: EvidenceFigures | None, *, keeps_her_model: bool = False
+) -> list[ProposedPart]:
     """Return the parts in the order of their beginning; none unless the study of a file has proposed them."""
     if evidence is None or not evidence.is_of_file:
         return []
@@ -75,7 +77,7 @@ def proposed_parts(proposal: str, evidence: EvidenceFigures | None) -> list[Prop
         elif step not in model_steps:
             parts.append(_experiment(step))
         elif step == model_steps[0]:
-            parts.append(_model(model_steps))
+            parts.append(_model(model_steps, keeps_hers=keeps_her_model))
     return [replace(part, proposal=proposal, title=safe_line(part.title)) for part in parts]
 
 
@@ -115,14 +117,15 @@ def _experiment(step: Gain) -> ProposedPart:
     return ProposedPart(title, columns, step.gain, experiments=(step.experiment,), noise=step.noise)
 
 
-def _model(steps: Sequence[Gain]) -> ProposedPart:
+def _model(steps: Sequence[Gain], *, keeps_hers: bool) -> ProposedPart:
     first, *later = (step.summary for step in steps if step.summary is not None)
     for summary in later:
         first = first.followed_by(summary) or summary
     gains = [step.gain for step in steps if step.gain is not None]
     noise = max((step.noise for step in steps if step.noise is not None), default=None)
     experiments = tuple(step.experiment for step in steps)
-    return ProposedPart(first.title, (), sum(gains) if gains else None, experiments=experiments, noise=noise)
+    title = first.beside_hers().title if keeps_hers else first.title
+    return ProposedPart(title, (), sum(gains) if gains else None, experiments=experiments, noise=noise)
 
 
 def parts_to_leave_out(parts: Sequence[ProposedPart], named: Iterable[ProposedPart | str]) -> list[ProposedPart]:

@@ -8,7 +8,6 @@ from ...core.base.safe_text import safe_line
 from ...core.votes.evidence import Evidence
 from ...core.votes.evidence_text import column_question, hidden_column_question
 from ...core.votes.proposal import Proposal
-from ...core.votes.proposed_parts import proposed_parts
 from .review_data import ChoicesData, ColumnQuestionData
 
 MAX_OFFERS = 5
@@ -25,7 +24,7 @@ def choices_data(proposal: Proposal, answers: Mapping[str, bool], *, may_choose:
     evidence = proposal.evidence
     if evidence is None or proposal.terminal:
         return None
-    parts = proposed_parts(proposal.id, evidence)
+    parts = proposal.parts
     questions: list[ColumnQuestionData] = [
         {"column": column, "text": column_question(column), "answer": answers.get(column), "is_hidden": False}
         for column in evidence.asked_columns

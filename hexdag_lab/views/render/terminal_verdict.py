@@ -15,7 +15,6 @@ from ...core.machine.studies.opening import evidence_now
 from ...core.votes.ballot import Choice
 from ...core.votes.evidence_text import score_line, validation_line, verdict_line
 from ...core.votes.proposal import Proposal
-from ...core.votes.proposed_parts import proposed_parts
 from ..model import card_model
 from ..model.shown_diff import review
 from .terminal import VERDICT_STYLES, print_diff, rows_of, say
@@ -43,7 +42,7 @@ def print_verdict(console: Console, state: RunState, proposal: Proposal, viewer:
     warnings += advice[MAX_ADVICE:]
     fitting = _count_fitting(console, headline, warnings)
     console.print()
-    parts = proposed_parts(proposal.id, evidence)
+    parts = proposal.parts
     listed_parts = [Text(f"Part {number}. {part}") for number, part in enumerate(parts, 1) if len(parts) > 1]
     for line in (Text(validation_line(evidence), "dim"), *passed, *listed_parts, *warnings[fitting:]):
         say(console, line)

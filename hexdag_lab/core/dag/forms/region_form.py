@@ -10,7 +10,7 @@ from ..cells import CELLS, Prompts, has_regions, place
 from ..changeset import Changeset
 from ..dag import Dag
 from ..node import NodeSpec
-from ..regions import changed_regions, edited_regions, files_of, regions_in, with_regions
+from ..regions import changed_regions, edited_regions, files_of, regions_in, tidying_in, with_regions
 from .seeds import dump_without_seeds
 from .texts import about_code, normalize_text
 
@@ -62,6 +62,10 @@ def _about_regions(old: NodeSpec | None, new: NodeSpec, prompts: Prompts = ()) -
     keys = list(edited_regions(old, new) or regions_in(new))
     cells = [key for key in keys if isinstance(key, int)]
     where = listed(files_of(file, keys))
+    tidying = tidying_in(new)
+    if tidying.keeps_hers and not tidying_in(old).keeps_hers:  # the regions have the new model in the place of hers
+        yield f"add {tidying.model} to the models in {where}"
+        yield f"add {tidying.model}"
     yield from about_code([*regions_in(old).values()], [*regions_in(new).values()], where)
     if len(cells) < len(keys):
         yield f"change {where}"

@@ -13,7 +13,6 @@ from ...votes.evidence_text import column_question, method_of, score_line, steps
 from ...votes.finding import count_passed
 from ...votes.fix_summary import NO_VERDICT
 from ...votes.proposal import Proposal
-from ...votes.proposed_parts import proposed_parts
 from ..state import RunState
 from ..studies.opening import evidence_now
 from . import checklist
@@ -57,7 +56,7 @@ def pull_request(
     if evidence is not None and evidence.asked_columns and not proposal.terminal:
         questions = _list(with_code(column_question(column)) for column in evidence.asked_columns)
         above += ["### Questions", questions, "An approval means yes."]
-    if len(parts := proposed_parts(proposal.id, evidence)) > 1:
+    if len(parts := proposal.parts) > 1:
         above += ["### Parts", _list(as_text(str(part)) for part in parts)]
     below = ["### Votes", _list(_votes(state, proposal, viewer))]
     if evidence is not None:

@@ -6,12 +6,14 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from ...base.frozen import FrozenDict
-from ...dag.cells import Prompts
+from ...dag.cells import CELLS, Prompts
 from ...dag.conflict import Conflict
+from ...dag.regions import changed_regions
 from ...runs.reuse import Made
 from ...runs.run import NodeRecord, NodeState, Outcome
 from ...runs.value import Kept
 from ...votes.evidence import Evidence
+from ...votes.plan_parts import ModelFacts
 from ...votes.proposal import Check, Proposal, ProposalState
 from ...votes.study import Basis, StudyExtension, StudyTerms, is_study, parent_of
 from .. import effects as ef
@@ -23,6 +25,7 @@ from ..state import RunState
 from ..step import Step
 from .progress import NEVER, key_of
 from .scope import chain, needed, unfit_graph
+from .seed_advice import is_about_seed_of, settles_seed
 
 DATA_PRUNED = "the data of this study were pruned"
 START_ANEW = "start a new one with `hexdag-lab improve FILE --again` (again=True)"
@@ -179,7 +182,19 @@ def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:
     if terms.plan is not None and not evidence.found:  # up to release 0.4, evidence left out the notes of its plan
         notes = (finding for finding in terms.plan.findings if not finding.weakens_evidence)
         evidence = replace(evidence, found=(*evidence.recorded_findings, *notes))
+    if terms.plan is not None:
+        evidence = _without_settled_seed(state, proposal, evidence, terms.plan.model)
     return replace(evidence, outdated=f"since the study was opened, {why}") if why else evidence
+
+
+def _without_settled_seed(state: RunState, proposal: Proposal, evidence: Evidence, model: ModelFacts) -> Evidence:
+    """The plan's findings are about her unchanged file, and the change may have followed their advice."""
+    others = tuple(finding for finding in evidence.found if not is_about_seed_of(finding, model))
+    new = proposal.changeset.new_specs.get(CELLS)
+    if len(others) == len(evidence.found) or new is None:
+        return evidence
+    old = state.versions[proposal.base - 1].dag.nodes.get(CELLS)
+    return replace(evidence, found=others) if settles_seed(model, changed_regions(old, new)) else evidence
 
 
 def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:

@@ -1,0 +1,43 @@
+"""Takes the advice to seed her model off a proposal that seeds or replaces it."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Mapping
+from contextlib import suppress
+
+from ...dag.cells import statements_of
+from ...dag.regions import RegionKey
+from ...votes.finding import Finding
+from ...votes.plan_parts import ModelFacts
+
+
+def is_about_seed_of(finding: Finding, model: ModelFacts) -> bool:
+    """Return whether a finding is about her model's seed, and not that of the split, a transformer or another line."""
+    return finding.check == "repeatable" and model.class_name in finding.text.split()
+
+
+def settles_seed(model: ModelFacts, changes: Mapping[RegionKey, tuple[str, str]]) -> bool:
+    """Return whether a change seeds or removes the call that makes her model. It has each region's old and new text."""
+    if model.place is None:
+        return False
+    name = model.class_name
+    gone = {key: _count_unseeded(name, old) - _count_unseeded(name, new) for key, (old, new) in changes.items()}
+    # The call may only have moved to another region.
+    return gone.get(model.place.file or model.place.cell, 0) > 0 and sum(gone.values()) > 0
+
+
+def _count_unseeded(class_name: str, text: str) -> int:
+    nodes: list[ast.AST] = []
+    with suppress(SyntaxError):
+        nodes = [node for statement in statements_of(text) for node in ast.walk(statement)]
+    calls = (node for node in nodes if isinstance(node, ast.Call))
+    return sum(_called_name(call) == class_name and not _has_seed(call) for call in calls)
+
+
+def _called_name(call: ast.Call) -> str:
+    return getattr(call.func, "id", getattr(call.func, "attr", ""))
+
+
+def _has_seed(call: ast.Call) -> bool:
+    return any(one.arg == "random_state" and ast.unparse(one.value) != "None" for one in call.keywords)
