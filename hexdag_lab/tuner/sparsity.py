@@ -91,7 +91,7 @@ def _without_threshold(text: str, transformer: ast.Call) -> Iterator[writing.Tex
 
 def _without_compression(text: str, parts: Sequence[ast.AST]) -> Iterator[writing.TextEdit]:
     for part in parts:
-        if words := _compressed_by(part):
+        if isinstance(part, ast.Call) and (words := _compressed_by(part)):
             yield writing.TextEdit(*writing.span(text, part), text[slice(*writing.span(text, words))])
         match part:
             case ast.Tuple([*_, step, ast.Constant() as column]) if _compressed_by(step):
