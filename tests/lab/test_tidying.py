@@ -217,14 +217,6 @@ def test_the_import_joins_hers_and_the_unused_one_goes(tmp_path):
     tidied(tmp_path, top, "df = pd.read_csv('a.csv')", f"{IMPORT}{FOREST}.score(T)")
 
 
-@pytest.mark.parametrize("rest", ["", "\n\nX = df.drop(columns='y')"])
-def test_the_new_import_takes_the_place_of_one_that_she_has_further_down(tmp_path, rest):
-    hers = "«from sklearn.linear_model import LinearRegression→from sklearn.ensemble import ExtraTreesRegressor»"
-    added = "«‹→from sklearn.ensemble import ExtraTreesRegressor\n\n›→»"
-    model = f"{added}model = ‹LinearRegression→ExtraTreesRegressor›()\nmodel.score(T)"
-    tidied(tmp_path, "import pandas as pd", "df = pd.read_csv('a.csv')", hers + rest, model)
-
-
 def test_the_imports_of_a_wrap_join_those_of_their_package_and_leave_no_gap(tmp_path):
     top = "import numpy as np\nmatplotlib.use('Agg')\n«import xgboost as xgb\n→»from sklearn.metrics import r2_score"
     top += "«→\nfrom sklearn.pipeline import make_pipeline»"

@@ -12,7 +12,6 @@ from ...core.dag.code.source import import_block
 from ...core.dag.code.syntax import ImportStatement, lines_of, single_imports
 from ...core.dag.text_edits import TextEdit, margin_at, span
 from .code import ParsedCode
-from .kinds import kind_of
 
 _MODEL_LIBRARY = re.compile(r"import (xgboost|lightgbm|catboost)\b")
 
@@ -45,8 +44,7 @@ def tidy_imports(
         last: The last cell or block that may change. The number of statements below it must stay.
     """
     code = list(code)
-    # The new model comes first, while the import of hers still shows the place for it.
-    for file, line in sorted(imports_in(code), key=lambda found: (not _is_new_model(found[1], added), found)):
+    for file, line in sorted(imports_in(code)):
         name = line.split()[-1].partition(".")[0]
         is_added = line in added and (file, line) not in imports_in(before)
         if not _is_used(code, file, name) and (is_added or not _is_passed_on(code, file, name)):
@@ -57,17 +55,6 @@ def tidy_imports(
         elif is_added:
             code = _moved(code, before, file, line, last)
     return code
-
-
-def _is_new_model(line: str, added: Collection[str]) -> bool:
-    return line in added and kind_of(line.split()[-1]) is not None
-
-
-def _has_replaced_model(
-    block: Sequence[ImportStatement], code: Sequence[ParsedCode], before: Sequence[ParsedCode], file: str
-) -> bool:
-    models = (name for node in block for name in single_imports(node) if kind_of(name))
-    return any(_is_used(before, file, name) and not _is_used(code, file, name) for name in models)
 
 
 def _is_used(code: Sequence[ParsedCode], file: str, name: str) -> bool:
@@ -112,8 +99,6 @@ def _moved(code: list[ParsedCode], before: Sequence[ParsedCode], file: str, line
     if places:
         top = [place for place in places if place[0] == places[0][0] and _is_at_top(rest[place[0]], place[1])]
         places = [place for place in top if _has_package(place[1], package)] + places
-    if kind_of(name):  # she may import each thing where she needs it, even in a cell of its own
-        places.sort(key=lambda place: not _has_replaced_model(place[1], rest, before, file))
     for index, block in places:
         text = rest[index]
         edit = _difference(text.text, import_block.with_import(text.text, _relatives_in(block, line), line))
