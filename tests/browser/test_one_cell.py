@@ -211,7 +211,7 @@ def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(open
     book.button("Search again").click()
     view.get_by_text(f"{printed.strip().capitalize()} on 160 test rows").wait_for()
     book.button("Stop").click()
-    view.get_by_text("stopped it").wait_for()
+    view.get_by_text(re.compile(r"The search has ended: .* stopped it")).wait_for()
     assert view.get_by_text("failed").count() == 0
     screenshot(book.page, "5 stopped")
     assert pages.foreign() == []
