@@ -48,7 +48,8 @@ class EditText(NamedTuple):
         before, after = evidence.holdout_before, evidence.holdout_after
         if before is None or after is None:
             return safe_line(f"{answer}: {score.metric} {rounded_as_printed(score.value)} now")
-        text = f"{answer}: {score.metric} {rounded_change(before, after)}"
+        metric = evidence.objective or score.metric  # that of the base, if she has put another one first
+        text = f"{answer}: {metric} {rounded_change(before, after)}"
         if self.verdict == "unchecked":  # the two may be of other rows, and no difference is claimed
             return safe_line(text)
         text += f" on {score.rows:,} test rows"

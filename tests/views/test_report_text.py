@@ -107,6 +107,11 @@ def test_the_verdict_on_an_edit_comes_first_unless_a_check_has_failed(edit, head
     assert failed.headline.startswith("Your score is not true")
 
 
+def test_the_verdict_names_the_metric_that_was_compared_although_she_has_put_another_first():
+    headline = edit_of("better").headline(replace(SCORE, metric="accuracy_score"))
+    assert "f1_score 0.837 → 0.850" in headline
+
+
 def test_a_pull_request_gets_the_reason_the_folds_the_looks_and_a_diff_that_stays_text():
     edit = edit_of("unclear", "That may be luck.", folds=(0.83, 0.831), folds_interval=(-0.01, 0.012))
     above, diff = text_of()._replace(edit=edit).to_markdown("").split("````diff")
