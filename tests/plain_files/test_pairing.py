@@ -17,6 +17,7 @@ from hexdag_lab.plain_files.comparison.changed_line import find_changed_line
 from hexdag_lab.plain_files.comparison.evaluation import is_same_metric
 from hexdag_lab.plain_files.comparison.pairing import pair_folds, pair_test_rows
 from hexdag_lab.plain_files.confinement.child import CellProcess, write_message
+from hexdag_lab.plain_files.version_runs.row_finder import ProbedRows, SplitRows
 from hexdag_lab.plain_files.version_runs.scored_run import (
     CodeFacts,
     MetricFacts,
@@ -121,6 +122,13 @@ def test_of_several_changed_lines_the_one_about_the_evaluation_is_named(aspect, 
     facts = CodeFacts(label_names=("y", "cost"))
     old, new = ((BaseCode("v1", {1: code}, {}), facts) for code in (LOAD, text))
     assert find_changed_line(aspect, "job.py", old, new) == place
+
+
+def test_a_fold_of_one_row_has_no_order_in_time():
+    rows = np.arange(5)
+    leave_one_out = SplitRows(AMOUNTS[rows], [], list(rows[:, None]))
+    finder = SimpleNamespace(split=leave_one_out, scored=rows, folds=rows, arrangement=None)
+    assert ProbedRows(finder, 4).times(rows) is None
 
 
 def test_a_result_is_plain_data():

@@ -110,6 +110,8 @@ class ProbedRows:
         """Return their order in time; None if they are shuffled, so that no label can be a lag."""
         if isinstance(arrangement := self._finder.arrangement, InTime):
             return arrangement.positions_of(self._rows)
+        if len(self._rows) < 2:  # as in a fold of LeaveOneOut
+            return None
         steps = np.diff(positions[self.places] if len(positions) else self._rows)
         is_in_order = (steps > 0).mean() > MIN_RISING_SHARE or (steps < 0).all()
         # The test rows of most splitters are sorted too, but they have gaps.
