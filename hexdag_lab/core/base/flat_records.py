@@ -21,7 +21,7 @@ def store_flat(kind: type[Any], order: Sequence[str]) -> None:
         for field in fields(kind):
             item = encode(getattr(value, field.name))
             if field.name in parts:
-                del item["!"]
+                del item["!"]  # the tag of the part, which the stored form has never had
                 data |= item
             elif field.default is MISSING or repr(item) != repr(encode(field.default)):
                 data[field.name] = item
@@ -43,6 +43,7 @@ def parts_by_old_name(kind: type[Any]) -> dict[str, tuple[str, str]]:
     names = {}
     for name, part in _parts_of(kind).items():
         for field in fields(part):
+            # `old_notes` is stored as "notes", but the whole has a `notes` of its own.
             old_name = field.name if field.name.startswith("old_") else field.metadata.get(STORED_AS, field.name)
             names[old_name] = name, field.name
     return names

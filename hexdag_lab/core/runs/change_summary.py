@@ -61,7 +61,7 @@ class ModelName:
         _check_all(str, (self.estimator, self.words))
 
     def words_beside(self, other: ModelName) -> str:
-        """Return what a sentence calls it that names another model too. Two classes are "gradient boosting"."""
+        """Return its `words`, or its class if `other` has the same, as two kinds of gradient boosting do."""
         return self.estimator if self.words == other.words else self.words
 
 
@@ -130,7 +130,7 @@ class ModelChange(ChangeSummary):
 
 @dataclass(frozen=True)
 class AddedModel(ChangeSummary):
-    """A `ModelChange` whose new model joins her comparison. No journal holds it, because the tidying tells."""
+    """A `ModelChange` whose new model joins her comparison. It follows from the tidying, so no journal holds it."""
 
     hers: ModelName
     new: ModelName
@@ -247,6 +247,7 @@ def unfit_summary(summary: object) -> Refused | None:
     """Return why an experiment's summary is refused; None if it has none, or one that fits a journal."""
     if summary is None:
         return None
+    # Not `isinstance`: other processes could not read a subclass from the journal.
     if type(summary) not in (ModelChange, FeatureChange, DescribedChange):
         text = f"the summary of an experiment cannot be a {type(summary).__name__}"
         return Refused(text, rule="summary", fix='leave it out, and write reason="…"')

@@ -81,20 +81,22 @@ class Requirement(NamedTuple):
 
 def requirements_in(arguments: ModelArguments) -> dict[str, Requirement]:
     """Return, by the name of its argument, each requirement. Settings are left out."""
-    found = {}
+    requirements = {}
     for name, value in arguments.items():
         if value is None or name in _MACHINE_NAMES or (name in _NEUTRAL and value == _NEUTRAL[name]):
             continue
         if name in _KIND_OF:
-            found[name] = Requirement(_KIND_OF[name], _common_form(name, value))
+            requirements[name] = Requirement(_KIND_OF[name], _common_form(name, value))
         elif name not in _SETTING_NAMES:
-            found[name] = Requirement(UNKNOWN_KIND, value)
-    if "criterion" in found and found["criterion"].value == USUAL_LOSS:  # "entropy" is a setting of a tree
-        del found["criterion"]
-    has_quantile = any(one.kind == "quantile" for one in found.values())
-    if "alpha" in arguments and Requirement("loss", "quantile") in found.values() and not has_quantile:
-        found["alpha"] = Requirement("quantile", arguments["alpha"])
-    return found
+            requirements[name] = Requirement(UNKNOWN_KIND, value)
+    # "gini" and "entropy" are settings of a tree.
+    if "criterion" in requirements and requirements["criterion"].value == USUAL_LOSS:
+        del requirements["criterion"]
+    # Some libraries call the quantile `alpha`, which is otherwise a setting.
+    has_quantile = any(requirement.kind == "quantile" for requirement in requirements.values())
+    if "alpha" in arguments and Requirement("loss", "quantile") in requirements.values() and not has_quantile:
+        requirements["alpha"] = Requirement("quantile", arguments["alpha"])
+    return requirements
 
 
 def _common_form(name: str, value: object) -> object:
@@ -142,8 +144,8 @@ def _count_without(wanted: Requirement, models: Sequence[ModelArguments]) -> int
 
 
 def _meets(wanted: Requirement, stated: Sequence[Requirement]) -> bool:
-    values = [one.value for one in stated if one.kind == wanted.kind]
-    if wanted == ("loss", USUAL_LOSS):
+    values = [requirement.value for requirement in stated if requirement.kind == wanted.kind]
+    if wanted == ("loss", USUAL_LOSS):  # a model that names no loss has it too
         return all(value == USUAL_LOSS for value in values)
     if wanted.kind == "monotonic":
         return any(_keeps_directions(wanted.value, value) for value in values)

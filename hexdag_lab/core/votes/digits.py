@@ -58,7 +58,8 @@ def rounded_pair(before: float, after: float, margin: float | None) -> tuple[str
 
 def rounded_change(before: float, after: float) -> str:
     """Return a file's two test scores as people print them, or with the digits that differ: "0.837 → 0.850"."""
-    old, new = rounded_as_printed(before), rounded_as_printed(after)
+    old = rounded_as_printed(before)
+    new = rounded_as_printed(after)
     if old == new and before != after:
         old, new = rounded_pair(before, after, None)
     return f"{old} → {new}"

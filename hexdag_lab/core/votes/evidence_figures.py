@@ -20,6 +20,8 @@ HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
 JITTER = 0.3  #: seconds by which two runs of the same code may differ
 MIN_NOTICEABLE_DELAY = 5.0  #: seconds
+MUCH_SLOWER = 3  #: times the run time
+MAX_FRESH_USES = 3  #: of a holdout: by the run, the baseline and the proposed change
 PERFECT_SCORES = (0, 1, 100)  #: of a negated error, a share and a percentage
 _NO_METRICS: FrozenDict[tuple[float, float]] = FrozenDict()
 
@@ -134,7 +136,7 @@ class EvidenceFigures:
     def much_slower(self) -> bool:
         """Whether the change takes at least three times as long, and more than a busy machine explains."""
         before, after = self.seconds
-        return after >= 3 * before and after >= before + JITTER
+        return after >= MUCH_SLOWER * before and after >= before + JITTER
 
     @property
     def is_noticeably_slower(self) -> bool:
@@ -176,18 +178,16 @@ class EvidenceFigures:
         """Whether the holdout has scored only the run, the baseline and this change.
 
         :meta private:"""
-        return self.holdout_uses <= 3
+        return self.holdout_uses <= MAX_FRESH_USES
 
     @property
     def verdict_text(self) -> str:
         """The verdict with its limit: "better in this period".
 
         :meta private:"""
-        return (
-            f"{self.verdict} in this period"
-            if self.is_ordered and self.verdict in ("better", "worse")
-            else self.verdict
-        )
+        if self.is_ordered and self.verdict in ("better", "worse"):
+            return f"{self.verdict} in this period"
+        return self.verdict
 
     @property
     def error_left(self) -> float:

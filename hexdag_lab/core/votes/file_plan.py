@@ -343,10 +343,11 @@ def _plan_rows(plan: FilePlan, reader: Reader) -> list[tuple[str, str]]:
         rows.append(("May change", ", ".join(plan.files)))
     if plan.keep_model:
         kind = f"your kind of model, {plan.model.class_name}".removesuffix(", ")
-        rows.append(
-            ("Keeps", f"{kind}; the built-in agents only tune it{'' if plan.keep_inputs else ' and add features'}")
-        )
-    search = f"experiments use the {plan.train_rows:,} training rows{', in one fold' * (plan.folds == 1)}"
+        work = "tune it" if plan.keep_inputs else "tune it and add features"
+        rows.append(("Keeps", f"{kind}; the built-in agents only {work}"))
+    search = f"experiments use the {plan.train_rows:,} training rows"
+    if plan.folds == 1:
+        search += ", in one fold"
     rows.append(("Evidence", plan.validation or f"{search}; the {plan.test_rows:,} test rows decide, once"))
     if plan.first_run.copy is not None:
         rows.append(("Your files", _describe_first_run(plan)))

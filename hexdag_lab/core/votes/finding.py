@@ -269,4 +269,7 @@ def is_only_for_study(finding: Finding) -> bool:
 
 def first_mistake(findings: Iterable[Finding]) -> str:
     """Return the text of the first finding that makes a score untrue; "" if there is none."""
-    return next((one.text for one in findings if one.state == "failed" and not is_only_for_study(one)), "")
+    for finding in findings:
+        if finding.state == "failed" and not is_only_for_study(finding):
+            return finding.text
+    return ""

@@ -76,7 +76,7 @@ def proposed_parts(
             parts += list(_features(step, step.summary, parts))
         elif step not in model_steps:
             parts.append(_experiment(step))
-        elif step == model_steps[0]:
+        elif step == model_steps[0]:  # all changes of the model are one part
             parts.append(_model(model_steps, keeps_hers=keeps_her_model))
     return [replace(part, proposal=proposal, title=safe_line(part.title)) for part in parts]
 
@@ -103,7 +103,12 @@ def _features(step: Gain, change: FeatureChange, earlier: Sequence[ProposedPart]
 
 def _shares(gain: float | None, change: FeatureChange) -> dict[str, float]:
     """Divide the gain of several features by their weights. One fit for each would double the time of a search."""
-    weights = {one.name: one.weight for one in change.features if one.weight is not None and 0 < one.weight < inf}
+    weights = {
+        feature.name: feature.weight
+        for feature in change.features
+        if feature.weight is not None and 0 < feature.weight < inf
+    }
+    # There must be several features, and each needs a weight.
     if gain is None or gain <= 0 or len(weights) < max(2, len(change.features)):
         return {}
     return {name: gain * weight / sum(weights.values()) for name, weight in weights.items()}
@@ -118,13 +123,13 @@ def _experiment(step: Gain) -> ProposedPart:
 
 
 def _model(steps: Sequence[Gain], *, keeps_hers: bool) -> ProposedPart:
-    first, *later = (step.summary for step in steps if step.summary is not None)
+    change, *later = (step.summary for step in steps if step.summary is not None)
     for summary in later:
-        first = first.followed_by(summary) or summary
+        change = change.followed_by(summary) or summary
     gains = [step.gain for step in steps if step.gain is not None]
     noise = max((step.noise for step in steps if step.noise is not None), default=None)
     experiments = tuple(step.experiment for step in steps)
-    title = first.beside_hers().title if keeps_hers else first.title
+    title = change.beside_hers().title if keeps_hers else change.title
     return ProposedPart(title, (), sum(gains) if gains else None, experiments=experiments, noise=noise)
 
 
@@ -136,8 +141,8 @@ def parts_to_leave_out(parts: Sequence[ProposedPart], named: Iterable[ProposedPa
         text = f"nothing is left of {parts[0].proposal} without {listed([part.title for part in parts])}"
         raise Refused(text, rule="parts", fix="keep at least one part, or reject the proposal")
     for part in staying:
-        for needed in (other for other in gone if other.feature in part.needs):
-            text = f"{part.title!r} depends on {needed.title!r}"
+        if needed := [other for other in gone if other.feature in part.needs]:
+            text = f"{part.title!r} depends on {needed[0].title!r}"
             raise Refused(text, rule="parts", fix="leave out both, or neither")
     return gone
 
@@ -145,13 +150,13 @@ def parts_to_leave_out(parts: Sequence[ProposedPart], named: Iterable[ProposedPa
 def _find(parts: Sequence[ProposedPart], name: ProposedPart | str) -> ProposedPart:
     if not isinstance(name, ProposedPart | str):
         raise TypeError(f"without= takes parts of the proposal, as in [p.parts[0]], not {name!r}")
-    found = [part for number, part in enumerate(parts, 1) if name in (part, part.title, str(number))]
-    if len(found) == 1:
-        return found[0]
+    matches = [part for number, part in enumerate(parts, 1) if name in (part, part.title, str(number))]
+    if len(matches) == 1:
+        return matches[0]
     proposal = parts[0].proposal
     if isinstance(name, ProposedPart):
         text = f"{name.title!r} is a part of {name.proposal}, and the study's latest proposal is {proposal}"
         raise Refused(text, rule="parts", fix="choose from study.proposal.parts")
     choices = ", ".join(f"{number} ({part.title})" for number, part in enumerate(parts, 1))
-    problem = "several parts" if found else "no part"
+    problem = "several parts" if matches else "no part"
     raise Refused(f"{proposal} has {problem} {name!r}", rule="parts", fix=f"choose by number from {choices}")

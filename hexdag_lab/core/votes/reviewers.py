@@ -16,7 +16,7 @@ from .finding import Finding
 MAX_NAMED = 3  #: columns or options in one reason
 MIN_ERROR_LEFT = 0.02  #: of the baseline's; new columns that leave less have most likely rebuilt the label
 MIN_DELAY = 60.0  #: seconds; nobody would give up a gain to save less
-MIN_SAVED_LINES = 5  #: nor to read fewer lines less
+MIN_SAVED_LINES = 5  #: below this, a shorter diff is no reason to reject a change
 OF_STATISTICS = ("enough_rows", "test_period")  #: the verdict allows for these, so the auditor need not
 LEAK_CHECKS = ("label_leak", "label_in_features", "overlap", "hidden_labels")
 
@@ -32,21 +32,24 @@ def statistician(evidence: Evidence, change: CodeChange) -> Ballot:
 def auditor(evidence: Evidence, change: CodeChange) -> Ballot:
     """Reject a measurement that cannot be trusted, and code that will not work as it was measured."""
     flaws = [flaw for flaw in (_flaw_of_code(evidence, change), _flaw_of_measurement(evidence)) if flaw]
-    dropped = [one for one in evidence.findings if one.check == "dropped_arguments"]
-    flaws += [_without_fix(one) for one in dropped if one.is_problem]
-    unchecked = [one for one in evidence.findings if one.state == "not_run" and one.check in LEAK_CHECKS]
+    dropped = [finding for finding in evidence.findings if finding.check == "dropped_arguments"]
+    flaws += [_without_fix(finding) for finding in dropped if finding.is_problem]
+    unchecked = [
+        finding for finding in evidence.findings if finding.state == "not_run" and finding.check in LEAK_CHECKS
+    ]
     if flaws:
-        choice, reasons = Choice.REJECT, flaws
+        choice = Choice.REJECT
+        reasons = flaws
     elif unchecked:
-        choice, reasons = Choice.ABSTAIN, [_without_fix(unchecked[0])]
-    elif evidence.possible_leak:
-        choice, reasons = Choice.APPROVE, ["Only you can rule out a leak"]
+        choice = Choice.ABSTAIN
+        reasons = [_without_fix(unchecked[0])]
     else:
-        choice, reasons = Choice.APPROVE, ["No check found a leak"]
+        choice = Choice.APPROVE
+        reasons = ["Only you can rule out a leak" if evidence.possible_leak else "No check found a leak"]
     has_duplicates = any(finding.check == "overlap" and finding.is_problem for finding in evidence.findings)
     if has_duplicates and evidence.holds_without_duplicates and not flaws:
         reasons.append("The gain holds without your duplicate rows")
-    reasons += [_without_fix(one) for one in dropped if not one.is_problem]
+    reasons += [_without_fix(finding) for finding in dropped if not finding.is_problem]
     if evidence.new_columns:  # only the owner knows when a column is filled in
         reasons.append(f"Make sure that you know {listed(evidence.new_columns, most=MAX_NAMED)} when you predict")
     return Ballot(choice, ". ".join(reasons))

@@ -19,9 +19,8 @@ def cell_waves_data(cells: MarkedCells, running: int | None = None) -> CellWaves
         running: While it runs, the position of the cell that does, or a script's line; 0 before the first.
     """
     graph = cells.graph
-    nodes = [
-        _node_data(cells, node, progress) for node, progress in zip(graph.nodes, _progress(cells, running), strict=True)
-    ]
+    with_progress = zip(graph.nodes, _progress(cells, running), strict=True)
+    nodes = [_node_data(cells, node, progress) for node, progress in with_progress]
     edges: list[CellEdgeData] = [
         {"source": edge.source, "target": edge.target, "variables": list(map(safe_line, edge.variables))}
         for edge in graph.edges

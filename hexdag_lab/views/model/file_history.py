@@ -31,7 +31,7 @@ def version_rows(versions: Sequence[FileVersion]) -> list[FileVersionRow]:
     """Return a row for each version, the oldest first. No code is read for that."""
     comparisons = {version: version.comparison for version in versions}
     # A version that was never checked itself may have been found out as the base of a later one.
-    found_later = {one.version: one.removed[0].text for one in comparisons.values() if one and one.removed}
+    found_later = {later.version: later.removed[0].text for later in comparisons.values() if later and later.removed}
     rows = []
     for version, comparison in comparisons.items():
         mistake = version.score.mistake or found_later.get(version.number, "")
@@ -57,7 +57,8 @@ def _explain_verdict(version: FileVersion, comparison: BaseComparison | None) ->
     if version.verdict is None:
         return []
     if comparison is None:
-        return [score.why or OF_STUDY for score in version.scores if score.is_of_proposal][-1:]
+        of_proposals = [score for score in version.scores if score.is_of_proposal]
+        return [of_proposals[-1].why or OF_STUDY] if of_proposals else []
     if comparison.removed:
         return [f"It removes a mistake, so the score of {comparison.base} was untrue."]
     edit = EditText(comparison)
@@ -94,16 +95,17 @@ def _join_comparable(versions: Sequence[FileVersion], rows: Sequence[FileVersion
 
 
 def _are_comparable(earlier: FileVersion, later: FileVersion) -> bool:
-    one, other = earlier.score, later.score
-    if one.metric != other.metric:
+    before, after = earlier.score, later.score
+    if before.metric != after.metric:
         return False
-    if one.test_rows and other.test_rows:
-        return one.test_rows == other.test_rows
-    if other.base == earlier.number and other.verdict not in (None, "unchecked"):
+    if before.test_rows and after.test_rows:
+        return before.test_rows == after.test_rows
+    if after.verdict in (None, "unchecked"):
+        return False
+    if after.base == earlier.number:
         return True
     # A study does not name its test rows, but has scored its baseline and its proposal on the same.
-    is_of_one_study = other.is_of_proposal and not set(earlier.runs).isdisjoint(later.runs)
-    return is_of_one_study and other.verdict not in (None, "unchecked")
+    return after.is_of_proposal and not set(earlier.runs).isdisjoint(later.runs)
 
 
 def present_prompts(code: FileCode, present: FileCode | None) -> Prompts:
@@ -115,10 +117,12 @@ def present_prompts(code: FileCode, present: FileCode | None) -> Prompts:
     return tuple((old, now[new]) for old, new in pairs if old is not None and new in now)
 
 
-def renumbered(findings: Iterable[Finding], code: FileCode, present: FileCode | None) -> list[Finding]:
+def renumber_findings(findings: Iterable[Finding], code: FileCode, present: FileCode | None) -> list[Finding]:
     """Return the findings of a version, with the numbers that she sees now beside their cells."""
     prompts = dict(present_prompts(code, present))
-    return [one if one.cell is None else replace(one, prompt=prompts.get(one.cell)) for one in findings]
+    return [
+        finding if finding.cell is None else replace(finding, prompt=prompts.get(finding.cell)) for finding in findings
+    ]
 
 
 def code_diff(old: FileCode | None, new: FileCode, labels: tuple[str, str], present: FileCode | None) -> DiffData:

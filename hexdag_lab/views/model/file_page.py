@@ -27,7 +27,7 @@ from . import wording
 from .decision import heading
 from .evidence import findings_data, metric_name
 from .file_data import CheckAnswer, FileStudy, OpenProposal
-from .file_history import present_prompts, renumbered
+from .file_history import present_prompts, renumber_findings
 
 _ENDINGS = {ProposalState.APPLIED: "Approved", ProposalState.OPEN: "Waits for a decision"}
 
@@ -49,8 +49,10 @@ def _checked_twins(history: FileHistory) -> list[FileVersion]:
     code = history[-1].stored_code if history else None
     if code is None or history[-1].check is not None:
         return []
-    alike = (one for one in reversed(history) if one.value is not None and one.value == history[-1].value)
-    return [one for one in alike if one.check and one.stored_code and is_same_version(one.stored_code, code)]
+    # The scores are compared first, because code and checks have to be read from the store.
+    value = history[-1].value
+    alike = (version for version in reversed(history) if value is not None and version.value == value)
+    return [twin for twin in alike if twin.check and twin.stored_code and is_same_version(twin.stored_code, code)]
 
 
 def _text_of_check(version: FileVersion, check: FileCheck, name: str) -> ReportText:
@@ -77,7 +79,7 @@ def _answer(version: FileVersion, text: ReportText, history: FileHistory, presen
     findings = text.findings
     is_present = version is history[-1]
     if (code := version.stored_code) is not None and present is not None:
-        findings = renumbered(findings, code, present)
+        findings = renumber_findings(findings, code, present)
         is_present = is_same_version(code, present)
     shown = findings_data(findings)
     for finding, data in zip(findings, shown, strict=True):
@@ -97,9 +99,9 @@ def present_cells(history: FileHistory, present: FileCode | None) -> tuple[Marke
     latest = history[-1] if history else None
     known = None if latest is None else latest.stored_code
     if latest is None or known is None:
-        return None if present is None else (_marked(present), "Not checked yet")
+        return None if present is None else (_mark_code(present), "Not checked yet")
     if present is not None and not is_same_version(known, present):
-        return _marked(present, base=known), f"Edited since v{latest.number}, and not checked yet"
+        return _mark_code(present, base=known), f"Edited since v{latest.number}, and not checked yet"
     state = f"The code of v{latest.number}"
     if present is None:
         state += "; the file cannot be read on this machine"
@@ -109,10 +111,10 @@ def present_cells(history: FileHistory, present: FileCode | None) -> tuple[Marke
     if check is not None and code.cells != checked.code.cells:  # a comment may have moved the lines of its findings
         code = checked.code._replace(prompts=present_prompts(checked.code, present))
     base = history[-2].stored_code if len(history) > 1 else None
-    return _marked(code, base=base, check=check), state
+    return _mark_code(code, base=base, check=check), state
 
 
-def _marked(code: FileCode, *, base: FileCode | None = None, check: FileCheck | None = None) -> MarkedCells:
+def _mark_code(code: FileCode, *, base: FileCode | None = None, check: FileCheck | None = None) -> MarkedCells:
     changed = () if base is None or base.is_partial else changed_cells(base, code)
     return mark_cells(code.path, code.masked().cells, code.prompts, check, changed)
 

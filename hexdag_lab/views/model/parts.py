@@ -15,7 +15,7 @@ MAX_OFFERS = 5
 
 def hidden_columns(evidence: Evidence) -> list[str]:
     """Return the columns that are hidden, and that her yes would allow."""
-    findings = (one for one in evidence.findings if one.check == "hidden_columns" and one.options)
+    findings = (finding for finding in evidence.findings if finding.check == "hidden_columns" and finding.options)
     return [column for finding in findings for column in finding.columns][:MAX_OFFERS]
 
 

@@ -73,8 +73,8 @@ def between(state: RunState, old: int, new: int) -> ShownDiff:
     """The diff of two versions."""
     prompts = prompts_of(state)
     key = origin(state), old, new, prompts
-    found: ShownDiff = _once(key, lambda: shown(versions_diff(state, old, new, prompts=prompts)))
-    return found
+    diff: ShownDiff = _once(key, lambda: shown(versions_diff(state, old, new, prompts=prompts)))
+    return diff
 
 
 def _once(key: Hashable, compute: Callable[[], Any]) -> Any:

@@ -31,9 +31,11 @@ def without_gain(study: Study) -> list[str]:
     if evidence is not None and evidence.verdict not in ("unclear", "worse"):
         return []
     tried = [record for record in state.in_order() if not record.same_as]
-    # An unclear change has its own interval, which says more than an estimate from before the search.
-    visible = describe_visible_gain(plan) if evidence is None or not _exceeds(evidence, plan.visible_gain) else ""
-    return [safe_line(line) for line in (describe_tried(tried), visible) if line]
+    lines = [describe_tried(tried)]
+    # A change that is larger than the estimate from before the search, and still no gain, would contradict it.
+    if evidence is None or not _exceeds(evidence, plan.visible_gain):
+        lines.append(describe_visible_gain(plan))
+    return [safe_line(line) for line in lines if line]
 
 
 def _exceeds(evidence: Evidence, gain: float | None) -> bool:
@@ -69,5 +71,5 @@ def describe_visible_gain(plan: FilePlan) -> str:
         return "Your score is perfect already, so these rows could not have shown any gain."
     if plan.visible_gain is None:
         return ""
-    gain = rounded_gain(plan.visible_gain, plan.visible_gain / 10)
+    gain = rounded_gain(plan.visible_gain, plan.visible_gain / 10)  # to two digits
     return f"These rows could have shown a gain in {plan.metric} of about {gain}; a smaller one needs more rows."

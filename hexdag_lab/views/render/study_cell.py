@@ -34,8 +34,8 @@ def study_cell_pictures(search: Search, *, css_class: str) -> dict[str, str]:
     lines += _cells_line(report)
     lines += [*_summary(data, study), *checklist(findings_in_cell(search), "python")]
     parts = [f"<p>{escape(line)}</p>" for line in lines]
-    verdict = None if data["report"] is None else data["report"]["edit"]
-    if verdict is not None and (diff := verdict["diff"]["source"]):
+    comparison = None if data["report"] is None else data["report"]["edit"]
+    if comparison is not None and (diff := comparison["diff"]["source"]):
         parts.append(_fold("Diff", "\n".join(diff)))
     if report is not None and report.errors is not None:
         parts.append(_fold("Where the model is wrong", "\n".join(report.errors.lines())))

@@ -211,6 +211,7 @@ def summary(study: Study, status: str) -> Group:
         lines.append(f"proposal {proposal.id} is {proposal.state}")
         lines += evidence.lines(steps=False, reader="terminal")
     else:
-        lines += checklist(filter(lambda finding: finding.is_problem, study.terms.findings), "terminal")
+        problems = [finding for finding in study.terms.findings if finding.is_problem]
+        lines += checklist(problems, "terminal")
         lines += [] if state is None else [describe_control(state)]
     return Group(*(Text(safe_line(text)) for text in lines))

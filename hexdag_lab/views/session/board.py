@@ -118,9 +118,8 @@ class BoardSession:
             control = state.study.control
             is_new = self._sent is None or self._sent.control is None
             if control is not None and control.outcome == "changed" and is_new:
-                message["control"] = _experiment_data(
-                    self._study.control, BASELINE, is_of_file=self._study.plan is not None
-                )
+                is_of_file = self._study.plan is not None
+                message["control"] = _experiment_data(self._study.control, BASELINE, is_of_file=is_of_file)
             message["rows"], self._sent = board.changed_rows(state.study, self._sent), state.study
         has_news = bool(message["rows"] or message.keys() & {"head", "selected", "control"})
         if not self._seq or has_news or error != self._error:

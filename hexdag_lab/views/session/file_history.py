@@ -85,7 +85,7 @@ class FilePart(ABC):
             return
         parts: ShownParts = {"me": {"name": "", "cell": True}, "notice": ""} if self._is_alone else {}
         try:
-            parts.update(self._parts(self._followed(reads_store=reads_store)))
+            parts.update(self._parts(self._follow_file(reads_store=reads_store)))
         except HexdagError as error:
             parts["notice"] = str(error)
         new = {name: data for name, data in parts.items() if name not in self._shown or self._shown[name] != data}
@@ -93,7 +93,7 @@ class FilePart(ABC):
             self._shown |= new
             self._send({"t": "show", "parts": cast(ShownParts, new)})
 
-    def _followed(self, *, reads_store: bool) -> FollowedFile:
+    def _follow_file(self, *, reads_store: bool) -> FollowedFile:
         if self._file is None:
             history = self._open_history()
             viewer = history.owner if self._viewer is None else self._viewer

@@ -105,7 +105,8 @@ class FollowedFile:
         present = self._read_file()
         asked = self._revision, self._stamps, list(plans)
         if self._answered != asked:
-            self._answer, self._answered = check_answer(self.history, present, plans), asked
+            self._answer = check_answer(self.history, present, plans)
+            self._answered = asked
         return self._answer
 
     def waves(self) -> FileWavesData | None:

@@ -237,12 +237,14 @@ class StudyCellSession:
                 if request.get("unconfined"):
                     search.report.checked.allow_unconfined()
                 chosen = request.get("findings", [])
-                search.propose_fix([found for index, found in enumerate(search.report.findings) if index in chosen])
+                findings = [finding for index, finding in enumerate(search.report.findings) if index in chosen]
+                search.propose_fix(findings)
             case "pull" | "undo":
                 self._write_files(request.get("proposal", ""), undo=request["ask"] == "undo")
 
     def _write_files(self, id_: str, *, undo: bool) -> None:
-        path, change = self._search.path, find_change(self._search, id_)
+        path = self._search.path
+        change = find_change(self._search, id_)
         if path is None or change is None:
             return
         run, proposal = change

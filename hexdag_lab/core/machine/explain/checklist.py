@@ -12,7 +12,9 @@ from ...votes.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import terms_of
 
-PASSED, WARNING, FAILED = MARKS["passed"], MARKS["warned"], MARKS["failed"]
+PASSED = MARKS["passed"]
+WARNING = MARKS["warned"]
+FAILED = MARKS["failed"]
 _CHOICES = {
     "approve": "approves",
     "reject": "rejects",

@@ -141,11 +141,12 @@ def experiment_diff(
     experiments = study_of(state).experiments
     new = experiments[BASELINE if id_ == CONTROL else id_]
     old = experiments[against or new.parent or new.id]
-    changes = [_untidied(one.change) if is_for_agent else one.change for one in (old, new)]
-    return change_diff(state, changes[0], changes[1], (old.id, new.id), earlier=earlier, hidden=hidden, prompts=prompts)
+    before = _without_tidying(old.change) if is_for_agent else old.change
+    after = _without_tidying(new.change) if is_for_agent else new.change
+    return change_diff(state, before, after, (old.id, new.id), earlier=earlier, hidden=hidden, prompts=prompts)
 
 
-def _untidied(change: Changeset) -> Changeset:
+def _without_tidying(change: Changeset) -> Changeset:
     spec = change.new_specs.get(CELLS)
     if not has_regions(spec):
         return change

@@ -45,8 +45,9 @@ def pull_request(
     if evidence is not None:
         above.append(_verdict(evidence))
     if proposal.fix is not None:
-        scores = as_text(proposal.fix.score_line)
-        above += [scores and f"**{scores}**", NO_VERDICT]
+        if scores := as_text(proposal.fix.score_line):
+            above.append(f"**{scores}**")
+        above.append(NO_VERDICT)
     if reason := checklist.reason_of(state, proposal):
         above.append(f"> {as_text(reason)}")
     above.append(_list(map(with_code, _checks(state, proposal, evidence, unseen))))
@@ -78,9 +79,9 @@ def as_text(text: str) -> str:
 
 
 def with_code(text: str) -> str:
-    """Return the same for a sentence of ours, whose parts between backticks are code. Markup has no effect there."""
+    """Return a sentence of ours as one line of Markdown. What stands between backticks stays code."""
     parts = _CODE.split(" ".join(safe_line(text).split()))
-    for index in range(0, len(parts), 2):
+    for index in range(0, len(parts), 2):  # the odd parts are code, in which markup has no effect
         parts[index] = escape(_MARKUP.sub(r"\\\g<0>", parts[index]), quote=False)
     return "".join(parts)
 

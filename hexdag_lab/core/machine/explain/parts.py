@@ -10,6 +10,9 @@ from ...base.safe_text import safe_line
 from ...runs.change_summary import ChangeSummary, DescribedChange
 from ...votes.evidence import Gain
 
+#: A full stop after a short word, as in "vs. Ridge", ends no sentence.
+_SENTENCE_END = re.compile(r"(?<=\w{3})\. (?=[A-Z])")
+
 
 class ChangePart(NamedTuple):
     """One change, such as a new model or new features.
@@ -47,5 +50,5 @@ def summary_of(step: Gain) -> ChangeSummary:
     if step.summary is not None:
         return step.summary
     first_line = safe_line(step.reason.strip().partition("\n")[0])
-    sentence = re.split(r"(?<=\w{3})\. (?=[A-Z])", " ".join(first_line.split()))[0]
+    sentence = _SENTENCE_END.split(" ".join(first_line.split()))[0]
     return DescribedChange(sentence.removesuffix("."))

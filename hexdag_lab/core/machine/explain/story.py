@@ -364,7 +364,8 @@ def chronicle(events: Iterable[ev.AnyEvent]) -> tuple[OrderedEvent, ...]:
 
 def _happened(events: Iterable[ev.AnyEvent]) -> Iterable[Happened]:
     """Each event with its clock, in the order of the journal."""
-    home, places = OrderPlace(CONTROLLER), dict[str, OrderPlace]()
+    home = OrderPlace(CONTROLLER)
+    places: dict[str, OrderPlace] = {}
     submitted: dict[str, Happened] = {}
     where: dict[str, str] = {}
     for event in events:

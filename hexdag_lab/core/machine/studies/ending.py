@@ -177,7 +177,7 @@ def end_after_decision(step: Step, m: ms.FindingDecided) -> None:
 def conclude(step: Step) -> None:
     """Run the fits that a verdict on the chosen experiment needs, propose it, and let the study rest."""
     study = study_of(step.state)
-    if study.queue:  # the steps of a smaller proposal
+    if study.queue:  # the steps of a smaller proposal, or an untidied copy, are still measured
         return
     if study.proposing and study.experiments[study.proposing].score is None:  # they have failed
         step.emit(ev.ExperimentChosen, experiment="")
@@ -205,7 +205,7 @@ def finding_for(state: RunState, chosen: ExperimentRecord, fits: Fits, at: float
     id_ = state.run.replace(MARK, "/") + (f".{len(study.proposed) + 1}" if study.proposed else "")
     handling = {name: Handling("restart", "rerun") for name in chosen.change.touches if name in state.dag}
     handling |= dict.fromkeys(chosen.change.removed, Handling("restart", "keep"))
-    authors = [study.author_of(one) for one in study.lineage(chosen.id)]
+    authors = [study.author_of(record) for record in study.lineage(chosen.id)]
     authors = [name for name in authors if not (name in state.seats and state.seats[name].human)]
     adopted = _evaluations(state, chosen) if fits.adoptable else []
     return ms.ProposeFinding(

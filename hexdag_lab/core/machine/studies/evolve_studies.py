@@ -60,7 +60,7 @@ def _submitted(state: RunState, e: ev.ExperimentSubmitted) -> RunState:
 
 
 def _start_clock(study: StudyState, at: float) -> StudyState:
-    """The control starts it, too, so that a study ends in which nobody ever experiments."""
+    """The end of the control starts it too, so that a study without any experiment still ends."""
     if not study.terms.counts_from_first_experiment:
         return study
     return study._replace(began_at=at, dormant=0.0)

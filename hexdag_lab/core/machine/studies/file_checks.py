@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -88,7 +89,9 @@ def _findings_in(answer: dict[str, Any], plan: FilePlan) -> tuple[Finding, ...]:
     # The sandbox knows cells only by position.
     prompts: dict[int | None, int] = dict(plan.cell_names.prompts)
     findings = decode(answer["findings"])
-    return tuple(replace(one, file=one.file or plan.file, prompt=prompts.get(one.cell)) for one in findings)
+    return tuple(
+        replace(finding, file=finding.file or plan.file, prompt=prompts.get(finding.cell)) for finding in findings
+    )
 
 
 def _with_changed_inputs(findings: tuple[Finding, ...], change: str, plan: FilePlan) -> tuple[Finding, ...]:
@@ -97,13 +100,19 @@ def _with_changed_inputs(findings: tuple[Finding, ...], change: str, plan: FileP
     if not change:
         return findings
     if project.loaders:
-        saved, loaders = (listed(files, most=MAX_FILES) for files in (project.loaded_files, project.loaders))
+        saved = listed(project.loaded_files, most=MAX_FILES)
+        loaders = listed(project.loaders, most=MAX_FILES)
         text = f"The model in {saved} now {change}, and is loaded by {loaders}"
         warning = replace(caution("saved_model", text, "give it the same inputs there"), file=plan.file)
     else:  # code outside her project may load it
         fix = "wherever you load it, prepare its inputs in the same way, with any encoder that is fitted here"
         warning = remark("saved_model", f"The saved model now {change}", fix)
-    return (*(one for one in findings if (one.check, one.state) != ("saved_model", "passed")), warning)
+    return (*without_saved_model_pass(findings), warning)
+
+
+def without_saved_model_pass(findings: Iterable[Finding]) -> list[Finding]:
+    """Drop the findings that the saved model is fine, which a newer one about it would contradict."""
+    return [finding for finding in findings if (finding.check, finding.state) != ("saved_model", "passed")]
 
 
 def rows_to_settle(rows: int, change: float, interval: tuple[float, float], *, is_gain: bool) -> str:

@@ -18,7 +18,7 @@ from ..state import RunState
 from .columns import columns_by_step
 from .control import describe_control, spread_of
 from .evolve_studies import study_of
-from .file_checks import file_checks, rows_to_settle
+from .file_checks import file_checks, rows_to_settle, without_saved_model_pass
 from .fits import Fits
 from .holdout import confidence_of, few_differences, holdout_direction, verdict_of
 from .notes import notes_for_proposal
@@ -53,11 +53,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
     cuts += [finding for finding in terms.file_findings if finding.weakens_evidence and finding != cause]
     # The study's own notes are about how it runs, and say nothing of its result.
     of_study = [finding for finding in terms.own_findings if finding.weakens_evidence]
-    # The plan warns of what a change might get wrong, and the checks of the change now know.
-    answered = {finding.check for finding in checks.findings}
-    of_file = [one for one in terms.file_findings if not (one.state == "warned" and one.check in answered)]
-    if any(one.check == "saved_model" and one.is_problem for one in checks.findings):
-        of_file = [one for one in of_file if (one.check, one.state) != ("saved_model", "passed")]
+    of_file = _without_superseded(terms.file_findings, checks.findings)
     return Evidence(
         study=terms.id,
         experiment=chosen.id,
@@ -101,11 +97,20 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         is_cross_validated=holdout.is_cross_validated,
         subject=terms.subject.kind,
         holds_without_duplicates=checks.holds_without_duplicates,
-        found=tuple(dict.fromkeys((*of_study, *checks.findings, *_libraries(study, chosen), *of_file))),
+        found=tuple(dict.fromkeys((*of_study, *checks.findings, *_check_libraries(study, chosen), *of_file))),
     )
 
 
-def _libraries(study: StudyState, chosen: ExperimentRecord) -> list[Finding]:
+def _without_superseded(of_file: Sequence[Finding], of_change: Sequence[Finding]) -> list[Finding]:
+    """The plan warns of what a change might get wrong, and the checks of the change now know."""
+    answered = {finding.check for finding in of_change}
+    standing = [finding for finding in of_file if not (finding.state == "warned" and finding.check in answered)]
+    if any(finding.check == "saved_model" and finding.is_problem for finding in of_change):
+        return without_saved_model_pass(standing)
+    return standing
+
+
+def _check_libraries(study: StudyState, chosen: ExperimentRecord) -> list[Finding]:
     plan = study.terms.plan
     if plan is None or not chosen.libraries:
         return []
@@ -168,7 +173,9 @@ def _steps(state: RunState, chosen: ExperimentRecord, new_columns: Sequence[str]
     for record in study.lineage(chosen.id):
         gain = None if record.score is None else study.terms.gain(last, record.score)
         noise = noise_of(study, record)
-        by, reason, used = study.author_of(record), record.reason[:REASON], tuple(columns.get(record.id, ()))
+        by = study.author_of(record)
+        reason = record.reason[:REASON]
+        used = tuple(columns.get(record.id, ()))
         steps.append(Gain(record.id, by, reason, record.score, gain, noise, record.summary, used))
         last = last if record.score is None else record.score
     return tuple(steps)

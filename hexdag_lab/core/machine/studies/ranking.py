@@ -9,7 +9,7 @@ from .state import StudyState
 
 
 def rank_again(study: StudyState) -> StudyState:
-    """Find the best again. One that needs a further library has to beat the best without any by a standard error."""
+    """Find the best again. An experiment that needs a new library must lead all that need none by a standard error."""
     plain = _best_of(study, (record for record in study.in_order() if not record.libraries))
     top = study.experiments[plain].score or 0.0
     winners = (

@@ -18,7 +18,7 @@ def is_about_seed_of(finding: Finding, model: ModelFacts) -> bool:
 
 
 def settles_seed(model: ModelFacts, changes: Mapping[RegionKey, tuple[str, str]]) -> bool:
-    """Return whether a change seeds or removes the call that makes her model. It has each region's old and new text."""
+    """Return whether a change seeds or removes her model's call. `changes` has each region's old and new text."""
     if model.place is None:
         return False
     name = model.class_name
@@ -40,4 +40,4 @@ def _called_name(call: ast.Call) -> str:
 
 
 def _has_seed(call: ast.Call) -> bool:
-    return any(one.arg == "random_state" and ast.unparse(one.value) != "None" for one in call.keywords)
+    return any(keyword.arg == "random_state" and ast.unparse(keyword.value) != "None" for keyword in call.keywords)

@@ -27,12 +27,12 @@ def refuse_rebuilt(state: RunState, m: ms.EndStudy) -> Refused | None:
     if study.proposing:
         return Refused(f"{study.proposing} is being proposed", rule="proposed", fix="wait for that proposal")
     struck = struck_out(study)  # one that only builds on a denied column may well be repeated without it
-    for one in m.rebuilt:
-        if one.origin not in study.experiments or one.origin in struck or one.change.empty:
-            text = f"{one.origin} no longer counts, or changes nothing without the other parts"
+    for rebuilt in m.rebuilt:
+        if rebuilt.origin not in study.experiments or rebuilt.origin in struck or rebuilt.change.empty:
+            text = f"{rebuilt.origin} no longer counts, or changes nothing without the other parts"
             return Refused(text, rule="parts", fix="leave it out too")
-        submitted = ms.SubmitExperiment(m.at, m.by, one.change, m.propose)
-        if refused := unfit_change(state, submitted) or long_reason(one.reason) or unfit_summary(one.summary):
+        submitted = ms.SubmitExperiment(m.at, m.by, rebuilt.change, m.propose)
+        if refused := unfit_change(state, submitted) or long_reason(rebuilt.reason) or unfit_summary(rebuilt.summary):
             return refused
     return None
 
@@ -40,20 +40,20 @@ def refuse_rebuilt(state: RunState, m: ms.EndStudy) -> Refused | None:
 def submit_rebuilt(step: Step, m: ms.EndStudy) -> str:
     """Submit each step on top of the one before it, so that each has a gain of its own. Return the last one's id."""
     parent = m.propose
-    for one in m.rebuilt:
+    for rebuilt in m.rebuilt:
         state = step.state
         study = study_of(state)
         record = ExperimentRecord(
             f"e{study.tried + 1}",
             m.by,
-            one.change,
+            rebuilt.change,
             parent,
-            one.reason,
+            rebuilt.reason,
             step.at,
-            lines=changed_lines(state, one.change),
-            summary=one.summary,
-            libraries=study.terms.subject.unlisted_libraries(state.dag, state.dag.apply(one.change)),
-            origin=study.experiments[one.origin].origin or one.origin,
+            lines=changed_lines(state, rebuilt.change),
+            summary=rebuilt.summary,
+            libraries=study.terms.subject.unlisted_libraries(state.dag, state.dag.apply(rebuilt.change)),
+            origin=study.experiments[rebuilt.origin].origin or rebuilt.origin,
         )
         step.emit(ev.ExperimentSubmitted, experiment=record)
         parent = record.id

@@ -13,7 +13,8 @@ from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
 from ...votes.study import RevisionRequest, StudyNote, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
-#: Her holdout is predicted twice, with reshuffled labels, in another order, and by the whole file.
+#: For a verdict, her holdout is predicted twice as it is, and once each with reshuffled labels, in another order, and
+#: by the whole file.
 ENDING_FITS = 5
 ENDING_OVERHEAD = 4.0  #: seconds for the processes and the scores of a verdict
 MAX_RESERVED_SHARE = 0.5  #: of the limit
@@ -112,7 +113,7 @@ class StudyState(NamedTuple):
         plan = self.terms.plan
         if plan is None or not self.is_automatic or self.best == BASELINE:
             return 0.0
-        # Each of four folds trains on three quarters of the rows.
+        # Four folds train on three quarters of the rows each, so together they take as long as three whole fits.
         share_of_fit = 1 / max(1, plan.folds - 1)
         new_fit = share_of_fit * self.experiments[self.best].seconds
         old_fit = share_of_fit * self.terms.baseline_seconds
@@ -163,8 +164,9 @@ class StudyState(NamedTuple):
     def unproposed_best(self) -> str:
         """The experiment that it proposes at its limits; "" if none beats the baseline, or it was proposed before."""
         proposed = [self.experiments[id_] for id_, _ in self.proposed]
-        untidied = [one.origin for one in proposed if tidying_in(one.change.new_specs.get(CELLS)).is_undone]
-        if self.best in (BASELINE, *(one.id for one in proposed), *untidied):
+        # An untidied copy was proposed in the place of its origin.
+        untidied = [record.origin for record in proposed if tidying_in(record.change.new_specs.get(CELLS)).is_undone]
+        if self.best in (BASELINE, *(record.id for record in proposed), *untidied):
             return ""
         return self.best
 
