@@ -236,14 +236,18 @@ class _StepWriter:
         margin = text[text.rfind("\n", 0, start) + 1 : start]
         if margin.strip():
             margin = margin_at(text, start) + "    "
-        new_items = self._item_lines(self._entries(), margin, with_names=isinstance(first, ast.List))
+        new_items = list(self._item_lines(self._entries(), margin, with_names=isinstance(first, ast.List)))
+        lacks_threshold = self._needs_threshold and "sparse_threshold" not in keywords
+        ends_with_steps = not keywords and not isinstance(first, ast.List)
+        if lacks_threshold and ends_with_steps:  # a keyword has to follow the new steps too
+            new_items.append("sparse_threshold=0,")
         lines = "".join(f"\n{margin}{line}" for line in new_items)
         rest = text[end:].partition("\n")[0]
         if rest.partition("#")[0].strip() == ",":  # her comment stays with her step
             self._edits[region].append(TextEdit(end + len(rest), end + len(rest), lines))
         else:
             self._edits[region].append(TextEdit(end, end, "," + lines.removesuffix(",")))
-        if self._needs_threshold and "sparse_threshold" not in keywords:
+        if lacks_threshold and not ends_with_steps:
             _, last = span(text, (transformer.keywords or transformer.args)[-1])
             self._edits[region].append(TextEdit(last, last, ", sparse_threshold=0"))
 

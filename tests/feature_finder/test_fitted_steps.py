@@ -1,5 +1,6 @@
 """How words and large categories reach her model, as steps that are fitted on the training rows."""
 
+import ast
 import re
 
 import numpy as np
@@ -7,6 +8,8 @@ import pandas as pd
 import pytest
 
 from hexdag_lab.feature_finder.fitted_steps import steps_for
+from hexdag_lab.feature_finder.recipe import Feature, FeatureSite, ModelPlace, StepRoute
+from hexdag_lab.feature_finder.step_writing import write_steps
 from hexdag_lab.feature_finder.writing import write_recipe
 from tests.feature_finder.scripts import BY_LIST, IN_FUNCTION, ROWS, SPLIT, TRANSFORMER, Script, orders
 
@@ -231,3 +234,21 @@ def test_a_table_with_gaps_in_most_columns_gets_each_line_once():
     script = Script(BY_LIST + RIDGE, table)
     lines = write_recipe(script.regions, script.search())[1].splitlines()
     assert len(set(lines)) == len(lines) > len(script.regions[1].splitlines())
+
+
+@pytest.mark.parametrize(
+    "transformer",
+    [
+        'make_column_transformer((scaler, ["a"]))',
+        'make_column_transformer(\n    (scaler, ["a"]),\n)',
+        'make_column_transformer(\n    (scaler, ["a"]),  # numbers\n    remainder="drop",\n)',
+        'ColumnTransformer([\n    ("numbers", scaler, ["a"]),\n])',
+    ],
+)
+def test_her_transformer_gets_a_dense_matrix_however_it_is_laid_out(transformer):
+    text = f"prepare = {transformer}\nmodel = make_pipeline(prepare, HistGradientBoostingRegressor())\n"
+    route = StepRoute(FeatureSite(1, "", ("df",)), model=ModelPlace(1, ("model",), 0))
+    written = write_steps({1: text}, route, [Feature("note_tfidf", "", ("note",), step="words")])[1]
+    call = ast.parse(written).body[-2].value
+    assert "TfidfVectorizer(" in ast.unparse(call)
+    assert ast.unparse(call.keywords[-1]) == "sparse_threshold=0"
