@@ -82,13 +82,18 @@ def estimator_calls(texts: Mapping[TextKey, str], imports: Mapping[str, str]) ->
         imports = {**imports, **imported_names(nodes_in(text))}
         for statement in statements_in(text):
             for node, label, is_step in _constructors(statement, imports, (), is_step=False):
-                if _INSIDE_MAGIC.search(lines_of(text)[node.lineno - 1]):
+                if is_inside_magic(node, text):
                     continue
                 family, task = BY_CLASS[_class_name(node.func, imports)]
                 written, unpacked = _arguments(node, text, texts.values())
                 arguments = _by_usual_name(written, family)
                 calls.append(EstimatorCall(place, node, family, task, arguments, unpacked, label, is_step))
     return calls
+
+
+def is_inside_magic(call: ast.Call, text: str) -> bool:
+    """Return whether a call follows a magic or a pasted prompt, where an edit would miss its place."""
+    return bool(_INSIDE_MAGIC.search(lines_of(text)[call.lineno - 1]))
 
 
 def _constructors(

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from . import writing
 from .families import Knob, KnobValue, Verbatim
 from .locating import reaching_score
-from .reading import TextKey, called_name, literal, nodes_in
+from .reading import TextKey, called_name, is_inside_magic, literal, nodes_in
 
 MODULE = "sklearn.feature_extraction.text"
 COUNTS = Verbatim("CountVectorizer")
@@ -82,7 +82,9 @@ class Vectorizers:
         if not self.calls or not all(map(self._is_plain, self.calls)):
             return {}
         has_own_weights = any("TfidfTransformer" in text for text in self._texts.values())
-        choices: dict[str, Sequence[str]] = {"vectorizer": () if has_own_weights else (TFIDF,)}
+        # `make_pipeline` names a step after its class, and her grid or `named_steps` may use that name.
+        uses_step_name = any(COUNTS.lower() in text for text in self._texts.values())
+        choices: dict[str, Sequence[str]] = {"vectorizer": () if has_own_weights or uses_step_name else (TFIDF,)}
         choices |= {name: values for name, (_, values) in _SETTINGS.items() if stays_sparse or name == "sublinear_tf"}
         knobs = {}
         for name, values in choices.items():
@@ -97,8 +99,10 @@ class Vectorizers:
         return values.pop() if len(values) == 1 else None
 
     def _is_plain(self, call: VectorizerCall) -> bool:
-        """A comment among the arguments would be lost."""
+        """Whether it can be rewritten. A comment among the arguments would be lost."""
         text = self._texts[call.place]
+        if is_inside_magic(call.node, text):
+            return False
         has_comment = "#" in text[slice(*writing.span(text, call.node))]
         is_readable = not call.node.args and all(keyword.arg for keyword in call.node.keywords)
         return is_readable and not has_comment and "vocabulary" not in call.arguments

@@ -69,11 +69,18 @@ def test_each_setting_reads_back_as_itself_and_is_valid(call):
         ("CountVectorizer(max_features=9)", {"data": ModelInput()}, {"vectorizer"}),
         ("CountVectorizer()", {"keeps_inputs": True}, set()),
         ("make_pipeline(CountVectorizer(), TfidfTransformer())", {}, {"ngram_range", "min_df"}),
+        ('make_pipeline(CountVectorizer())["countvectorizer"]', {}, {"ngram_range", "min_df"}),
     ],
 )
 def test_what_she_has_decided_stays(call, options, settings):
     space = space_of(REVIEWS.replace(REVIEWS.splitlines()[0], f"words = {call}"), **options)
     assert {name for where, name in space.knobs(space.own) if where == WORDS} == settings
+
+
+def test_a_vectorizer_after_a_pasted_prompt_is_left_alone():
+    texts = {1: ">>> words = CountVectorizer(max_features=9)", 2: REVIEWS.partition("\n")[2]}
+    space = SearchSpace(TunedCode(texts, rows=4000), SPARSE)
+    assert space.texts_for(space.starts(space.own)[0]).keys() == {2}
 
 
 def test_a_vectorizer_for_a_plot_is_left_alone():
