@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -20,6 +21,7 @@ from ..core.dag.code.source.text_nodes import own_params, undecorated
 from ..core.dag.code.syntax import Function, written_defaults
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec, part_of
+from ..core.dag.tidying import Tidying
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.plan_parts import ModelInput
 from ..core.votes.study import StudyTerms
@@ -29,13 +31,13 @@ from ..lab.study.built_in import BuiltInExperiments, time_budget
 from ..lab.study.changes import offered_names
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
-from ..lab.tidying.tidy import loses_member
+from ..lab.tidying.tidy import loses_member, tidy
 from ..runtime.artifacts.shipping import Shipping
 from .families import BY_CLASS
 from .history import MISSING_VALUES, SPARSE_INPUT, facts_of, history_of, look_for_rounds
 from .locating import LocatedModel
 from .reading import TextKey, literal, statements_in
-from .space import SearchSpace, TunedCode
+from .space import Candidate, SearchSpace, TunedCode
 from .sparsity import MatrixTry, has_sparse_words, is_turn_of_sparse
 
 _CodeTexts = Mapping[TextKey, str]
@@ -104,7 +106,9 @@ class Tuning(BuiltInExperiments):
         allowed = time_budget(study).allowed
         read = partial(_changeable, terms=terms, shipping=study.shipping)
         history = history_of(study, past, base, space, read)
-        chosen = next_candidate(space, history, self.seed, noise=noise, allowed=allowed)
+        hers, _ = read(study.baseline.dag)
+        keeps_hers = partial(_joins_comparison, terms.plan, hers, space)
+        chosen = next_candidate(space, history, self.seed, noise=noise, allowed=allowed, keeps_hers=keeps_hers)
         if chosen is None:
             return None
         candidate, reason = chosen
@@ -258,6 +262,16 @@ def _is_held_by_comparison(plan: FilePlan, hers: TunedCode) -> bool:
     if other is None:
         return False
     return loses_member(plan, hers.texts, {**hers.texts, **space.texts_for(space.completed(other, {}))})
+
+
+def _joins_comparison(plan: FilePlan | None, hers: _CodeTexts, space: SearchSpace, candidate: Candidate) -> bool:
+    """Whether a candidate's model is added to those that she compares, and so replaces none."""
+    if plan is None or space.own != plan.model.class_name or candidate.model == space.own:
+        return False
+    texts = {**space.texts, **space.texts_for(candidate)}
+    with suppress(RecursionError):  # an expression of hers is too deep to follow
+        return tidy(plan, hers, hers, texts, Tidying(), is_built_in=True).keeps_hers
+    return False
 
 
 def _scored_model(plan: FilePlan, texts: Mapping[TextKey, str]) -> LocatedModel | None:

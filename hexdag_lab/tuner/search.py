@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import re
 import zlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from math import inf, sqrt
 from statistics import median
 
@@ -33,11 +33,18 @@ logging.getLogger("optuna.storages._in_memory").addFilter(lambda record: _STUDY_
 
 
 def next_candidate(
-    space: SearchSpace, history: Sequence[Attempted], seed: int, *, noise: float | None = None, allowed: float = inf
+    space: SearchSpace,
+    history: Sequence[Attempted],
+    seed: int,
+    *,
+    noise: float | None = None,
+    allowed: float = inf,
+    keeps_hers: Callable[[Candidate], bool] = lambda candidate: False,
 ) -> tuple[Candidate, str] | None:
     """Return what to try next, and the reason. The same history and seed give the same answer.
 
-    `noise` is the standard error of a difference between two kinds of model, and `allowed` the seconds that it has."""
+    `noise` is the standard error of a difference between two kinds of model, and `allowed` the seconds that it has.
+    `keeps_hers` tells whether a new model would join her comparison of models, and so replace none."""
     # A quicker best leaves more time, since its verdict needs less. What was too slow then gets another try.
     history = [past for past in history if not (past.is_too_slow and RETRY_MARGIN * past.seconds < allowed)]
     by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}
@@ -45,14 +52,16 @@ def next_candidate(
     for start in _waiting_starts(space, by_model, lagging):
         attempts = by_model[start.model]
         if _expected_seconds(start, attempts) <= allowed:
-            return start, _first_reason(space, start, is_retry=_is_retry(attempts)) + _of_words(space, start)
+            reason = _first_reason(space, start, is_retry=_is_retry(attempts), keeps_hers=keeps_hers(start))
+            return start, reason + _of_words(space, start)
     for model in _in_turn(space, by_model, lagging):
         attempts = by_model[model]
         knobs = space.knobs(model)
         candidate = _refine(knobs, attempts, noise or 0.0, allowed)
         candidate = candidate or _suggested(model, knobs, attempts, f"{seed} {len(history)}", allowed)
         if candidate is not None:
-            return candidate, _tuning_reason(space, candidate, attempts) + _of_words(space, candidate)
+            reason = _tuning_reason(space, candidate, attempts, keeps_hers=keeps_hers(candidate))
+            return candidate, reason + _of_words(space, candidate)
     return None
 
 
@@ -291,28 +300,30 @@ def _within(knob: Knob, value: KnobValue) -> KnobValue:
     return round(nearest) if isinstance(knob.low, int) else nearest
 
 
-def _first_reason(space: SearchSpace, start: Candidate, *, is_retry: bool) -> str:
+def _first_reason(space: SearchSpace, start: Candidate, *, is_retry: bool, keeps_hers: bool) -> str:
     title, knobs = BY_CLASS[start.model][0].title, space.knobs(start.model)
     values = _listed({setting: value for setting, value in start.values.items() if value != knobs[setting].default})
     reason = f"Try {title} with {values or 'its usual settings'}"
     if is_retry:
         return f"{reason} again, now prepared for this data"
     if start.model != space.own:
-        return f"{reason}, in place of {_replaced_title(space, title)}"
+        return f"{reason}, {_relation_to_own(space, title, keeps_hers=keeps_hers)}"
     return f"{reason}, on scaled features" if space.steps(start.model) else reason
 
 
-def _tuning_reason(space: SearchSpace, candidate: Candidate, attempts: Sequence[Attempted]) -> str:
+def _tuning_reason(space: SearchSpace, candidate: Candidate, attempts: Sequence[Attempted], *, keeps_hers: bool) -> str:
     title = BY_CLASS[candidate.model][0].title if candidate.model else "the parameters"
     how = "Explore" if len(_gains(attempts)) < RANDOM_TRIALS else "Tune"
     if candidate.model != space.own:
-        return f"{how} {title}, in place of {_replaced_title(space, title)}: {_listed(candidate.values)}"
+        return f"{how} {title}, {_relation_to_own(space, title, keeps_hers=keeps_hers)}: {_listed(candidate.values)}"
     return f"{how} {re.sub('^an? ', 'the ', title)}: {_listed(candidate.values)}"
 
 
-def _replaced_title(space: SearchSpace, new_title: str) -> str:
+def _relation_to_own(space: SearchSpace, new_title: str, *, keeps_hers: bool) -> str:
     title = BY_CLASS[space.own][0].title
-    return space.own if title == new_title else title  # two classes are "gradient boosting"
+    if title == new_title:  # two classes are "gradient boosting"
+        title = space.own
+    return f"beside {title}" if keeps_hers else f"in place of {title}"
 
 
 def _listed(values: Mapping[KnobKey, KnobValue]) -> str:

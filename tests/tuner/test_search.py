@@ -1,12 +1,18 @@
 """The order in which the tuner tries its candidates."""
 
 from collections import Counter
+from functools import partial
 from math import log
+from types import SimpleNamespace
+
+import pytest
 
 from hexdag_lab.core.votes.plan_parts import ModelInput
 from hexdag_lab.lab.study.turns import slots_for_each
+from hexdag_lab.tuner.agent import _joins_comparison
 from hexdag_lab.tuner.search import Attempted, next_candidate
 from hexdag_lab.tuner.space import SearchSpace, TunedCode
+from tests.lab.test_tidying import change_of
 
 TREE = SearchSpace(TunedCode({1: "model = DecisionTreeClassifier()"}), ModelInput())
 BOOSTING = "HistGradientBoostingClassifier"
@@ -37,6 +43,15 @@ def test_it_tries_each_strong_model_and_then_mostly_tunes_the_best(capfd):
         if not isinstance(value, str)
     )
     assert capfd.readouterr() == ("", "")
+
+
+@pytest.mark.parametrize(("above", "relation"), [("svm = SVC()\nsvm.score(T)", "beside"), ("T = 1", "in place of")])
+def test_a_model_that_joins_her_comparison_is_not_said_to_replace_hers(tmp_path, above, relation):
+    plan, hers, _ = change_of(tmp_path, above, "tree = DecisionTreeClassifier()\ntree_acc = tree.score(T)")
+    plan.model = SimpleNamespace(class_name="DecisionTreeClassifier")
+    space = SearchSpace(TunedCode(hers, score="tree.score(T)"), ModelInput())
+    _, reason = next_candidate(space, [], 0, keeps_hers=partial(_joins_comparison, plan, hers, space))
+    assert reason.endswith(f", {relation} a decision tree")
 
 
 def test_a_seed_decides_all():
