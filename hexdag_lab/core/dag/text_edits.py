@@ -35,7 +35,9 @@ def span(text: str, node: ast.expr | ast.stmt | ast.arg | ast.keyword) -> tuple[
 def _offset(text: str, number: int, column: int) -> int:
     lines = lines_of(text)
     line = lines[number - 1]
-    if timed := TIMED.match(line):  # the line was parsed without its magic
+    timed = TIMED.match(line)
+    # The line was parsed without its magic. In `x = %time f()`, that has not moved `x`.
+    if timed and column >= len(line[: timed.start(1)].encode()):
         column += len(timed[1])
     return sum(map(len, lines[: number - 1])) + len(line.encode()[:column].decode())
 
