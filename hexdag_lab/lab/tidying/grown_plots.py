@@ -73,13 +73,23 @@ def _follow(statement: ast.stmt, grown: dict[str, str]) -> None:
     """A copy, a part of the rows or the correlations of a grown table have grown too."""
     if not isinstance(statement, ast.Assign):
         return
-    source = _source_of(statement.value, grown)
+    sources: dict[str, str] = {}
     for target in statement.targets:
-        names = target.elts if isinstance(target, ast.Tuple) else [target]
-        for name in (name.id for name in names if isinstance(name, ast.Name)):
-            grown.pop(name, None)
-            if source:
-                grown[name] = source
+        parts = target.elts if isinstance(target, ast.Tuple) else [target]
+        for position, part in enumerate(parts):
+            if isinstance(part, ast.Name):
+                sources[part.id] = _source_of(_origin_of(statement.value, position), grown)
+    for name, source in sources.items():
+        grown.pop(name, None)
+        if source:
+            grown[name] = source
+
+
+def _origin_of(value: ast.expr, position: int) -> ast.expr:
+    """A split returns two parts of each argument, so `y_test` does not come from `X`."""
+    if isinstance(value, ast.Call) and called_name(value) == "train_test_split" and position // 2 < len(value.args):
+        return value.args[position // 2]
+    return value
 
 
 def _source_of(node: ast.expr, grown: dict[str, str]) -> str:
@@ -115,6 +125,9 @@ def _drawn_by(statement: ast.stmt, grown: dict[str, str]) -> str:
 
 def _sources_of_plot(call: ast.Call, grown: dict[str, str]) -> Iterator[str]:
     chosen = [keyword.value for keyword in call.keywords if keyword.arg in _CHOOSING]
+    match call.args:
+        case [ast.Constant(str()) | ast.List() as columns, *_]:  # as in `df.hist("age")`
+            chosen.append(columns)
     data = [*call.args[:1], *(keyword.value for keyword in call.keywords if keyword.arg == "data")]
     if isinstance(call.func, ast.Attribute):
         data.append(call.func.value)

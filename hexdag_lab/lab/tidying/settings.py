@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ...core.dag.text_edits import TextEdit, span
 from .code import ParsedCode, PlacedEdits, called_name
 from .comments import comments_at
-from .kinds import ALL_KINDS
+from .kinds import ALL_KINDS, VECTORIZERS, kind_of
 from .replacement import ModelSite, sites_in
 
 #: What people call an argument before its value, and what they count with it.
@@ -19,8 +19,9 @@ _WORDS = {
     "max_depth": ("depth", "levels"),
     "n_neighbors": ("k|neighbou?rs", "(nearest )?neighbou?rs"),
     "max_iter": ("iterations", "iterations"),
-    "max_features": ("top", "(most \\w+ )?(features|words|terms)"),
 }
+#: For a forest, "Top 10 features" is the title of a plot, and has nothing to do with its `max_features`.
+_WORDS_OF_VECTORIZERS = {"max_features": ("top", "(most \\w+ )?(features|words|terms)")}
 
 
 class QuotedSetting(NamedTuple):
@@ -50,7 +51,8 @@ def quoted_settings(before: Sequence[ParsedCode], code: Sequence[ParsedCode]) ->
 def _quotes_of(site: ModelSite, keyword: ast.keyword, old: str, code: Sequence[ParsedCode]) -> Iterator[QuotedSetting]:
     name = str(keyword.arg)
     new = str(keyword.value.value) if isinstance(keyword.value, ast.Constant) else ast.unparse(keyword.value)
-    called, counted = _WORDS.get(name, (name, "(?!)"))
+    words = _WORDS_OF_VECTORIZERS if kind_of(site.class_name) in VECTORIZERS else _WORDS
+    called, counted = words.get(name, (name, "(?!)"))
     value = rf"(?<![\w.]){re.escape(old)}(?![\w%]|\.\d)"
     spelled = name.replace("_", "[_ ]")
     sure = rf"(?i)\b({spelled}|{called})( of | is |\s*[=:]?\s*)['\"]?(?P<after>{value})|(?P<before>{value}) ({counted})"
