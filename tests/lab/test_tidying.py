@@ -98,6 +98,7 @@ RENAMES = {
         f"# Fit a «random forest→LightGBM»\nm = {FOREST}  # «RF→LightGBM»\n# m = RandomForestClassifier(3)\nm.score(T)",
     ),
     "magics": (f"%%time\n«rf→lgbm» = {FOREST}", "%time «rf→lgbm».score(T)"),
+    "a timed assignment": (f"«rf→lgbm» = %time {FOREST}.fit(X, y)\n«rf→lgbm».score(T)",),
     "a logarithm": (f"m = {LOGISTIC}\nlog_loss_value = m.score(T)\nprint('Log loss', log_loss_value)",),
     "a real forest": (
         f"m = {FOREST}\nT = read('Random Forest.csv')\nforest_fire = m.score(T)\nprint('Forest area', forest_fire)",
@@ -217,6 +218,29 @@ def test_the_import_joins_hers_and_the_unused_one_goes(tmp_path):
     tidied(tmp_path, top, "df = pd.read_csv('a.csv')", f"{IMPORT}{FOREST}.score(T)")
 
 
+HER_IMPORT = "from sklearn.ensemble import RandomForestClassifier"
+
+
+@pytest.mark.parametrize("comment", ["", "# The model\n"])
+def test_the_new_import_takes_the_place_of_one_that_is_alone_in_its_cell(tmp_path, comment):
+    alone = f"{comment}«{HER_IMPORT}→from lightgbm import LGBMClassifier»"
+    tidied(tmp_path, "import pandas as pd", alone, f"{IMPORT}{FOREST}.score(T)")
+
+
+def test_the_new_import_fills_the_cell_from_which_the_agent_has_taken_hers(tmp_path):
+    alone = f"‹{HER_IMPORT}\n→›«→from lightgbm import LGBMClassifier»"
+    tidied(tmp_path, "import pandas as pd", alone, f"{IMPORT}{FOREST}.score(T)")
+
+
+def test_the_new_import_joins_her_first_ones_if_the_old_one_shares_its_cell(tmp_path):
+    top = "import pandas as pd«→\nfrom lightgbm import LGBMClassifier»"
+    tidied(tmp_path, top, f"«{HER_IMPORT}\n→»n = 3", f"{IMPORT}{FOREST}.score(T)")
+
+
+def test_an_import_of_all_names_stays(tmp_path):
+    tidied(tmp_path, "from sklearn.metrics import *", f"{FOREST}.score(T)", "print(2 * 3)")
+
+
 def test_the_imports_of_a_wrap_join_those_of_their_package_and_leave_no_gap(tmp_path):
     top = "import numpy as np\nmatplotlib.use('Agg')\n«import xgboost as xgb\n→»from sklearn.metrics import r2_score"
     top += "«→\nfrom sklearn.pipeline import make_pipeline»"
@@ -331,6 +355,9 @@ def test_the_tidying_stays_with_the_model_when_another_agent_builds_on_it(tmp_pa
         ("sns.pairplot(df[['a', 'b']])", False),
         ("sns.boxplot(data=df, x='a')\ndf['a'].hist()", False),
         ("pd.Series(model.coef_, index=features).plot()", False),
+        ("df.hist('a')\ndf.boxplot(['a', 'b'])", False),
+        ("X_train, X_test, y_train, y_test = train_test_split(X, y)\nX_test.hist()", True),
+        ("X_train, X_test, y_train, y_test = train_test_split(X, y)\nplt.plot(y_test)", False),
     ],
 )
 def test_a_plot_that_shares_her_columns_is_named_until_it_has_its_own_list(tmp_path, plot, grows):
@@ -349,6 +376,8 @@ DEPTH = "m = DecisionTreeClassifier(max_depth=‹4→6›, random_state=4)"
         ("m = RandomForestClassifier(\n    n_estimators=‹100→300›,  # «100→300» trees\n)", 0),
         ("m = KNeighborsClassifier(n_neighbors=‹5→9›)\nprint(f'KNN (k=«5→9»): {m.score(T):.5f}')", 0),
         ("v = TfidfVectorizer(max_features=‹500→None›)  # top 5000", 0),
+        ("v = TfidfVectorizer(max_features=‹500→900›)  # top «500→900»", 0),
+        ("m = RandomForestClassifier(max_features=‹10→0.5›)\nplt.title('Top 10 features')", 0),
         (f"# max_depth=4 gave the best score\n{DEPTH}", 1),
         (f"{DEPTH}  # 4 will do", 1),
         (f"# m = DecisionTreeClassifier(max_depth=4)\n{DEPTH}", 0),

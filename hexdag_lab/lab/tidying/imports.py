@@ -12,6 +12,7 @@ from ...core.dag.code.source import import_block
 from ...core.dag.code.syntax import ImportStatement, lines_of, single_imports
 from ...core.dag.text_edits import TextEdit, margin_at, span
 from .code import ParsedCode
+from .kinds import kind_of
 
 _MODEL_LIBRARY = re.compile(r"import (xgboost|lightgbm|catboost)\b")
 
@@ -43,9 +44,58 @@ def tidy_imports(
         kept: The names whose imports stay, even if this code no longer uses them.
         last: The last cell or block that may change. The number of statements below it must stay.
     """
+    tidied = _move_and_remove(code, before, added, kept, last)
+    new_imports = [line for file, line in imports_in(tidied) - imports_in(before) if not file and line in added]
+    refills = _choose_refills(before, tidied, new_imports)
+    if not refills:
+        return tidied
+    # Start again without these imports, so that they leave no trace among her first ones.
+    for line in refills.values():
+        pairs = zip(code, before, strict=True)
+        code = [text if _file_of(text) else _without(text, line, last, old) for text, old in pairs]
+    tidied = _move_and_remove(code, before, added, kept, last)
+    for index, line in refills.items():
+        tidied[index] = _append_line(tidied[index], line)
+    return tidied
+
+
+def _choose_refills(
+    before: Sequence[ParsedCode], tidied: Sequence[ParsedCode], lines: Collection[str]
+) -> dict[int, str]:
+    """Return which new model's import goes into each cell of imports that would be left empty, by its index."""
+    cells = [index for index, text in enumerate(before) if not _file_of(text)]
+    emptied = [index for index in cells if _only_imports(before[index]) and not tidied[index].statements]
+    refills: dict[int, str] = {}
+    for line in sorted(lines):
+        name = line.split()[-1]
+        if kind_of(name) is None:
+            continue
+        uses = (index for index in cells if index not in emptied and _is_used([tidied[index]], "", name))
+        first_use = min(uses, default=0)
+        free = [index for index in emptied if index < first_use and index not in refills]
+        if free:
+            refills[max(free)] = line
+    return refills
+
+
+def _only_imports(cell: ParsedCode) -> bool:
+    return bool(cell.statements) and all(isinstance(statement, ImportStatement) for statement in cell.statements)
+
+
+def _append_line(cell: ParsedCode, line: str) -> ParsedCode:
+    """The cell may still have her comments."""
+    end = len(cell.text.rstrip())
+    return cell.with_edits([TextEdit(end, end, f"\n{line}" if end else line)])
+
+
+def _move_and_remove(
+    code: Sequence[ParsedCode], before: Sequence[ParsedCode], added: Collection[str], kept: Collection[str], last: int
+) -> list[ParsedCode]:
     code = list(code)
     for file, line in sorted(imports_in(code)):
         name = line.split()[-1].partition(".")[0]
+        if name == "*":  # we cannot tell which names it gives her
+            continue
         is_added = line in added and (file, line) not in imports_in(before)
         if not _is_used(code, file, name) and (is_added or not _is_passed_on(code, file, name)):
             # Another plain `import` may be there for its side effect.
