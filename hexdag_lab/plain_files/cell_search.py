@@ -78,7 +78,9 @@ class Search(RunProgress):
         check: Callable[[Search], Report] | None = None,
     ) -> None:
         super().__init__()
-        self.path, self._prepare, self._check = path, prepare, check
+        self.path = path
+        self._prepare = prepare
+        self._check = check
         self.cell = RunningCell.now()
         notebook = find_notebook(self.cell)
         self.is_here = notebook is not None and notebook.resolve() == path

@@ -58,10 +58,10 @@ def _this_notebook() -> Path:
 
 def history_of(path: Path, lab: Lab | str) -> FileHistory:
     """Return the history of a file in a lab or a store. Raises `Refused` for a name that cannot have one."""
-    found = open_history(lab, path) if isinstance(lab, Lab) else history_in_store(store_of_history(lab, path), path)
-    if not found:  # a file that has one may have been deleted
+    versions = open_history(lab, path) if isinstance(lab, Lab) else history_in_store(store_of_history(lab, path), path)
+    if not versions:  # a file that has a history may have been deleted
         _check_named_file(path)
-    return found
+    return versions
 
 
 def _check_named_file(path: Path) -> None:

@@ -135,7 +135,7 @@ class Report:
             >>> report.run.pull("churn.ipynb")
         """
         with short_refusals():
-            fixed = self.checked.fix(self._wanted(findings))
+            fixed = self.checked.fix(self._select_fixable(findings))
         if fixed is None:
             return None
         file = self.request.file
@@ -144,6 +144,7 @@ class Report:
         cells = {**file.texts, **{number: change.new for number, change in fixed.cells.items()}}
         new = FileCode(path, cells, {name: change.new for name, change in fixed.modules.items()})
         removed = set(map(place_of, fixed.findings))
+        failed = (finding for finding in self.problems if finding.state == "failed")
         summary = FixSummary(
             title=fixed.title,
             findings=tuple(once_for_each_place(fixed.findings)),
@@ -151,11 +152,11 @@ class Report:
             before=None if fixed.before is None else finite(fixed.before.value),
             after=None if fixed.after is None else finite(fixed.after.value),
             prompts=file.prompts,
-            remaining=tuple(one for one in self.problems if one.state == "failed" and place_of(one) not in removed),
+            remaining=tuple(finding for finding in failed if place_of(finding) not in removed),
         )
         return propose_fix(self._open_lab(), old, new, summary)
 
-    def _wanted(self, findings: object) -> list[Finding] | None:
+    def _select_fixable(self, findings: object) -> list[Finding] | None:
         """A finding stands for all of its place, since it was told only once."""
         if findings is None:
             return None

@@ -40,7 +40,9 @@ class RunProgress:
         """Say how far the check or the opening of a study has come."""
         self.step = step
         if not step:
-            self.first_findings, self.cells, self.running_cell = (), None, None
+            self.first_findings = ()
+            self.cells = None
+            self.running_cell = None
         self._tell_observers()
 
     def show_file(self, request: FileRequest) -> None:

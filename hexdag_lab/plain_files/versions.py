@@ -133,8 +133,8 @@ class VersionJudge:
         if compared.comparison is None or self._base is None:
             return None
         evidence = compared.comparison.evidence
-        found = (*evidence.found, *self._base.remarks_on_files(checked.sources, code))
-        return replace(compared.comparison, evidence=replace(evidence, found=found))
+        findings = (*evidence.found, *self._base.remarks_on_files(checked.sources, code))
+        return replace(compared.comparison, evidence=replace(evidence, found=findings))
 
     def _record(self, code: FileCode) -> FileVersion | None:
         if self._history is None:

@@ -26,7 +26,9 @@ def committed_file(revision: GitRevision, path: Path, cells: Mapping[int, str]) 
     similarities = {old: _similarity(cells, cells_that_run(old)) for old in _deleted_files(revision, path.suffix)}
     renamed = max(similarities, key=similarities.__getitem__, default=None)
     if renamed is None or similarities[renamed] < MIN_SIMILARITY:
-        text = f"the base {revision.name} has no file {os.path.relpath(path, revision.root)}, also under no other name"
+        text = (
+            f"the base {revision.name} has no file {os.path.relpath(path, revision.root)}, not even under another name"
+        )
         raise Refused(text, rule="base", fix="a new file has nothing to be compared with, so check it without a base")
     return renamed
 

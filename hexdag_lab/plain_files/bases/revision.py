@@ -36,10 +36,10 @@ class GitRevision:
                 cause = f"{folder} is in no git repository"
             raise Refused(f"the base {name} cannot be found: {cause}", rule="base", fix=_OTHER_BASES)
         root = Path(os.fsdecode(top.stdout).removesuffix("\n")).resolve()
-        found = _git(root, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{name}^{{commit}}")
-        if found.returncode:
-            raise _unknown(name, root)
-        return cls(name, found.stdout.decode().strip(), root)
+        commit = _git(root, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{name}^{{commit}}")
+        if commit.returncode:
+            raise _explain_unknown(name, root)
+        return cls(name, commit.stdout.decode().strip(), root)
 
     @cached_property
     def _objects(self) -> dict[Path, str]:
@@ -60,11 +60,11 @@ class GitRevision:
         """Return the content of a file; None if the commit lacks it. Raises `Refused` if git cannot read it."""
         if path not in self._objects:
             return None
-        found = _git(self.root, "cat-file", "blob", self._objects[path])
-        if found.returncode:
-            text = f"git cannot read {path.name} of {self.name}: {os.fsdecode(found.stderr).strip()}"
+        blob = _git(self.root, "cat-file", "blob", self._objects[path])
+        if blob.returncode:
+            text = f"git cannot read {path.name} of {self.name}: {os.fsdecode(blob.stderr).strip()}"
             raise Refused(text, rule="base", fix="fetch that commit with its files")
-        return found.stdout
+        return blob.stdout
 
     def has_other_content(self, path: Path) -> bool:
         """Return whether the commit has this file, and hers differs from it. Git's filters, as of LFS, apply."""
@@ -74,7 +74,7 @@ class GitRevision:
         return not hashed.returncode and hashed.stdout.decode().strip() != self._objects[path]
 
 
-def _unknown(name: str, root: Path) -> Refused:
+def _explain_unknown(name: str, root: Path) -> Refused:
     text = f"the base {name} is no file, no version and no git revision"
     if not _git(root, "rev-parse", "--verify", "--quiet", "--end-of-options", f"origin/{name}").returncode:
         return Refused(text, rule="base", fix=f"did you mean origin/{name}?")
@@ -88,6 +88,7 @@ def _unknown(name: str, root: Path) -> Refused:
 
 
 def _git(folder: Path, *arguments: str) -> subprocess.CompletedProcess[bytes]:
+    # No lock on her index, and messages in English, since `find` reads one.
     variables = os.environ | {"GIT_OPTIONAL_LOCKS": "0", "LC_ALL": "C"}
     try:
         return subprocess.run(["git", *arguments], cwd=folder, env=variables, capture_output=True, check=False)

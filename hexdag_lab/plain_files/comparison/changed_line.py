@@ -1,4 +1,7 @@
-"""Finds the line of an edit that has most likely changed the evaluation, or let the test labels in."""
+"""Finds the line of an edit that has most likely changed the evaluation, or let the test labels in.
+
+Each changed line gets 0 to 10 points, by a rule for what has changed. They only rank lines; no verdict depends on them.
+"""
 
 from __future__ import annotations
 
@@ -52,6 +55,11 @@ class _VersionLines(NamedTuple):
     facts: CodeFacts
 
 
+class _Suspect(NamedTuple):
+    points: float
+    line: CodeLine
+
+
 def find_changed_line(
     aspect: Aspect, file: str, old: tuple[BaseCode, CodeFacts], new: tuple[BaseCode, CodeFacts]
 ) -> str:
@@ -59,14 +67,17 @@ def find_changed_line(
     before, after = (_VersionLines(list(_lines_of(file, code)), facts) for code, facts in (old, new))
     added = _likeliest(aspect, after, before)
     removed = _likeliest(aspect, before, after)
-    if max((found[0] for found in (added, removed) if found), default=0) < MIN_POINTS and old[0].settings:
-        return _changed_setting(old[0])
-    if added is not None and (removed is None or added[0] >= removed[0] or _replaces(added[1], removed[1])):
-        return str(added[1].place)
-    return "" if removed is None else f"{removed[1].place} of {old[0].name}, which is gone"
+    base, _ = old
+    most_points = max((suspect.points for suspect in (added, removed) if suspect is not None), default=0)
+    if most_points < MIN_POINTS and base.settings:
+        return _changed_setting(base)
+    if added is not None and (removed is None or added.points >= removed.points or _replaces(added.line, removed.line)):
+        return str(added.line.place)
+    return "" if removed is None else f"{removed.line.place} of {base.name}, which is gone"
 
 
 def _changed_setting(base: BaseCode) -> str:
+    """Return the place of a changed line in a configuration file, preferably of one about the evaluation."""
     for path, content in base.settings.items():
         with suppress(OSError):
             pairs = zip_longest(Path(path).read_bytes().splitlines(), content.splitlines())
@@ -80,7 +91,7 @@ def _replaces(added: CodeLine, removed: CodeLine) -> bool:
     return added.place == removed.place or (bool(added.makes) and added.makes == removed.makes)
 
 
-def _likeliest(aspect: Aspect, side: _VersionLines, other: _VersionLines) -> tuple[float, CodeLine] | None:
+def _likeliest(aspect: Aspect, side: _VersionLines, other: _VersionLines) -> _Suspect | None:
     """Return the line that the other side lacks and that has the most points; of several, the first."""
     unmatched = Counter(line.key for line in other.lines)
     changed = []
@@ -89,7 +100,7 @@ def _likeliest(aspect: Aspect, side: _VersionLines, other: _VersionLines) -> tup
         if unmatched[line.key] < 0:
             changed.append(line)
     points = _POINTS[aspect](side, other)
-    return max(((points(line), line) for line in changed), key=lambda pair: pair[0], default=None)
+    return max((_Suspect(points(line), line) for line in changed), key=lambda suspect: suspect.points, default=None)
 
 
 def _for_rows(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine], float]:

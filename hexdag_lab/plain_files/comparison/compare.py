@@ -57,14 +57,14 @@ def compare(
     if scored.is_table_probed and first.is_settled:  # as in most files, so it need not run again
         scored = scored._replace(stage=Stage.REPEATED)
     known = kept.get(code, scored.metric.name)
-    if (
-        known is not None and known.stage >= scored.stage and known.has_same_predictions(scored)
-    ):  # she has gone back, or edited a comment
-        found_since = [finding for finding in known.failed if finding == DEPENDS_ON_LABELS]
-        scored = known._replace(failed=(*scored.failed, *found_since), code=scored.code)
+    if known is not None and known.stage >= scored.stage and known.has_same_predictions(scored):
+        # She has gone back to an earlier version, or only edited a comment.
+        probe_findings = [finding for finding in known.failed if finding == DEPENDS_ON_LABELS]
+        scored = known._replace(failed=(*scored.failed, *probe_findings), code=scored.code)
     kept.keep(code, scored.metric.name, scored)
     # Each draw above an unseeded split moves its rows, and that must not make every check a first look.
-    test_rows = (first.draws.pairs and scored.table) or identify_test_rows(first.scored)
+    may_rows_move = bool(first.draws.pairs)
+    test_rows = scored.table if may_rows_move and scored.table else identify_test_rows(first.scored)
     if base is None:
         return Compared(None, test_rows, kept.new)
     versions = max(FIRST_LOOK, earlier.count_versions_scored_on(test_rows) + 1)
@@ -86,6 +86,8 @@ class _Unchecked(Exception):
 
 
 class _EditComparison:
+    """One comparison of her file (`_new`) with its base (`_old`). Their processes end with the `stack`."""
+
     def __init__(
         self,
         checked: CheckedFile,
@@ -109,10 +111,10 @@ class _EditComparison:
         metric = first.scored.metric.name
         job = VersionJob(metric, first.call if checked.request.cell else "", first.draws)
         folds = 0 if self._planned is None else self._planned.plan.folds
-        self._new = self._results(code, job._replace(known=first.scored))
-        self._old = self._results(base, job._replace(known=kept.get(base, metric), folds=folds))
+        self._new = self._make_side(code, job._replace(known=first.scored))
+        self._old = self._make_side(base, job._replace(known=kept.get(base, metric), folds=folds))
 
-    def _results(self, code: BaseCode, job: VersionJob) -> VersionResults:
+    def _make_side(self, code: BaseCode, job: VersionJob) -> VersionResults:
         return VersionResults(code, job, self._reruns, self._stack)
 
     def run(self, versions: int) -> BaseComparison:
@@ -153,7 +155,7 @@ class _EditComparison:
         if not new.failed and old.failed:  # before the edit is said to have removed the mistake
             self._until(self._new, Stage.PROBED)
         self._require_no_failed_finding()
-        self._paired_test_rows()
+        self._pair_test_rows()  # another evaluation ends it here, before the further runs
 
         self._report("Running with false test labels")
         self._start(self._new, Stage.REPEATED)
@@ -183,7 +185,7 @@ class _EditComparison:
         old = self._until(self._old, Stage.RUN)
         has_other_rows = not isinstance(pair_test_rows(old, new), PredictedRows)
         if has_other_rows and old.has_unseeded_rows and not self._old.has_run:  # it may yet be dealt hers
-            self._old = self._results(self._old.code, self._old.job._replace(known=None))
+            self._old = self._make_side(self._old.code, self._old.job._replace(known=None))
             old = self._until(self._old, Stage.RUN)
         if not old.metric.name:
             raise _Unchecked(f"{name} computes no score, so there is nothing to compare yours with.")
@@ -192,10 +194,10 @@ class _EditComparison:
         return old, new
 
     def _take_metric(self, metric: str) -> ScoredRun:
-        """She has put a new metric first, and kept that of the base."""
+        """Score her file by the metric of the base, which she has kept although she has put a new one first."""
         folds = self._old.job.folds
         job = self._new.job._replace(metric=metric, known=None, folds=folds)
-        self._new = self._results(self._new.code, job)
+        self._new = self._make_side(self._new.code, job)
         scored = self._until(self._new, Stage.RUN)
         if self._first.scored.failed:
             self._new.known = scored = scored._replace(failed=self._first.scored.failed)
@@ -206,7 +208,7 @@ class _EditComparison:
         assert self._new.known is not None
         return self._old.known, self._new.known
 
-    def _changed_line(self, aspect: Aspect) -> str:
+    def _find_changed_line(self, aspect: Aspect) -> str:
         old, new = self._sides()
         file = self._checked.request.file.name
         return find_changed_line(aspect, file, (self._old.code, old.code), (self._new.code, new.code))
@@ -215,25 +217,27 @@ class _EditComparison:
         old, new = self._sides()
         if new.failed:
             finding = new.failed[0]
-            if finding == DEPENDS_ON_LABELS and (place := self._changed_line("leak")) and not old.failed:
+            if finding == DEPENDS_ON_LABELS and (place := self._find_changed_line("leak")) and not old.failed:
                 finding = replace(finding, text=f"{finding.text} ({place})")
             raise _Unchecked(str(finding))
         if old.failed:
             finding = replace(old.failed[0], advice="", honest_value=None)
             raise _Unchecked(f"The score of {self._old.code.name} was untrue. {str(finding).removesuffix('.')}.")
 
-    def _paired_test_rows(self) -> PredictedRows:
+    def _pair_test_rows(self) -> PredictedRows:
         old, new = self._sides()
         before = pair_evaluations(old, new)
         if isinstance(before, OtherEvaluation):
-            raise _Unchecked(before.spell(self._changed_line(before.aspect), self._old.code.name))
+            raise _Unchecked(before.spell(self._find_changed_line(before.aspect), self._old.code.name))
         return before
 
     def _predict_alike(self) -> bool:
-        before, after = self._paired_test_rows().fits, self._sides()[1].test.fits
+        _, new = self._sides()
+        before = self._pair_test_rows().fits
+        after = new.test.fits
         return len(before) > 0 and len(after) > 0 and are_equal(before[0], after[0], tolerance=1e-9)
 
-    def _paired_folds(self) -> tuple[PredictedRows, PredictedRows] | None:
+    def _pair_folds(self) -> tuple[PredictedRows, PredictedRows] | None:
         if self._planned is None:
             return None
         self._report("Scoring both on folds of the training rows")
@@ -245,8 +249,8 @@ class _EditComparison:
             return None
 
     def _with_folds_of_study(self, planned: PlannedFile) -> ScoredRun:
-        """The first stage predicts these anyway."""
-        new = self._sides()[1]
+        """Take her file's folds from the first stage, which predicts them anyway."""
+        _, new = self._sides()
         if new.stage >= Stage.FOLDED:
             return new
         rows = rows_of_folds(self._first.split_rows, planned.predicted_folds(lambda step: None))
@@ -262,24 +266,27 @@ class _EditComparison:
             )
         paired = PairedPredictions(
             scorer=scorer,
-            test=(self._paired_test_rows(), new.test),
-            folds=self._paired_folds(),
+            test=(self._pair_test_rows(), new.test),
+            folds=self._pair_folds(),
             is_ordered=new.is_ordered if len(new.test.groups) else old.is_ordered,
             is_mean_of_folds=new.metric.is_mean_of_folds,
             versions=versions,
             only_seeds=differ_only_in_seeds((self._old.code, old), (self._new.code, new)),
         )
-        judgement = self._judgement(paired)
-        verdict, why = judgement.verdict, judgement.why
+        judgement = self._apply_rule(paired)
+        verdict = judgement.verdict
+        why = judgement.why
         # A leak only makes a score look better, so it cannot be why its version loses.
         if verdict == "better" and new.unprobed:
-            verdict, why = "unchecked", f"A leak cannot be ruled out in your file, because {new.unprobed}."
+            verdict = "unchecked"
+            why = f"A leak cannot be ruled out in your file, because {new.unprobed}."
         if verdict == "worse" and old.unprobed:
-            verdict, why = "unchecked", f"A leak cannot be ruled out in {self._old.code.name}, because {old.unprobed}."
+            verdict = "unchecked"
+            why = f"A leak cannot be ruled out in {self._old.code.name}, because {old.unprobed}."
         comparison = self._result(verdict, why, versions, interval=judgement.test.interval)
         return _with_figures(comparison, judgement, paired)
 
-    def _judgement(self, paired: PairedPredictions) -> EditVerdict:
+    def _apply_rule(self, paired: PairedPredictions) -> EditVerdict:
         try:
             if not isinstance(paired.scorer, OwnScorer):
                 return judge_predictions(paired)
@@ -299,9 +306,9 @@ class _EditComparison:
         before, after = old.metric.value, new.metric.value
         if why == SAME_PREDICTIONS:  # also if one of the two is in percent
             before = after
-        found: list[Finding] = []
+        findings: list[Finding] = []
         if new.unprobed and new.metric.name and new.unprobed not in why:
-            found.append(not_run("label_leak", f"Not checked with false test labels, because {new.unprobed}"))
+            findings.append(not_run("label_leak", f"Not checked with false test labels, because {new.unprobed}"))
         evidence = Evidence(
             study="",
             experiment="",
@@ -322,7 +329,7 @@ class _EditComparison:
             rows=self._checked.result.score.rows if self._checked.result.score else 0,
             is_ordered=new.is_ordered,
             subject="file",
-            found=tuple(found),
+            found=tuple(findings),
         )
         base = self._old.code
         is_cleared = bool(new.metric.name) and not new.failed and new.stage >= Stage.PROBED

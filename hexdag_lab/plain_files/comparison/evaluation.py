@@ -41,13 +41,15 @@ def pair_evaluations(old: ScoredRun, new: ScoredRun) -> PredictedRows | OtherEva
         return OtherEvaluation("metric", "The metric has changed", detail)
     if not are_equal(before.weights, new.test.weights):
         return OtherEvaluation("metric", "The weights of the test rows have changed")
+    # The line that showed the score is still printed, but with another number.
     if not new.code.printed_as and not set(old.code.printed_as).isdisjoint(new.code.other_lines):
         return OtherEvaluation("printed", f"The printed score is no longer the value of {new.metric.name}")
     return before
 
 
 def _other_rows(old: ScoredRun, new: ScoredRun) -> OtherEvaluation:
-    before, after = len(old.test.labels), len(new.test.labels)
+    before = len(old.test.labels)
+    after = len(new.test.labels)
     if before != after:
         return OtherEvaluation("rows", "The test rows have changed", f"from {before:,} to {after:,}")
     if len(old.test.folds) and len(new.test.folds):
@@ -61,16 +63,18 @@ def is_same_metric(old: MetricFacts, new: MetricFacts) -> bool:
         return False
     if old.best is None or new.best is None:
         return old.name == new.name
-    pairs = [pair for pair in zip(old.samples, new.samples, strict=True) if None not in pair]
+    samples = zip(old.samples, new.samples, strict=True)
+    pairs = [(before, after) for before, after in samples if before is not None and after is not None]
     if not pairs:
         return old.name == new.name
-    are_close = (isclose(one or 0, other or 0, rel_tol=TOLERANCE, abs_tol=NEGLIGIBLE) for one, other in pairs)
+    are_close = (isclose(before, after, rel_tol=TOLERANCE, abs_tol=NEGLIGIBLE) for before, after in pairs)
     return old.best == new.best and all(are_close)
 
 
 def differ_only_in_seeds(old: tuple[BaseCode, ScoredRun], new: tuple[BaseCode, ScoredRun]) -> bool:
     """Return whether two versions have the same code, or the same model on the same rows, apart from seeds."""
-    (old_code, before), (new_code, after) = old, new
+    old_code, before = old
+    new_code, after = new
     if before.code.recipe and before.code.recipe == after.code.recipe:
         return True
     if old_code.settings:

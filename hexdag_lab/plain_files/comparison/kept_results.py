@@ -65,7 +65,7 @@ class KeptResults:
 
 
 def _data_of(checked: CheckedFile) -> Mapping[str, Stamp] | None:
-    """Her modules are part of the key."""
+    """Return the stamps of the files that her run has read, apart from her modules, which are part of the key."""
     if checked.sources is None:
         return None
     home = Path(checked.request.path).parent

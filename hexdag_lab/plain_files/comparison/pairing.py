@@ -52,6 +52,7 @@ def pair_test_rows(old: ScoredRun, new: ScoredRun) -> PredictedRows | Mismatch:
     for order in orders:
         if order is not None and (recoded := _recode(before.take(order), after)) is not None:
             return recoded
+    # They do not pair. The rest only tells her whether the rows or their labels have changed.
     if _have_same_table(old, new):
         return "labels" if orders[0] is not None else "rows"
     cuts = [[rows for _, rows in scored.code.cuts] for scored in (old, new)]
@@ -67,10 +68,10 @@ def pair_folds(old: ScoredRun, new: ScoredRun) -> tuple[PredictedRows, Predicted
     for ours, theirs in _keys(before, after, has_same_table=_have_same_table(old, new)):
         places = pd.Index(_number_repeats(ours)).get_indexer(_number_repeats(theirs))
         shared = np.flatnonzero(places >= 0)
-        is_most = len(shared) >= MIN_SHARED_ROWS * len(theirs)
-        if not is_most:
+        if len(shared) < MIN_SHARED_ROWS * len(theirs):
             continue
-        of_base, of_file = before.take(places[shared]), after.take(shared)
+        of_base = before.take(places[shared])
+        of_file = after.take(shared)
         if are_equal(of_base.labels, of_file.labels):
             return of_base, of_file
         if (recoded := _recode(of_base, of_file)) is not None:
@@ -85,14 +86,19 @@ def _recode(before: PredictedRows, after: PredictedRows) -> PredictedRows | None
     has_text = "U" in before.labels.dtype.kind + after.labels.dtype.kind
     if not has_text or before.labels.ndim > 1 or not np.array_equal(codes_of(before.labels), codes_of(after.labels)):
         return None
-    if before.fits.dtype.kind == "f" and not (
-        before.fits.size and np.isin(before.fits, before.labels).all()
-    ):  # probabilities
+    if _has_probabilities(before):
         return before._replace(labels=after.labels)
     codes = pd.Index(np.unique(before.labels)).get_indexer(before.fits.ravel()).reshape(before.fits.shape)
     if (codes < 0).any():  # a class that no test row has
         return None
     return before._replace(labels=after.labels, fits=np.unique(after.labels)[codes])
+
+
+def _has_probabilities(rows: PredictedRows) -> bool:
+    """Predicted classes may be floats too, but then each is one of the labels."""
+    if rows.fits.dtype.kind != "f":
+        return False
+    return not (rows.fits.size and np.isin(rows.fits, rows.labels).all())
 
 
 def _have_same_table(old: ScoredRun, new: ScoredRun) -> bool:
@@ -112,6 +118,7 @@ def _within_folds(keys: Array, folds: Array) -> Array:
 
 
 def _number_repeats(keys: Array) -> Array:
+    """Make equal keys distinct, so that the second copy of a row pairs with the second one on the other side."""
     repeats = pd.Series(keys).groupby(keys).cumcount().to_numpy()
     return np.asarray(keys ^ mixed(repeats))
 

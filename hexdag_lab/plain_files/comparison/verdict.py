@@ -95,7 +95,8 @@ def judge(
 
     verdict, why = _judge_test_rows(on_test, best)
     if only_seeds and verdict != "unchecked":
-        verdict, why = "unclear", ONLY_SEEDS
+        verdict = "unclear"
+        why = ONLY_SEEDS
     elif verdict == "better" and on_folds is not None:
         why = _doubt_of_folds(on_folds, best, versions)
         verdict = "unclear" if why else verdict
@@ -111,7 +112,7 @@ def _compare(scores: PairedScores, confidence: float, best: Direction) -> _Compa
     fits = [*scores.before, *scores.after]
     reasons = [fit.why for fit in fits if isinstance(fit, Score) and fit.why]
     try:
-        baseline, *_ = (measured(Numbers(fit)) for fit in fits)
+        baseline, *_ = (measured(Numbers(fit)) for fit in fits)  # all are measured, since any may raise
         if baseline.units < 2:
             reasons.append("it is a single number; score more rows")
         if reasons:

@@ -57,7 +57,9 @@ class VersionResults:
         known = self.known
         if known is None:
             return False
-        return known.stage >= stage and (len(known.test.fits) > 0 or stage == Stage.RUN or not known.metric.name)
+        # Her first run keeps no predictions of a cross-validation, and each later stage needs them.
+        lacks_predictions = bool(known.metric.name) and not len(known.test.fits)
+        return known.stage >= stage and (stage == Stage.RUN or not lacks_predictions)
 
     def _read(self, process: CellProcess) -> None:
         try:
@@ -74,7 +76,7 @@ class VersionResults:
         while not self._has(stage):
             answer = self._answers.get()
             if isinstance(answer, Refused):
-                self._answers.put(answer)
+                self._answers.put(answer)  # nothing follows it, so a later call would wait forever
                 raise answer
             self.known = answer
         assert self.known is not None

@@ -46,7 +46,8 @@ def _first_run_id(file: str) -> str:
 
 def studies_of_file(lab: Lab, path: str) -> list[Study]:
     """Return the studies of a file, oldest first."""
-    site, studies = connection_of(lab).site, list[Study]()
+    site = connection_of(lab).site
+    studies: list[Study] = []
     for row in sorted(lab.runs(), key=lambda row: row.started):
         run = lab.open_run(row.id) if _may_be_of_file(row, path) else None
         if run is not None and _is_of_file(run.view.state, Path(path), site):

@@ -108,21 +108,24 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
         if isinstance(study, PlannedFile):
             self._silenced |= {finding for finding in study.plan.findings if is_silenced(finding, self.request)}
 
-    def _as_measured(self, findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    def _as_shown(self, findings: Iterable[Finding]) -> tuple[Finding, ...]:
+        """Drop the silenced findings, and add what further runs have measured to the others."""
         shown = (finding for finding in findings if finding not in self._silenced)
         return tuple(shown if self._measurements is None else map(self._measurements.updated, shown))
+
+    def _findings_of_file(self) -> list[Finding]:
+        findings = self.result.findings if isinstance(self.study, Refused) else self.study.plan.findings
+        return [finding for finding in findings if not is_only_for_study(finding)]
 
     @property
     def findings(self) -> tuple[Finding, ...]:
         """Those of its run, and those of the later runs with hidden labels, unless a comment of hers silences them."""
-        found = self.result.findings if isinstance(self.study, Refused) else self.study.plan.findings
-        return self._as_measured(finding for finding in found if not is_only_for_study(finding))
+        return self._as_shown(self._findings_of_file())
 
     @property
     def failed(self) -> tuple[Finding, ...]:
         """Its failed findings, also those that a comment silences."""
-        found = self.result.findings if isinstance(self.study, Refused) else self.study.plan.findings
-        return tuple(one for one in found if one.state == "failed" and not is_only_for_study(one))
+        return tuple(finding for finding in self._findings_of_file() if finding.state == "failed")
 
     @property
     def ignored(self) -> int:
@@ -134,7 +137,7 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
         """The problems that have an automatic fix, unless a run has shown that it does not work."""
         if self._measurements is None:
             return ()
-        return self._as_measured(dict.fromkeys(hint.finding for hint in self._measurements.hints_for(self.findings)))
+        return self._as_shown(dict.fromkeys(hint.finding for hint in self._measurements.hints_for(self.findings)))
 
     def fix(self, findings: Iterable[Finding] | None = None) -> FixedFile | None:
         """Return her code with the automatic fixes of some findings, by default of all; None if none works.
@@ -154,7 +157,7 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
         """Return a block beside which it is measured."""
         if self._measurements is None:
             return nullcontext()
-        return self._measurements.measuring(self._as_measured(self.result.findings))
+        return self._measurements.measuring(self._as_shown(self.result.findings))
 
     @property
     def obstacle(self) -> str:
@@ -273,7 +276,8 @@ def _receive_checks(
 
         result: CheckOutcome = _receive(process, f"Running {request.file.name}", report, follow)
     if on_result is not None:
-        on_result(result._replace(findings=tuple(one for one in result.findings if not is_silenced(one, request))))
+        shown = (finding for finding in result.findings if not is_silenced(finding, request))
+        on_result(result._replace(findings=tuple(shown)))
     recorded = process.receive()
     checked = CheckedFile(request, result, None if recorded is None else Reruns(recorded, sandbox))
     checked.first_score = process.receive()
@@ -283,7 +287,11 @@ def _receive_checks(
 def _receive_draft(process: CellProcess, checked: CheckedFile, sandbox: Sandbox | None, began: int) -> PlanDraft:
     draft: PlanDraft = process.receive()
     # A comment never changes a verdict, so the study keeps what bears on one.
-    findings = (one for one in checked.result.findings if one.weakens_evidence or not is_silenced(one, checked.request))
+    findings = (
+        finding
+        for finding in checked.result.findings
+        if finding.weakens_evidence or not is_silenced(finding, checked.request)
+    )
     has_stopped_write = draft.copy.has_stopped(process.output())
     plan = _without_explained_number(checked.result.add_to(draft.plan), checked.result.findings)
     plan = plan.with_findings(*findings, *_check_access(sandbox, has_stopped_write=has_stopped_write))
@@ -296,10 +304,11 @@ def _without_explained_number(plan: FilePlan, findings: Iterable[Finding]) -> Fi
     """A mistake in her formula is why the study's scorer gets another number, so only that mistake is told."""
     if plan.study_value is None:
         return plan
-    mistakes = (one for one in findings if (one.check, one.effect) == ("metric_arguments", "leak"))
-    if not any(one.honest_value is not None and isclose(one.honest_value, plan.study_value) for one in mistakes):
+    mistakes = (finding for finding in findings if (finding.check, finding.effect) == ("metric_arguments", "leak"))
+    honest_values = (mistake.honest_value for mistake in mistakes if mistake.honest_value is not None)
+    if not any(isclose(value, plan.study_value) for value in honest_values):
         return plan
-    return replace(plan, found=tuple(one for one in plan.found if one.check != "your_number"))
+    return replace(plan, found=tuple(finding for finding in plan.found if finding.check != "your_number"))
 
 
 def _plan_study(

@@ -42,7 +42,7 @@ class Measurements:
     @cached_property
     def _hints(self) -> list[FixHint]:
         """Those whose fix can be written, also for a suspicion."""
-        suspected = (FixHint(one.pending, "random_state", one.sites) for one in self._first.suspicions if one.sites)
+        suspected = (_seed_hint(suspicion) for suspicion in self._first.suspicions if suspicion.sites)
         return [hint for hint in (*self._first.hints, *suspected) if self._write([hint])]
 
     def _write(self, hints: Iterable[FixHint]) -> FixedFile | None:
@@ -57,7 +57,7 @@ class Measurements:
     @contextmanager
     def measuring(self, wanted: Collection[Finding]) -> Iterator[None]:
         """Beside this block, settle the suspicions among some findings, and find what the failed ones are worth."""
-        suspicions = [one for one in self._first.suspicions if self.updated(one.pending) in wanted]
+        suspicions = [suspicion for suspicion in self._first.suspicions if self.updated(suspicion.pending) in wanted]
         by_check: dict[str, list[FixHint]] = {}
         for hint in self.hints_for(wanted):
             if hint.finding.state == "failed" and hint.finding.honest_value is None:
@@ -91,14 +91,14 @@ class Measurements:
         elif suspicion.variant is None or suspicion.variant.seed is not None:
             self._measured[pending] = _with_other_seed(suspicion, hers.value, result.score.value, bool(result.findings))
         else:
-            found = suspicion.confirmed if _is_inflated(hers, result.score.value) else suspicion.cleared
-            self._measured[pending] = replace(found, honest_value=result.score.value)
+            finding = suspicion.confirmed if _is_inflated(hers, result.score.value) else suspicion.cleared
+            self._measured[pending] = replace(finding, honest_value=result.score.value)
 
     def _variant_for(self, suspicion: Suspicion) -> Variant:
         if suspicion.variant is not None:
             return suspicion.variant
         # Only the model gets another seed, so that a split without one keeps its rows.
-        seeded = self._write([FixHint(suspicion.pending, "random_state", suspicion.sites)])
+        seeded = self._write([_seed_hint(suspicion)])
         if seeded is None:
             return Variant(seed=1, purpose="score")
         return self._as_variant(seeded)._replace(purpose="score")
@@ -126,7 +126,9 @@ class Measurements:
                 more = [*working, *(hint for hint in hints if hint.finding.check == check)]
                 if better := self._verify(more):
                     fixed, working = better, more
-        return fixed and fixed._replace(findings=tuple(map(self.updated, fixed.findings)))
+        if fixed is None:
+            return None
+        return fixed._replace(findings=tuple(map(self.updated, fixed.findings)))
 
     def _verify(self, hints: Sequence[FixHint]) -> FixedFile | None:
         fixed = self._write(hints)
@@ -139,6 +141,10 @@ class Measurements:
             self._useless.add(frozenset(fixed.findings))
             return None
         return fixed._replace(before=self._first.score, after=result.score)
+
+
+def _seed_hint(suspicion: Suspicion) -> FixHint:
+    return FixHint(suspicion.pending, "random_state", suspicion.sites)
 
 
 def are_gone(findings: Iterable[Finding], before: CheckOutcome, after: CheckOutcome) -> bool:

@@ -26,6 +26,7 @@ from .scored_run import CodeFacts
 
 MAX_PRINTED_LINES = 500
 MAX_CUTS = 200
+_SEED_ARGUMENTS = ("random_state", "random_seed", "seed")
 _LABEL_POSITIONS = {"score": 1, "cross_val_score": 2, "cross_validate": 2}
 
 
@@ -33,6 +34,7 @@ def code_facts(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -> 
     """Return the facts of a run that has just ended."""
     own = main.score.call.own
     model = main.score.model
+    # Lines with only whole numbers, such as counts, are left out.
     lines = [line for line in printed_so_far().splitlines() if "." in "".join(NUMBER.findall(line))]
     value = abs(main.score.call.score if main.candidate is None else main.candidate.value)
     printed: dict[bool, list[str]] = {True: [], False: []}
@@ -70,7 +72,7 @@ def statement_hash(statement: ast.stmt) -> str:
 
 def _statement_at(site: CallSite) -> str:
     statements = _statements_in("".join(linecache.getlines(site.file)))
-    around = [one for one in statements if first_line(one) <= site.line <= (one.end_lineno or 0)]
+    around = [node for node in statements if first_line(node) <= site.line <= (node.end_lineno or 0)]
     return statement_hash(around[-1]) if around else ""
 
 
@@ -88,10 +90,13 @@ def _cuts(checked: CheckedRun, main: SeenEvaluation) -> Iterator[tuple[str, str]
     for division in trace.divisions:
         tests = [sha256(test.tobytes()).digest() for _, test in division.pairs[:MAX_CUTS]]
         cuts.append((division.moment.clock, division.moment.site, (division.rows, tests)))
-    for one in trace.selections:
-        cuts.append((one.moment.clock, one.moment.site, (length(one.table), sha256(one.rows.tobytes()).digest())))
-    cuts += [(one.clock, one.site, (length(one.before), length(one.after))) for one in trace.flow.filters]
-    cuts += [(one.moment.clock, one.moment.site, one.rows) for one in (*trace.samples, *trace.resamplings)]
+    for selection in trace.selections:
+        selected = sha256(selection.rows.tobytes()).digest()
+        cuts.append((selection.moment.clock, selection.moment.site, (length(selection.table), selected)))
+    for row_filter in trace.flow.filters:
+        cuts.append((row_filter.clock, row_filter.site, (length(row_filter.before), length(row_filter.after))))
+    for sample in (*trace.samples, *trace.resamplings):
+        cuts.append((sample.moment.clock, sample.moment.site, sample.rows))
     for clock, site, rows in sorted(cuts, key=lambda cut: cut[0]):
         if clock < main.score.moment.clock:
             yield _statement_at(site), short_hash(rows)
@@ -132,9 +137,7 @@ def _settings(value: Any) -> object:
     if isinstance(value, list | tuple):
         return list(map(_settings, value))
     if isinstance(value, dict):
-        return [
-            (key, _settings(item)) for key, item in value.items() if key not in ("random_state", "random_seed", "seed")
-        ]
+        return [(key, _settings(item)) for key, item in value.items() if key not in _SEED_ARGUMENTS]
     if isinstance(value, type) and value.__module__ in ("builtins", "numpy"):
         return value.__name__
     if is_own(type(value).__module__) or not hasattr(value, "get_params"):

@@ -55,8 +55,8 @@ class LabelProbe:
             return result
         # A shuffle keeps the mean of the labels. Only the test side gets another, since the share of a class in all
         # rows is a common weight.
-        opening = partial(self._in_variables, self._score.split_statement, only_test_tables=True)
-        of_level = self._try(opening, self._other_level())
+        hide = partial(self._in_variables, self._score.split_statement, only_test_tables=True)
+        of_level = self._try(hide, self._other_level())
         return of_level if of_level in ("dependent", "unrepeatable") else result
 
     def _shuffle(self) -> ProbeResult:
@@ -64,8 +64,10 @@ class LabelProbe:
         in_reads = self._rows.locate(self._score.read_tables, are_read=True)
         if in_reads.columns:
             keys = {column.path[0] for column in in_reads.columns}
-            reads = (one for one in self._score.checked.trace.results if one.key in keys and one.written_by is None)
-            with _denying({PurePath(one.source).name for one in reads if one.source and not one.is_opened}) as denied:
+            reads = (read for read in self._score.checked.trace.results if read.key in keys and read.written_by is None)
+            # The files still have the true labels, and her code could open them in another way.
+            file_names = {PurePath(read.source).name for read in reads if read.source and not read.is_opened}
+            with _denying(file_names) as denied:
                 result = self._try(lambda donors: FalseLabels(in_reads.patches(donors)), donors)
             if denied and result != "independent":
                 return "reads_again"
@@ -73,8 +75,8 @@ class LabelProbe:
                 return result
         # Her filter or her order may depend on the labels, or she makes the rows herself.
         split = self._score.split_statement
-        facts = self._score.checked.run.facts[:split]
-        last_draw = max((index for index, one in enumerate(facts) if one.draws), default=-1)
+        above_split = self._score.checked.run.facts[:split]
+        last_draw = max((index for index, facts in enumerate(above_split) if facts.draws), default=-1)
         for after in dict.fromkeys([split - 1 if in_reads.columns else last_draw, split - 1, split]):
             result = self._try(partial(self._in_variables, after), donors)
             if result != "unprobed":
@@ -104,32 +106,32 @@ class LabelProbe:
             donors[firsts] = firsts
         return donors
 
-    def _with_false_labels(self, opening: LabelHider, donors: RowNumbers) -> Array | None:
+    def _with_false_labels(self, hide: LabelHider, donors: RowNumbers) -> Array | None:
         """Return None unless the false labels have reached her metric, row by row."""
-        scored = self._predict(opening(donors))
+        scored = self._predict(hide(donors))
         if scored is None or scored[1].shape != self._predictions.shape:
             return None
         return scored[1] if determines(self._labels[donors], scored[0]) and codes_of(scored[0]).any() else None
 
-    def _try(self, opening: LabelHider, donors: RowNumbers) -> ProbeResult:
-        predictions = self._with_false_labels(opening, donors)
+    def _try(self, hide: LabelHider, donors: RowNumbers) -> ProbeResult:
+        predictions = self._with_false_labels(hide, donors)
         if predictions is None:
             return "unprobed"
-        self.shuffled = self.shuffled or opening(donors)
+        self.shuffled = self.shuffled or hide(donors)
         if are_equal(predictions, self._predictions, THREAD_TOLERANCE):
             return "independent"
         again = self._predict(FalseLabels())
         if again is None or not are_equal(again[1], self._predictions, THREAD_TOLERANCE):
             return "unrepeatable"
-        return "independent" if self._are_only_lags(opening, donors, predictions) else "dependent"
+        return "independent" if self._are_only_lags(hide, donors, predictions) else "dependent"
 
-    def _are_only_lags(self, opening: LabelHider, donors: RowNumbers, predictions: Array) -> bool:
+    def _are_only_lags(self, hide: LabelHider, donors: RowNumbers, predictions: Array) -> bool:
         """A forecast may use earlier labels. With false ones from some row on, it must still predict that row."""
         if self._times is None:
             return False
         for row in dict.fromkeys(self._suspects(donors, predictions)):
             is_later = self._times >= self._times[row]
-            partly = self._with_false_labels(opening, np.where(is_later, donors, np.arange(len(donors))))
+            partly = self._with_false_labels(hide, np.where(is_later, donors, np.arange(len(donors))))
             so_far = self._times <= self._times[row]
             if partly is None or not are_equal(partly[so_far], self._predictions[so_far], THREAD_TOLERANCE):
                 return False
@@ -157,7 +159,7 @@ class LabelProbe:
         yield int(rows[towards_false_label[rows].argmax()])
 
 
-_denied_names: dict[str, bool] = {}
+_denied_names: dict[str, bool] = {}  #: each with whether her code has tried to open it
 
 
 @contextmanager
@@ -175,6 +177,8 @@ def _denying(names: set[str]) -> Iterator[list[str]]:
 
 @cache
 def _watch_opens() -> None:
+    """An audit hook cannot be removed, so a process gets only one."""
+
     def deny(event: str, arguments: tuple[Any, ...]) -> None:
         if _denied_names and event == "open" and isinstance(arguments[0], str | PurePath):
             name = PurePath(arguments[0]).name

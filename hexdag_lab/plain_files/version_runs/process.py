@@ -76,13 +76,13 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
         return FirstScore(ScoredRun())
     try:
         score = RunScore(checked, checked.main, list(modules))
-        scorers = {one.scorer.name: one.scorer for one in other_metrics(checked, checked.main.candidate)}
+        scorers = {other.scorer.name: other.scorer for other in other_metrics(checked, checked.main.candidate)}
         if score.scorer is not None:
             scorers[checked.main.score.call.label] = score.scorer
         draws = RowDraws.of(checked.run, score.split_statement, only_unseeded=True)
         scored = score.describe(fits_folds=False)
-        is_settled = not score.may_read_test_labels() and not any(one.draws_unseeded for one in score.model_facts)
-        sources = {one.key: one.source for one in checked.trace.results if one.source and not one.is_own}
+        is_settled = not score.may_read_test_labels() and not score.has_unseeded_model
+        sources = {read.key: read.source for read in checked.trace.results if read.source and not read.is_own}
         tables = [PurePath(sources[key]).name for key in {path[0] for path in score.read_tables} & sources.keys()]
         reads_twice = len(set(tables)) < len(tables)
         call = checked.main.score.call.text
@@ -141,12 +141,14 @@ class _Version:
         with suppress(Refused):  # it fits no study
             chosen = choice.choose(None, self._request.metric)
         if job.call:
-            chosen = next((one for one in choice.candidates[::-1] if one.seen.call.text == job.call), chosen)
+            of_call = (candidate for candidate in choice.candidates[::-1] if candidate.seen.call.text == job.call)
+            chosen = next(of_call, chosen)
         named = [score for score in run.trace.scores if score.call.text == job.call]
         named = named or [score for score in run.trace.scores if score.call.label == job.metric]
         checked = CheckedRun(run, choice, chosen, paths, named)
         if chosen is not None and chosen.scorer.name != job.metric:
-            chosen = next((one for one in other_metrics(checked, chosen) if one.scorer.name == job.metric), chosen)
+            of_metric = (other for other in other_metrics(checked, chosen) if other.scorer.name == job.metric)
+            chosen = next(of_metric, chosen)
             return CheckedRun(run, choice, chosen, paths)
         return checked
 
@@ -222,7 +224,7 @@ class _Version:
     def _reference(self, rows: ProbedRows, test: PredictedRows) -> PredictedRows:
         """A fold of a cross-validation that is fitted alone gets other random numbers than after all others."""
         assert self._score is not None
-        if self._score.main.score.validation is None or not any(one.draws for one in self._score.model_facts):
+        if self._score.main.score.validation is None or not any(facts.draws for facts in self._score.model_facts):
             return test
         fits = test.fits.copy()
         if (alone := self._predict(rows, FalseLabels())) is not None:
@@ -230,7 +232,7 @@ class _Version:
         return test._replace(fits=fits)
 
     def _fit_blindly(self, rows: ProbedRows, shuffled: FalseLabels, scored: ScoredRun) -> ScoredRun:
-        """If no two runs agree, those with false labels count. They cannot owe anything to the true ones."""
+        """If no two runs agree, take the predictions with false labels, which cannot owe anything to the true ones."""
         fits = [self._predict(rows, shuffled, PINNED + number) for number in range(FITS)]
         predictions = [fit[1] for fit in fits if fit is not None]
         if len(predictions) < FITS:
@@ -239,7 +241,7 @@ class _Version:
 
     def _repeat(self, score: RunScore, scored: ScoredRun) -> ScoredRun:
         is_unrepeatable = scored.unprobed == _UNPROBED["unrepeatable"]
-        if not is_unrepeatable and not any(one.draws_unseeded for one in score.model_facts):
+        if not is_unrepeatable and not score.has_unseeded_model:
             return scored
         test = scored.test
         fits = [test.fits[0]]
@@ -272,7 +274,9 @@ class _Version:
         # Unlike an experiment, it may open all that her own run has opened.
         start = Openings(first, self._run.copy).at_top()._replace(files={**self._recorded.git_files, **self._settings})
         opening = LabelOpening(start, {}, layout)
-        scored, labels, predictions = [], [], []
+        scored = []
+        labels = []
+        predictions = []
         for fold in make_folds(first, self._job.folds):
             predicted = baseline.run(opening, fold, baseline.true_donors).predicted
             if predicted is not None:

@@ -86,7 +86,7 @@ class Conditions(NamedTuple):
 
 
 class VersionRun(VariantRun):
-    """RowDraws no plot. It prints, since what she reads as her score is compared too."""
+    """A run that draws no plot. It still prints, since what she reads as her score is compared too."""
 
     def __init__(self, recorded: RecordedRun, variant: Variant, root: str, conditions: Conditions) -> None:
         self._conditions = conditions

@@ -69,7 +69,8 @@ class RowFinder:
             self.folds = np.repeat(np.arange(len(split.tests)), list(map(len, split.tests)))
         if self.is_out_of_fold:  # her metric gets the rows in their own order
             order = self.scored.argsort()
-            self.scored, self.folds = self.scored[order], self.folds[order]
+            self.scored = self.scored[order]
+            self.folds = self.folds[order]
         self._finder = LabelFinder(split.labels, split.tests[-1], split.tables, split.given)
 
     @property
@@ -86,10 +87,11 @@ class RowFinder:
             layout = self._finder.locate(tables, may_be_computed=True)
         columns = [column for column in layout.columns if column.rows is not None]
         if are_read or not self.is_split:
-            found = {column.path for column in columns}
-            others = {path: table for path, table in tables.items() if path not in found}
+            located = {column.path for column in columns}
+            others = {path: table for path, table in tables.items() if path not in located}
             columns += _find_by_labels(others, self.split.labels)
-        return LabelLayout({**layout.rows, **{one.path: one.rows for one in columns if one.rows is not None}}, columns)
+        rows = {column.path: column.rows for column in columns if column.rows is not None}
+        return LabelLayout({**layout.rows, **rows}, columns)
 
 
 class ProbedRows:
@@ -128,12 +130,12 @@ class ProbedRows:
         with suppress(Exception):  # her tables
             finder = LabelFinder(self._alone.labels, np.arange(count), self._alone.tables, {})
             columns += finder.locate(short, may_be_computed=True).columns
-        found = {column.path for column in columns}
-        others = {path: table for path, table in (short if only_test_tables else tables).items() if path not in found}
-        columns += (
-            one._replace(rows=number[one.rows]) for one in self._finder.locate(others, are_read=are_read).columns
-        )
-        return LabelLayout({}, [one for one in columns if one.rows is not None and (one.rows >= 0).any()])
+        located = {column.path for column in columns}
+        searched = short if only_test_tables else tables
+        others = {path: table for path, table in searched.items() if path not in located}
+        for column in self._finder.locate(others, are_read=are_read).columns:
+            columns.append(column._replace(rows=number[column.rows]))
+        return LabelLayout({}, [column for column in columns if column.rows is not None and (column.rows >= 0).any()])
 
 
 def _of_folds(trace: Trace, main: SeenEvaluation) -> SplitRows | None:
@@ -141,7 +143,7 @@ def _of_folds(trace: Trace, main: SeenEvaluation) -> SplitRows | None:
     division: Division | None = main.score.validation
     labels = main.labels
     if candidate is not None and candidate.splitter.is_cross_validation:
-        division = next((one for one in trace.divisions if one.moment is candidate.splitter.moment), None)
+        division = next((seen for seen in trace.divisions if seen.moment is candidate.splitter.moment), None)
         labels = candidate.splitter.labels
     if division is None:
         return None
@@ -166,7 +168,8 @@ def _of_subscripts(trace: Trace, main: SeenEvaluation, test: Side | None) -> Spl
     ]
     if test is not None and test.division is not None and test.rows is not None:
         options.insert(0, ([*test.division.arrays, *test.division.nearby], test.rows))
-    options += [([one.table, *one.nearby], one.rows) for one in trace.selections[::-1] if one.moment.clock < clock]
+    selections = (selection for selection in trace.selections[::-1] if selection.moment.clock < clock)
+    options += [([selection.table, *selection.nearby], selection.rows) for selection in selections]
     for tables, rows in options:
         if (labels := all_labels(tables, rows, main.labels)) is not None:
             return SplitRows(labels, [table for table in tables if length(table) == len(labels)], [rows])
@@ -210,6 +213,7 @@ def _places_of(values: Array, labels: Array) -> RowNumbers | None:
     if values.ndim > 1 or len(values) < count or values.dtype.kind == "M":
         return None
     codes = pd.factorize(np.concatenate([values, labels]))[0].astype(np.int64)
+    # The labels as consecutive rows. A search in bytes is fast, and `rest` rules out a match inside a number.
     start, rest = divmod(codes[:-count].tobytes().rfind(codes[-count:].tobytes()), codes.itemsize)
     if start >= 0 and not rest:
         return np.arange(start, start + count)

@@ -147,7 +147,8 @@ def read_scored_run(data: bytes) -> tuple[ScoredRun, Any]:
             facts, *arrays = (file[f"arr_{number}"] for number in range(len(file.files)))
         stage, (metric, code, *rest), note = decode(json.loads(facts.tobytes()))
         count = len(PredictedRows._fields)
-        test, folds = PredictedRows(*arrays[:count]), PredictedRows(*arrays[count:])
+        test = PredictedRows(*arrays[:count])
+        folds = PredictedRows(*arrays[count:])
         return ScoredRun(stage, test, folds, MetricFacts(*metric), CodeFacts(*code), *rest), note
     except Exception as error:  # a sandbox may send anything, and a later release may have stored it
         raise ValueError("these are not the predictions of a run") from error

@@ -75,6 +75,11 @@ class RunScore:
         first = self.split_statement if is_nested else self.split_statement + 1
         return self.checked.run.facts[max(0, first) : self.main.score.moment.statement + 1]
 
+    @property
+    def has_unseeded_model(self) -> bool:
+        """Whether her code draws random numbers without a seed once the test rows are settled."""
+        return any(facts.draws_unseeded for facts in self.model_facts)
+
     def may_read_test_labels(self) -> bool:
         """Return False only if the metric gets a model's output, and no line on its way reads the test labels."""
         main, run = self.main, self.checked.run
@@ -158,14 +163,14 @@ class RunScore:
         else:
             labels, predictions = scored_arrays(self.calls, main.position)
             test = test._replace(labels=labels, fits=predictions[None], weights=self._weights())
-        facts = checked.run.facts[: self.split_statement + 1]
+        down_to_split = checked.run.facts[: self.split_statement + 1]
         return ScoredRun(
             test=test,
             metric=self._metric_facts(test.labels),
             code=code_facts(checked, main, self.rows.split.labels),
             table=table,
             is_ordered=arrangement is not None and arrangement.is_ordered,
-            has_unseeded_rows=any(one.draws_unseeded for one in facts),
+            has_unseeded_rows=any(facts.draws_unseeded for facts in down_to_split),
             modules=tuple(checked.modules),
         )
 
@@ -179,7 +184,7 @@ class RunScore:
         facts = MetricFacts(
             name=call.label,
             value=call.score if main.candidate is None else main.candidate.value,
-            others=tuple(dict.fromkeys(one.scorer.name for one in other_metrics(self.checked, main.candidate))),
+            others=tuple(dict.fromkeys(other.scorer.name for other in other_metrics(self.checked, main.candidate))),
             is_mean_of_folds=len(self.rows.folds) > 0 and not self.rows.is_out_of_fold,
         )
         if self.scorer is None:
@@ -193,15 +198,15 @@ def other_metrics(checked: CheckedRun, chosen: ScoreCandidate | None) -> list[Sc
     """Return the other metrics that her code calls for the same model."""
     if chosen is None:
         return []
-    called = (one for one in checked.choice.candidates if not one.seen.call.is_implied)
-    return [one for one in called if is_of_same_model(one, chosen)]
+    called = (candidate for candidate in checked.choice.candidates if not candidate.seen.call.is_implied)
+    return [candidate for candidate in called if is_of_same_model(candidate, chosen)]
 
 
 def scored_arrays(calls: list[SeenScore], position: int, fold: int | None = None) -> tuple[Array, Array]:
     """Return the labels and the predictions of a score. A cross-validation, or one `fold` of it, is fitted again."""
     last = calls[-1]
     if last.validation is None:
-        arguments = [one.call.arguments for one in calls]
+        arguments = [seen.call.arguments for seen in calls]
     else:
         pairs = last.validation.pairs
         arguments = [_fit_fold(last, pair) for pair in (pairs if fold is None else [pairs[fold]])]
@@ -235,6 +240,7 @@ def _made_up_predictions(labels: Array) -> Iterator[Any]:
     generator = np.random.Generator(np.random.PCG64(0))
     count = len(labels)
     others = generator.permutation(count)
+    # Labels: shuffled ones, mostly right ones, and always the same. Then one probability for each row.
     yield labels[others]
     yield labels[np.where(generator.random(count) < 0.7, np.arange(count), others)]
     yield labels[np.zeros(count, int)]
@@ -242,9 +248,10 @@ def _made_up_predictions(labels: Array) -> Iterator[Any]:
     # Probabilities, of which some are far off.
     classes = len(np.unique(labels))
     chances = generator.random((count, classes if classes < count / 2 else 1)) ** 8
-    chances = chances + class_indicators(labels) / 10 if labels.ndim == 1 and chances.shape[1] > 1 else chances
+    if labels.ndim == 1 and chances.shape[1] > 1:
+        chances = chances + class_indicators(labels) / 10
     yield chances / chances.sum(axis=1, keepdims=True)
     # Small errors and huge ones, for a metric that forgives either.
+    is_amount = labels.dtype.kind in "iuf"
     for size in (0.01, 1, 100):
-        is_amount = labels.dtype.kind in "iuf"
         yield labels + size * labels.std() * generator.normal(size=labels.shape) if is_amount else None

@@ -71,8 +71,8 @@ def _edges(
                 between[positions[source.statement], positions[index]].append(source)
     edges = []
     for (source_position, target_position), read in sorted(between.items()):
-        variables = dict.fromkeys(one.name for one in read if not one.is_import)
-        imports = dict.fromkeys(one.name for one in read if one.is_import)
+        variables = dict.fromkeys(source.name for source in read if not source.is_import)
+        imports = dict.fromkeys(source.name for source in read if source.is_import)
         edges.append(CellEdge(source_position, target_position, tuple(variables), tuple(imports)))
     return tuple(edges)
 

@@ -36,8 +36,8 @@ class MarkedCells(NamedTuple):
 
     def problems_in(self, node: CellNode) -> tuple[Finding, ...]:
         """Return the failed and warned findings of a node, the worst first."""
-        problems = (one for one in self.findings if one.is_problem and one.file in ("", self.file))
-        return worst_first(one for one in problems if self.graph.node_at(one.cell or one.line) is node)
+        problems = (finding for finding in self.findings if finding.is_problem and finding.file in ("", self.file))
+        return worst_first(problem for problem in problems if self.graph.node_at(problem.cell or problem.line) is node)
 
     def is_changed(self, node: CellNode) -> bool:
         """Return whether a node differs from the base."""

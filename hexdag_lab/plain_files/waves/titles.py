@@ -18,6 +18,7 @@ from .blocks import CodeBlock
 IMPORTS = "imports"  #: the title of a cell that does no more
 MAX_TITLE_LENGTH = 60
 MAX_WORD_LENGTH = 16
+MAX_SEARCHED_LENGTH = 10_000  #: of a Markdown cell, which may hold a whole image
 _HEADING = re.compile(r"^ {0,3}(#{1,6}) *(\S.*)|<h([1-6])[^>]*>(.+?)</h|\A\s*\*\*(.+?)\*\*:?\s*\Z", re.MULTILINE)
 _FENCED_CODE = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 _MARKUP = re.compile(r"<[^>]*>|[*`]|\]\([^)]*\)|\[")
@@ -42,8 +43,8 @@ def headings_of(path: Path, texts: Mapping[int, str]) -> dict[int, str]:
                 by_position[position] = heading
             if not _has_only_imports(text):  # the heading is rather that of the next cell
                 heading = ""
-    found = {position: by_position.get(position, by_text.get(text, "")) for position, text in texts.items()}
-    return {position: heading for position, heading in found.items() if heading}
+    headings = {position: by_position.get(position, by_text.get(text, "")) for position, text in texts.items()}
+    return {position: heading for position, heading in headings.items() if heading}
 
 
 def _has_only_imports(text: str) -> bool:
@@ -52,7 +53,7 @@ def _has_only_imports(text: str) -> bool:
 
 
 def _last_heading(markdown: str, *, is_first_cell: bool) -> str:
-    matches = list(_HEADING.finditer(_FENCED_CODE.sub("", markdown[:10_000])))
+    matches = list(_HEADING.finditer(_FENCED_CODE.sub("", markdown[:MAX_SEARCHED_LENGTH])))
     if is_first_cell and matches and (matches[0][1] == "#" or matches[0][3] == "1"):
         del matches[0]  # the title of the whole notebook
     if not matches:
@@ -93,7 +94,8 @@ def _first_comment(text: str) -> str:
 def _first_line(block: CodeBlock) -> str:
     """Prefer a statement that makes something to one that only shows, or sets up a library."""
     nodes = [statement.node for statement in block.statements if not isinstance(statement.node, ImportStatement)]
-    imported = {name for one in block.statements if one.node not in nodes for name in bound_by(one.node)}
+    imports = [statement.node for statement in block.statements if isinstance(statement.node, ImportStatement)]
+    imported = {name for node in imports for name in bound_by(node)}
     telling = [node for node in nodes if not _is_setup(node, imported)]
     if telling and not isinstance(telling[0], ast.Raise):  # a cell that is not Python is one `raise`
         return _spell(next(filter(_makes_something, telling), telling[0]))
