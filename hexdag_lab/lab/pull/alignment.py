@@ -63,10 +63,10 @@ def moved_lines(old: Sequence[LogicalLine], new: Sequence[LogicalLine], paired: 
     for b, line in enumerate(new):
         if b not in taken:
             free.setdefault(line.key, []).append(b)
-    found = {a: free.get(line.key, []) for a, line in enumerate(old) if a not in paired}
+    candidates = {a: free.get(line.key, []) for a, line in enumerate(old) if a not in paired}
     pairs: Pairs = {}
-    for a, places in found.items():
-        in_run = [b for b in places if b - 1 in found.get(a - 1, ()) or b + 1 in found.get(a + 1, ())]
+    for a, places in candidates.items():
+        in_run = [b for b in places if b - 1 in candidates.get(a - 1, ()) or b + 1 in candidates.get(a + 1, ())]
         fitting = in_run or places
         if len(fitting) == 1 and fitting[0] not in pairs.values():
             pairs[a] = fitting[0]
@@ -82,7 +82,7 @@ def resemblance(one: LogicalLine, other: LogicalLine) -> float:
     """Return more than 0 if a line may be the edited form of another, and the more the likelier that is."""
     if one.is_comment != other.is_comment:
         return 0
-    subjects = [found[0] if (found := _SUBJECT.match(line.key)) else None for line in (one, other)]
+    subjects = [match[0] if (match := _SUBJECT.match(line.key)) else None for line in (one, other)]
     has_same_subject = subjects[0] is not None and subjects[0] == subjects[1]
     if all(subjects) and not has_same_subject:
         return 0

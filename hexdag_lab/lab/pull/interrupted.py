@@ -67,13 +67,13 @@ def hangup_as_interrupt() -> Iterator[None]:
 def recorded(new: Mapping[str, bytes], old: Mapping[str, bytes]) -> Iterator[None]:
     """Keep a record of some files where the next command looks: beside them, and in the working directory above."""
     written = [_Written(Path(name).resolve(), _digest(old[name]), _digest(new[name])) for name in new]
-    folders = {one.file.parent for one in written}
+    folders = {entry.file.parent for entry in written}
     with suppress(OSError):  # the working directory was deleted
-        folders |= {Path.cwd()} & {parent for one in written for parent in one.file.parents}
+        folders |= {Path.cwd()} & {parent for entry in written for parent in entry.file.parents}
     name = _RECORD + secrets.token_hex(4)
     with ExitStack() as stack:
         for folder in folders:
-            files = [(os.path.relpath(one.file, folder), one.old, one.new) for one in written]
+            files = [(os.path.relpath(entry.file, folder), entry.old, entry.new) for entry in written]
             copies = [os.path.relpath(other, folder) for other in folders]
             # If a file's own folder cannot be written, the pull says so itself.
             with suppress(OSError):
@@ -105,15 +105,15 @@ def _recover(record: Path, data: bytes) -> list[str]:
     except (ValueError, LookupError, TypeError):  # it was killed before it had touched a file
         record.unlink()
         return []
-    if all(_digest_of(one.file) == one.new for one in written):
+    if all(_digest_of(entry.file) == entry.new for entry in written):
         notes = [f"a pull was killed after it had written {_names(written)}, so nothing is missing"]
     else:
         try:
-            remarks = [remark for one in written if (remark := _roll_back(one))]
+            remarks = [remark for entry in written if (remark := _roll_back(entry))]
         except OSError as error:
             return [f"a pull into {_names(written)} was killed, and cannot be rolled back: {error}"]
         notes = [f"a pull into {_names(written)} was killed, and has been rolled back; pull again", *remarks]
-    hidden = [path for one in written for path in (staged_for(one.file), backup_of(one.file))]
+    hidden = [path for entry in written for path in (staged_for(entry.file), backup_of(entry.file))]
     for path in (*hidden, *copies, record):
         path.unlink(missing_ok=True)
     return notes
@@ -121,7 +121,8 @@ def _recover(record: Path, data: bytes) -> list[str]:
 
 def _roll_back(written: _Written) -> str:
     """Give a file its old content. One that was edited since stays, and a sentence says so."""
-    file, backup = written.file, backup_of(written.file)
+    file = written.file
+    backup = backup_of(file)
     now = _digest_of(file)
     if now == written.old or _digest_of(backup) != written.old:  # a file is not touched before its backup is whole
         return ""
@@ -137,7 +138,7 @@ def _roll_back(written: _Written) -> str:
 
 
 def _names(written: Iterable[_Written]) -> str:
-    return listed([one.file.name for one in written])
+    return listed([entry.file.name for entry in written])
 
 
 def _digest(data: bytes) -> str:

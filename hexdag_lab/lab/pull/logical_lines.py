@@ -92,7 +92,8 @@ def _statements(line: LogicalLine) -> Iterator[LogicalLine]:
         rest = line.text[token.end() :].strip()
         if (token[0] == ";" or is_header) and rest and not rest.startswith("#") and not _MAGIC.match(f"{line.text}\n"):
             yield LogicalLine(blanks, indent, line.text[start : token.end()].strip(" ;"), "")
-            start, blanks = token.end(), ""
+            start = token.end()
+            blanks = ""
             indent += "    " if is_header else ""
     yield LogicalLine(blanks, indent, line.text[start:].lstrip(), "")
 
@@ -134,13 +135,13 @@ def _key(text: str) -> str:
         return comments[0]
     for before, after in _FRAMES:
         try:
-            return " ".join([_unparsed(parsed(before + text + after)), *comments])
+            return " ".join([_unparse(parsed(before + text + after)), *comments])
         except (SyntaxError, RecursionError, ValueError):
             continue
     return text.strip()
 
 
-def _unparsed(tree: ast.Module) -> str:
+def _unparse(tree: ast.Module) -> str:
     match tree.body:
         case [ast.Expr(ast.Constant(str(docstring)))]:  # formatters indent it anew
             return repr(" ".join(docstring.split()))

@@ -185,7 +185,8 @@ def with_pair(of_cells: Sequence[FileEdit], file: Path) -> tuple[list[FileEdit],
     """Add the edit of a notebook's paired script, and name each partner that stays old.
 
     The script is written last, even if it has the change, since Jupyter refuses a pair whose notebook is newer."""
-    edits, notes = list(of_cells), []
+    edits = list(of_cells)
+    notes: list[str] = []
     for partner in paired_with(file) if of_cells else ():
         if not (is_notebook(file.name) and partner.suffix == ".py"):
             notes.append(_not_synced(file, partner))
@@ -281,7 +282,8 @@ def commit_message(state: RunState, numbers: Sequence[int]) -> str:
     if not versions:
         return ""
     subject = safe_line(title_of_versions(state, versions))
-    proposers = dict.fromkeys(f"Proposed-by: {safe_line(name)}" for one in versions for name in authors_of(state, one))
+    authors = (name for version in versions for name in authors_of(state, version))
+    proposers = dict.fromkeys(f"Proposed-by: {safe_line(name)}" for name in authors)
     approvers = dict.fromkeys(f"Approved-by: {name}" for version in versions for name in _approvers(state, version))
     paragraphs = ["\n".join(_paragraph(state, version)) for version in versions]
     return "\n\n".join([subject, *paragraphs, "\n".join([*proposers, *approvers])]) + "\n"

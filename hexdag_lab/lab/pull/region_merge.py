@@ -41,15 +41,15 @@ def merge_cells(file: str, cells: Mapping[int, str], history: TextsOverTime, pro
     """Return the new text of each cell that has a change, by its present number. Raises `Refused` for a conflict."""
     unchanged = {texts[0] for texts in history.values() if len(set(texts)) == 1}
     new: dict[int, str] = {}
-    for number, texts in _changed(history).items():
+    for number, texts in _only_changed(history).items():
         what = f"the code at {place(file, number, prompts=prompts)}"
         others = {key: text for key, text in cells.items() if text in texts or text not in unchanged}
-        found = _find_cell(others, number, texts)
-        if found is None or found in new:
+        present = _find_cell(others, number, texts)
+        if present is None or present in new:
             raise _conflict(file, what)
-        text = cells[found]
+        text = cells[present]
         try:
-            new[found] = texts[-1] if text in texts else _with_own_endings(text, merge_text(texts, text))
+            new[present] = texts[-1] if text in texts else _with_own_endings(text, merge_text(texts, text))
         except SameLine as line:
             raise _conflict(file, what, str(line)) from None
     return new
@@ -59,15 +59,15 @@ def _find_cell(cells: Mapping[int, str], number: int, texts: Sequence[str]) -> i
     """A cell is known by its text, because she may have added or moved cells. Of two alike, neither is guessed."""
     if cells.get(number) in texts:
         return number
-    found = [key for key, text in cells.items() if text in texts]
-    if not found:
-        scores = {key: max(_shared(version, text) for version in texts) for key, text in cells.items()}
+    matches = [key for key, text in cells.items() if text in texts]
+    if not matches:
+        scores = {key: max(_share_kept(version, text) for version in texts) for key, text in cells.items()}
         best = max([MIN_SHARED, *scores.values()])
-        found = [key for key, score in scores.items() if score == best]
-    return found[0] if len(found) == 1 else None
+        matches = [key for key, score in scores.items() if score == best]
+    return matches[0] if len(matches) == 1 else None
 
 
-def _shared(version: str, text: str) -> float:
+def _share_kept(version: str, text: str) -> float:
     """Return the share of a version's statements that a text has. An edited one counts half."""
     old, new = ([line for line in logical_lines(side) if not line.is_comment] for side in (version, text))
     equal = equal_lines(old, new)
@@ -76,11 +76,11 @@ def _shared(version: str, text: str) -> float:
 
 def merge_blocks(file: str, text: str, history: TextsOverTime, plan: FilePlan | None = None) -> str:
     """Return a script with the changes of its blocks. Raises `Refused` for a conflict."""
-    appended = [texts for texts in _changed(history).values() if texts[-1].startswith(texts[0])]
+    appended = [texts for texts in _only_changed(history).values() if texts[-1].startswith(texts[0])]
     is_appending = any(map(_only_appends, history.values()))
     if plan is not None and plan.context.whole is not None:
         history = _with_lines_below(history, plan.context.whole)
-    changed = _changed(history)
+    changed = _only_changed(history)
     if not changed:
         return text
     # A merge by lines would mistake those that are appended for their twins in her next block.
@@ -133,14 +133,14 @@ def _replace_in_place(text: str, history: TextsOverTime, *, may_have_moved: bool
         if may_have_moved and len(starts) == 1:
             start = starts[0]
             shift = start - number + 1
-        found = [block for block in blocks if bare[start : start + len(block)] == block]
+        fitting = [block for block in blocks if bare[start : start + len(block)] == block]
         # If one version begins another, her next line may be the rest of that one, edited.
-        if not found or sum(block[: len(found[0])] == found[0] for block in blocks) > 1:
+        if not fitting or sum(block[: len(fitting[0])] == fitting[0] for block in blocks) > 1:
             return None
         parts += lines[end:start]
-        end = start + len(found[0])
+        end = start + len(fitting[0])
         parts.append(_rewrite(lines[start:end], texts[-1], _line_ending(text)))
-        shift += len(found[0]) - len(blocks[0])
+        shift += len(fitting[0]) - len(blocks[0])
     return "".join(parts + lines[end:])
 
 
@@ -177,7 +177,8 @@ def carry_over(
     changed: Mapping[RegionKey, tuple[str, str]], cells: Mapping[int, str], files: Mapping[str, str]
 ) -> CarriedOver:
     """Merge the old and new text of each `changed` region into the `cells` and `files` of a later study."""
-    new_cells, new_files = dict(cells), dict(files)
+    new_cells = dict(cells)
+    new_files = dict(files)
     conflicts: list[RegionKey] = []
     for key, texts in changed.items():
         try:
@@ -211,7 +212,7 @@ def contains(text: str, block: str) -> bool:
     return f"\n{with_newlines(block)}" in f"\n{with_newlines(text)}"
 
 
-def _changed(history: TextsOverTime) -> dict[int, Sequence[str]]:
+def _only_changed(history: TextsOverTime) -> dict[int, Sequence[str]]:
     return {number: texts for number, texts in sorted(history.items()) if len(set(texts)) > 1}
 
 

@@ -68,9 +68,9 @@ def _merge_both_ways(base: str, new: str, own: str, is_excerpt: bool) -> str:
     merges = [_TextMerge(*sides, align=align) for align in (equal_lines, equal_lines_from_below)]
     first, second = (merge.result(is_excerpt=is_excerpt) for merge in merges)
     code = [[line.key for line in lines if not line.is_comment] for lines in (first, second)]
-    for one, other in zip_longest(*code):
-        if one != other:
-            raise SameLine(one or other)
+    for from_above, from_below in zip_longest(*code):
+        if from_above != from_below:
+            raise SameLine(from_above or from_below)
     blanks_at_end = own.removeprefix(text_of(sides[2]))
     return text_of(first) + blanks_at_end
 
@@ -103,19 +103,20 @@ class _TextMerge:
         for removed, added in gaps(base, new, self.kept | self.replaced):
             self.replaced.update(zip(reversed(removed), reversed(added), strict=False))
         self.same = align(base, mine)
-        self.arrived = self._arrived(align(new, mine))
+        self.arrived = self._find_arrived(align(new, mine))
         self.edited = edited_lines(base, mine, self.same, taken=set(self.arrived.values()))
         self.same |= moved_lines(base, mine, self.same | self.edited)
         self.located = self.same | self.edited
         self.my_own = set(range(len(mine))) - {*self.located.values(), *self.arrived.values()}
 
-    def _arrived(self, equal: Pairs) -> Pairs:
+    def _find_arrived(self, equal: Pairs) -> Pairs:
         pairs = equal | moved_lines(self.new, self.mine, equal)
         with_neighbour = {n: m for n, m in pairs.items() if m - 1 == pairs.get(n - 1) or m + 1 == pairs.get(n + 1)}
         equal = equal | with_neighbour
         imports = {line.key: m for m, line in enumerate(self.mine) if is_import(line) and not line.indent}
         anywhere = {n: imports[line.key] for n, line in enumerate(self.new) if line.key in imports}
-        kept, same = set(self.kept.values()), set(self.same.values())
+        kept = set(self.kept.values())
+        same = set(self.same.values())
         old_keys = {line.key for line in self.base}
         sorted_in = {n: m for n, m in anywhere.items() if self.new[n].key not in old_keys}
         return sorted_in | {n: m for n, m in equal.items() if n not in kept and m not in same}
@@ -164,7 +165,9 @@ class _TextMerge:
         if b not in self.located:
             return []
         m = self.located[b]
-        old, new, own = self.base[b], self.new[self.kept[b]], self.mine[m]
+        old = self.base[b]
+        new = self.new[self.kept[b]]
+        own = self.mine[m]
         if old.indent == new.indent:
             line = new.indented(own.indent) if own.text == old.text != new.text else own
             return [line._replace(blanks=self._blanks(b, new))]
@@ -215,7 +218,8 @@ class _TextMerge:
             yield m, added
 
     def _place(self, run: list[int], first: LogicalLine, places: Pairs) -> int:
-        above, below = places.get(run[0] - 1), places.get(run[-1] + 1)
+        above = places.get(run[0] - 1)
+        below = places.get(run[-1] + 1)
         # The lines above a replaced one most often prepare it, so they stay with it.
         if below is not None and (above is None or run[-1] + 1 in self.replaced.values()):
             while above is not None and below - 1 in self.my_own and self.mine[below - 1].is_comment:

@@ -36,7 +36,7 @@ class BlockStatement(NamedTuple):
 
     @property
     def code(self) -> str:
-        """It without comments."""
+        """Its code, without comments."""
         return ast.unparse(self.node)
 
     @property
@@ -71,38 +71,39 @@ class ModelBlock:
     """What belongs to the scored model.
 
     Args:
-        model: It, in the place of hers.
+        model: The new model, in the place of hers.
         last: The last cell or block that leads to the score.
 
     Attributes:
-        variables: Those that only it fills.
-        statements: All of her file's, from the top.
+        variables: The variables that only this model fills.
+        statements: All statements of her file, from the top.
         runs: What is repeated for the new model.
         followers: The statements that ship the model or its predictions, which get the new one in place of hers.
 
     Raises:
-        CannotJoin: If it is not apart from her other code.
+        CannotJoin: If the model's statements cannot be separated from her other code.
     """
 
     def __init__(self, model: ReplacedModel, last: int) -> None:
         self._model = model
         self._last = last
-        self.variables = [one for one in model.flow.variables if one.models == {model.new.call} and one.uses]
+        used = (variable for variable in model.flow.variables if variable.uses)
+        self.variables = [variable for variable in used if variable.models == {model.new.call}]
         texts = [text for text in model.code if isinstance(text.key, int)]
-        self.statements = [one for text in texts for one in self._classify(text, text.statements, None)]
+        self.statements = [statement for text in texts for statement in self._classify(text, text.statements, None)]
         repeated = self._with_headings(self._leading_to(self._reports(), self._own))
-        if not any(model.new.call in ast.walk(one.node) for one in repeated):
+        if not any(model.new.call in ast.walk(statement.node) for statement in repeated):
             raise CannotJoin
         if not self.scoring_loops and not any(map(self._may_give_score, repeated)):
             raise CannotJoin
         self.runs = [StatementRun(run, self._anchor_of(run)) for run in self._runs_of(repeated)]
-        self.followers = self._followers([one for one in self._own if one not in repeated])
+        self.followers = self._followers([statement for statement in self._own if statement not in repeated])
 
     # -- whose statement
 
     @property
     def _own(self) -> list[BlockStatement]:
-        return [one for one in self.statements if one.role == "own"]
+        return [statement for statement in self.statements if statement.role == "own"]
 
     def variables_in(self, code: ast.AST) -> set[FlowVariable]:
         """Return the variables that some code reads or sets."""
@@ -118,13 +119,14 @@ class ModelBlock:
         new = self._model.new.call
         if any(call is not new for call in self._model.flow.classes.calls(ast.walk(code))):
             return True
-        return any(one.models and new not in one.models for one in self.variables_in(code))
+        return any(variable.models and new not in variable.models for variable in self.variables_in(code))
 
     def _classify(self, text: ParsedCode, body: Sequence[ast.stmt], parent: ast.AST | None) -> Iterator[BlockStatement]:
         for node in body:
-            is_own, has_rival = self.is_own(node), self.has_rival(node)
+            is_own = self.is_own(node)
+            has_rival = self.has_rival(node)
             if isinstance(node, Function) and self._model.new.call not in ast.walk(node):
-                if any(one.is_global and one in self.variables for one in self.variables_in(node)):
+                if any(variable.is_global and variable in self.variables for variable in self.variables_in(node)):
                     raise CannotJoin  # a helper that reads her model would not see the new one
                 is_own = has_rival = False
             tested = self._model.flow.models_of(node.test) if isinstance(node, ast.If) else frozenset()
@@ -152,7 +154,12 @@ class ModelBlock:
     def scoring_loops(self) -> list[ast.For]:
         """The loops that score her model and others in turn, and may give the score of the study."""
         flow = self._model.flow
-        nodes = (node for one in self.statements if self._may_give_score(one) for node in ast.walk(one.node))
+        nodes = (
+            node
+            for statement in self.statements
+            if self._may_give_score(statement)
+            for node in ast.walk(statement.node)
+        )
         loops = (node for node in nodes if isinstance(node, ast.For))
         return [loop for loop in loops if flow.models_of(loop.iter) > {self._model.new.call} and has_score(flow, loop)]
 
@@ -175,72 +182,76 @@ class ModelBlock:
 
     def _reports(self) -> list[BlockStatement]:
         """Return the statements that compute, print or collect a score, or whose results she compares."""
-        shared = (one for one in self.statements if one.role == "shared")
-        compared = {variable for one in shared for variable in self.variables_in(one.node)}
+        shared = (statement for statement in self.statements if statement.role == "shared")
+        compared = {variable for statement in shared for variable in self.variables_in(statement.node)}
         scores: set[FlowVariable] = set()
         reports = []
-        for one in self._own:
-            is_scoring = has_score(self._model.flow, one.node)
-            has_number = is_scoring or _REPORTS.search(one.code) or scores & self.variables_in(one.node)
-            changed = self.set_by(one)
+        for statement in self._own:
+            is_scoring = has_score(self._model.flow, statement.node)
+            has_number = is_scoring or _REPORTS.search(statement.code) or scores & self.variables_in(statement.node)
+            changed = self.set_by(statement)
             if has_number:
                 scores |= changed.intersection(self.variables)
             is_collected = any(variable.models - {self._model.new.call} for variable in changed)
             is_collected |= bool(has_number and changed.difference(self.variables))
-            is_shown = has_number and (one.is_print or one.is_displayed)
-            is_needed = is_collected or changed & compared or self._may_give_score(one)
-            if is_needed or ((is_shown or is_scoring) and not one.is_plot and self._is_at_hand(one)):
-                reports.append(one)
+            is_shown = has_number and (statement.is_print or statement.is_displayed)
+            is_needed = is_collected or changed & compared or self._may_give_score(statement)
+            if is_needed or ((is_shown or is_scoring) and not statement.is_plot and self._is_at_hand(statement)):
+                reports.append(statement)
         return reports
 
     def _is_at_hand(self, statement: BlockStatement) -> bool:
         """A later cell that only looks at her model stays hers, which keeps the change short."""
         if not self.is_later(statement):
             return True
-        neighbours = (one for one in self.statements if one.text is statement.text)
-        return any(one.role in ("rival", "shared") or not self.is_later(one) for one in neighbours)
+        neighbours = (neighbour for neighbour in self.statements if neighbour.text is statement.text)
+        return any(neighbour.role in ("rival", "shared") or not self.is_later(neighbour) for neighbour in neighbours)
 
     def _leading_to(self, ends: Sequence[BlockStatement], among: Sequence[BlockStatement]) -> list[BlockStatement]:
         needed: set[FlowVariable] = set()
-        found = []
-        for one in reversed(among):
-            if one in ends or self.set_by(one) & needed:
-                found.append(one)
-                needed |= self.variables_in(one.node).intersection(self.variables)
-        return found[::-1]
+        leading = []
+        for statement in reversed(among):
+            if statement in ends or self.set_by(statement) & needed:
+                leading.append(statement)
+                needed |= self.variables_in(statement.node).intersection(self.variables)
+        return leading[::-1]
 
     def _with_headings(self, repeated: Sequence[BlockStatement]) -> list[BlockStatement]:
         """Add the lines such as `print("Random Forest")` that stand right above a repeated statement."""
-        found = list(repeated)
-        for one, below in reversed(list(zip(self.statements, self.statements[1:], strict=False))):
-            is_text = one.role == "neutral" and one.is_print and not re.search(r"\.(shape|head)|\{", one.code)
-            if is_text and below in found and (one.text, one.parent) == (below.text, below.parent):
-                is_close = below.is_print and below.node.lineno == (one.node.end_lineno or 0) + 1
-                if is_close or self._model.renaming.mentions(one.code):
-                    found.append(one)
-        return [one for one in self.statements if one in found]
+        chosen = list(repeated)
+        for statement, below in reversed(list(zip(self.statements, self.statements[1:], strict=False))):
+            is_text = (
+                statement.role == "neutral"
+                and statement.is_print
+                and not re.search(r"\.(shape|head)|\{", statement.code)
+            )
+            if is_text and below in chosen and (statement.text, statement.parent) == (below.text, below.parent):
+                is_close = below.is_print and below.node.lineno == (statement.node.end_lineno or 0) + 1
+                if is_close or self._model.renaming.mentions(statement.code):
+                    chosen.append(statement)
+        return [statement for statement in self.statements if statement in chosen]
 
     def _between(self, first: BlockStatement, last: BlockStatement) -> list[BlockStatement]:
         return self.statements[self.statements.index(first) + 1 : self.statements.index(last)]
 
     def _runs_of(self, repeated: Sequence[BlockStatement]) -> list[list[BlockStatement]]:
         runs = [[repeated[0]]]
-        for one in repeated[1:]:
-            if self._continues(runs[-1], one):
-                runs[-1].append(one)
+        for statement in repeated[1:]:
+            if self._continues(runs[-1], statement):
+                runs[-1].append(statement)
             else:
-                runs.append([one])
+                runs.append([statement])
         return runs
 
     def _continues(self, run: Sequence[BlockStatement], statement: BlockStatement) -> bool:
         between = self._between(run[-1], statement)
-        if statement.parent is not run[-1].parent or any(one.role in ("rival", "shared") for one in between):
+        if statement.parent is not run[-1].parent or any(other.role in ("rival", "shared") for other in between):
             return False
         # What stands above the new score also runs on the hidden test labels, so that gets no further code of hers.
         if self.is_later(statement) and (statement.text is not run[-1].text or any(map(self._is_risky, between))):
             return False
-        read = {variable for one in run for variable in self.variables_in(one.node)}
-        return not any(self.set_by(one) & read for one in between if one.role == "neutral")
+        read = {variable for other in run for variable in self.variables_in(other.node)}
+        return not any(self.set_by(other) & read for other in between if other.role == "neutral")
 
     def _is_risky(self, statement: BlockStatement) -> bool:
         is_harmless = statement.is_print or isinstance(statement.node, ImportStatement)
@@ -249,42 +260,48 @@ class ModelBlock:
     def _anchor_of(self, run: Sequence[BlockStatement]) -> BlockStatement:
         """Her plots of her model stay with her block."""
         anchor = run[-1]
-        for one in self.statements[self.statements.index(anchor) + 1 :]:
-            if (one.text, one.parent) != (anchor.text, anchor.parent) or one.role not in ("own", "neutral"):
+        for below in self.statements[self.statements.index(anchor) + 1 :]:
+            if (below.text, below.parent) != (anchor.text, anchor.parent) or below.role not in ("own", "neutral"):
                 break
-            if self._is_risky(one) and not self.is_later(run[0]):
+            if self._is_risky(below) and not self.is_later(run[0]):
                 break
-            is_close = one.node.lineno == (anchor.node.end_lineno or 0) + 1
-            is_rule = one.is_print and is_close and not re.search("[A-Za-z]", one.code.removeprefix("print"))
-            is_about_hers = one.is_plot or _REPORTS.search(one.code) or (one.role == "own" and one.is_print)
-            if not (is_about_hers or is_rule) or SAVES.search(one.code):
+            is_close = below.node.lineno == (anchor.node.end_lineno or 0) + 1
+            is_rule = below.is_print and is_close and not re.search("[A-Za-z]", below.code.removeprefix("print"))
+            is_about_hers = below.is_plot or _REPORTS.search(below.code) or (below.role == "own" and below.is_print)
+            if not (is_about_hers or is_rule) or SAVES.search(below.code):
                 break
-            anchor = one
+            anchor = below
         return anchor
 
     # -- what she ships
 
     def _followers(self, rest: Sequence[BlockStatement]) -> list[BlockStatement]:
-        binding = [run for run in self.runs if any(self.set_by(one) & {*self.variables} for one in run.statements)]
+        binding = [
+            run for run in self.runs if any(self.set_by(statement) & {*self.variables} for statement in run.statements)
+        ]
         below = self.statements[self.statements.index(binding[-1].anchor) + 1 :] if binding else []
-        writes_rows = any(_WRITES_ROWS.search(one.code) for one in below)
+        writes_rows = any(_WRITES_ROWS.search(statement.code) for statement in below)
         shipping = [
-            one
-            for one in rest
-            if SAVES.search(one.code)
-            or any(isinstance(node, ast.Return) for node in ast.walk(one.node))
-            or (writes_rows and not one.is_plot and re.search(r"\.predict|\] = |DataFrame\(|\.to_", one.code))
+            statement
+            for statement in rest
+            if SAVES.search(statement.code)
+            or any(isinstance(node, ast.Return) for node in ast.walk(statement.node))
+            or (
+                writes_rows
+                and not statement.is_plot
+                and re.search(r"\.predict|\] = |DataFrame\(|\.to_", statement.code)
+            )
         ]
         if not shipping:
             return []
-        if any(one not in below for one in shipping):
+        if any(statement not in below for statement in shipping):
             raise CannotJoin
-        rest = [one for one in rest if one in below]
-        examples = [one for one in rest if ".predict(" in one.code and not one.is_plot]
+        rest = [statement for statement in rest if statement in below]
+        examples = [statement for statement in rest if ".predict(" in statement.code and not statement.is_plot]
         followers = self._leading_to([*shipping, *examples], rest)
         changed: set[FlowVariable] = set()
-        for one in rest:
-            if one in followers or changed & self.variables_in(one.node):
-                followers.append(one)
-                changed |= self.set_by(one).intersection(self.variables)
-        return [one for one in rest if one in followers]
+        for statement in rest:
+            if statement in followers or changed & self.variables_in(statement.node):
+                followers.append(statement)
+                changed |= self.set_by(statement).intersection(self.variables)
+        return [statement for statement in rest if statement in followers]

@@ -78,8 +78,8 @@ class ParsedCode:
         """Return where a node's text has a pattern. In an f-string, whose nodes lack true places, any field counts."""
         strings = [outer for outer in self.around(node) if isinstance(outer, ast.JoinedStr)]
         areas = self.fields(strings[-1]) if strings else [span(self.text, node)]
-        found = [match.span() for area in areas for match in re.compile(pattern).finditer(self.text, *area)]
-        return found if strings else found[:1]
+        places = [match.span() for area in areas for match in re.compile(pattern).finditer(self.text, *area)]
+        return places if strings else places[:1]
 
     def fields(self, string: ast.JoinedStr) -> list[tuple[int, int]]:
         """Return where an f-string has code."""
@@ -101,28 +101,31 @@ class ParsedCode:
 
     def allows(self, edit: TextEdit, *, is_inert: bool = False) -> bool:
         """Return whether an edit lies within a region that may have it. `is_inert`: it is of an import or a comment."""
-        found = self._piece_at(edit)
-        return found is not None and (is_inert or found[1].access == "all")
+        located = self._piece_at(edit)
+        if located is None:
+            return False
+        _, piece = located
+        return is_inert or piece.access == "all"
 
     def with_edits(self, edits: Iterable[TextEdit]) -> ParsedCode:
         """Return it with some edits that it allows."""
         by_key: dict[RegionKey, list[TextEdit]] = {}
         for edit in dict.fromkeys(edits):
-            found = self._piece_at(edit)
-            assert found is not None
-            start, piece = found
+            located = self._piece_at(edit)
+            assert located is not None
+            start, piece = located
             by_key.setdefault(piece.key, []).append(TextEdit(edit.start - start, edit.end - start, edit.text))
         if not by_key:
             return self
-        return ParsedCode(
-            self.key, (one._replace(text=edited(one.text, by_key.get(one.key, ()))) for one in self.pieces)
-        )
+        pieces = [piece._replace(text=edited(piece.text, by_key.get(piece.key, ()))) for piece in self.pieces]
+        return ParsedCode(self.key, pieces)
 
     def line_before(self, line: int, old: ParsedCode) -> int:
         """Return about where a line was in another version of this text."""
         start = 0
         for piece, other in zip(self.pieces, old.pieces, strict=True):
-            count, old_count = len(lines_of(piece.text)), len(lines_of(other.text))
+            count = len(lines_of(piece.text))
+            old_count = len(lines_of(other.text))
             if line <= count:
                 return start + min(line, old_count)
             line -= count
@@ -160,7 +163,7 @@ def read_code(
 
     if is_notebook(file):
         pieces = [piece(key, text, has_secret=key in whole.with_secrets) for key, text in whole.cells]
-        return [*modules, *(ParsedCode(one.key, [one]) for one in pieces)]
+        return [*modules, *(ParsedCode(cell.key, [cell]) for cell in pieces)]
     lines = lines_of(whole.cells[0][1])
     blocks = {key: len(lines_of(old[key])) for key in cells}
     parts = _paragraphs(lines, blocks, set(whole.with_secrets))

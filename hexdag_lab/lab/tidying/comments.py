@@ -35,23 +35,25 @@ def rename_comments(
     edits: PlacedEdits = []
     kept: list[CodeComment] = []
     for comment in (comment for text in model.code for comment in _comments_in(text)):
-        found = model.renaming.mentions(comment.value)
-        statement = _statement_at(comment) if found else None
-        if not found or _OLD_CODE.match(comment.value) or (statement is not None and statement is hers):
+        mentions = model.renaming.mentions(comment.value)
+        statement = _statement_at(comment) if mentions else None
+        if not mentions or _OLD_CODE.match(comment.value) or (statement is not None and statement is hers):
             continue
         models = model.models_near(comment.text, statement) if statement else frozenset()
         is_about_new = model.is_about_new(models)
         quoted = [word for word in re.finditer(r"\w+", comment.value) if word[0] in names and is_about_new]
-        quoted = [word for word in quoted if "_" in word[0] or not word[0].isalpha() or len(word[0]) <= len("dtree")]
-        found = [one for one in found if one.is_clear_in_prose and not _is_within(one.start, quoted)]
+        quoted = [word for word in quoted if _looks_like_variable(word[0])]
+        mentions = [
+            mention for mention in mentions if mention.is_clear_in_prose and not _is_within(mention.start, quoted)
+        ]
         own = [TextEdit(comment.start + word.start(), comment.start + word.end(), names[word[0]]) for word in quoted]
-        own += edits_at(model, comment.value, comment.start, found)
+        own += edits_at(model, comment.value, comment.start, mentions)
         of_comment = [(comment.text, edit) for edit in own]
         is_label = len(comment.value.split()) <= MAX_WORDS and not _CLAIM.search(comment.value)
         is_label &= not _DEFINITION.match(comment.value)
         if is_about_new and is_label and are_allowed(of_comment, is_inert=True):
             edits += of_comment
-        elif found and (is_about_new or not model.namesakes):
+        elif mentions and (is_about_new or not model.namesakes):
             kept.append(comment)
     return edits, kept
 
@@ -71,6 +73,11 @@ def comments_at(text: ParsedCode, call: ast.Call) -> Iterator[CodeComment]:
         is_old_code = re.search(r"\w\(", comment.value) and _OLD_CODE.match(comment.value)
         if _statement_at(comment) is text.statement_of(call) and not is_old_code:
             yield comment
+
+
+def _looks_like_variable(word: str) -> bool:
+    """In a comment, "rf" and "forest_model" quote a variable, but "forest" is English."""
+    return not word.isalpha() or len(word) <= len("dtree")
 
 
 def _is_within(offset: int, words: list[re.Match[str]]) -> bool:

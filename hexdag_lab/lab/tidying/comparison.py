@@ -58,7 +58,8 @@ class EntryList(NamedTuple):
 
 def compared_in(flow: ModelFlow, site: ModelSite) -> EntryList | None:
     """Return the models among which one is compared; None if it stands alone or in an ensemble."""
-    text, node = site.text, _listed_as(flow, site)
+    text = site.text
+    node = _listed_as(flow, site)
     if node is not site.call:
         text = next(other for other in flow.code if node in other.parents)
     # A list of scores has no loop that would score a further entry.
@@ -69,8 +70,8 @@ def compared_in(flow: ModelFlow, site: ModelSite) -> EntryList | None:
         with_models = [entry for entry in entries if flow.models_of(entry[-1])]
         if len(with_models) == len(entries) > 1:
             index = next(index for index, entry in enumerate(entries) if node in ast.walk(entry[-1]))
-            found = EntryList(text, entries, index)
-            return found if _is_comparison(flow, found) else None
+            compared = EntryList(text, entries, index)
+            return compared if _is_comparison(flow, compared) else None
         if isinstance(outer, ast.stmt):
             break
     return None
@@ -115,12 +116,12 @@ def _adds_to(statement: ast.stmt) -> str:
     return ""
 
 
-def _is_comparison(flow: ModelFlow, found: EntryList) -> bool:
+def _is_comparison(flow: ModelFlow, compared: EntryList) -> bool:
     """Her code must take each entry in turn, or a further one would not be scored."""
-    statement = found.statement
+    statement = compared.statement
     if any(
         isinstance(node, ast.Call) and _ENSEMBLE.search(called_name(node))
-        for node in found.text.around(found.entries[0][0])
+        for node in compared.text.around(compared.entries[0][0])
     ):
         return False
     names = [node for node in ast.walk(statement) if isinstance(node, ast.Name)]
@@ -153,52 +154,54 @@ def fills_fixed_plots(statement: ast.stmt) -> bool:
 
 
 def add_entry(
-    model: ReplacedModel, found: EntryList, hers: ModelSite, her_list: EntryList, edits: PlacedEdits
+    model: ReplacedModel, compared: EntryList, hers: ModelSite, her_list: EntryList, edits: PlacedEdits
 ) -> PlacedEdits | None:
     """Return the `edits` of the other passes with the entry moved; None if some list may not change."""
-    parallel = list(_parallel_lists(model, found, edits))
-    shifted = _shifted_positions(model, [found, *parallel])
+    parallel = list(_parallel_lists(model, compared, edits))
+    shifted = _shifted_positions(model, [compared, *parallel])
     if shifted is None:
         return None
     # A table such as `[scores[0], scores[1]]` needs a further entry too.
-    parallel += [one for one in _lists_like(model, found) if _edits_within(one, shifted) and one not in parallel]
+    parallel += [
+        table for table in _lists_like(model, compared) if _edits_within(table, shifted) and table not in parallel
+    ]
     moved = [*edits, *shifted]
-    if model.new.call in ast.walk(found.entries[found.position][-1]):
-        moved = _move(found, her_list.written, moved)
+    if model.new.call in ast.walk(compared.entries[compared.position][-1]):
+        moved = _move(compared, her_list.written, moved)
     else:
         definition = EntryList(model.new.text, [(model.new.text.statement_of(model.new.call),)], 0)
         if not _edits_within(definition, moved):  # its name says nothing of its kind, and both need one
             return None
         moved = _move(definition, hers.text.source(hers.text.statement_of(hers.call)), moved)
-        moved = _move(found, found.written, moved)
+        moved = _move(compared, compared.written, moved)
     for other in parallel:
-        if not any(_is_inside(other, outer) for outer in (found, *parallel)):
+        if not any(_is_inside(other, outer) for outer in (compared, *parallel)):
             moved = _move(other, other.written, moved)
     # The comments among them were allowed before.
     return moved if are_allowed([edit for edit in moved if edit not in edits]) else None
 
 
 def _shifted_positions(model: ReplacedModel, lists: Sequence[EntryList]) -> PlacedEdits | None:
-    found = lists[0]
+    models = lists[0]
     nodes: list[ast.AST] = []
-    for one in lists:
-        for first, *_ in one.entries:
+    for entry_list in lists:
+        for first, *_ in entry_list.entries:
             match first:
                 case ast.Expr(ast.Call(args=appended)):
                     nodes += appended
                 case ast.expr():
-                    nodes.append(one.text.parents[first])
-    compared = model.flow.models_of(*(entry[-1] for entry in found.entries))
-    return shift_positions(model.flow, nodes, compared, found.position, len(found.entries))
+                    nodes.append(entry_list.text.parents[first])
+    compared = model.flow.models_of(*(entry[-1] for entry in models.entries))
+    return shift_positions(model.flow, nodes, compared, models.position, len(models.entries))
 
 
-def _lists_like(model: ReplacedModel, found: EntryList) -> Iterator[EntryList]:
+def _lists_like(model: ReplacedModel, compared: EntryList) -> Iterator[EntryList]:
     """Yield the lists of the same length that take each of their items from another list."""
     for text in model.code:
         for node in text.nodes:
             entries = _entries_of(text, node) if isinstance(node, ast.expr) else []
-            if len(entries) == len(found.entries) and all(_is_one_item(entry[-1]) for entry in entries):
-                yield EntryList(text, entries, found.position)
+            if len(entries) == len(compared.entries) and all(_is_one_item(entry[-1]) for entry in entries):
+                yield EntryList(text, entries, compared.position)
 
 
 def _is_one_item(value: ast.AST) -> bool:
@@ -209,37 +212,42 @@ def _is_one_item(value: ast.AST) -> bool:
 def _is_inside(inner: EntryList, outer: EntryList) -> bool:
     """Such a list moves with the entry that has it, as the settings in a dict of grids do."""
     start, end = outer.span_of(outer.position)
-    first, last = inner.span_of(0)[0], inner.span_of(-1)[1]
+    first, _ = inner.span_of(0)
+    _, last = inner.span_of(-1)
     return inner.text is outer.text and start <= first and last <= end
 
 
-def _edits_within(found: EntryList, edits: PlacedEdits) -> PlacedEdits:
-    start, end = found.span_of(found.position)
-    return [(text, edit) for text, edit in edits if text is found.text and start <= edit.start < end]
+def _edits_within(entry_list: EntryList, edits: PlacedEdits) -> PlacedEdits:
+    start, end = entry_list.span_of(entry_list.position)
+    return [(text, edit) for text, edit in edits if text is entry_list.text and start <= edit.start < end]
 
 
-def _move(found: EntryList, hers: str, edits: PlacedEdits) -> PlacedEdits:
-    start, end = found.span_of(found.position)
-    inside = _edits_within(found, edits)
-    new = edited(found.written, {TextEdit(edit.start - start, edit.end - start, edit.text) for _, edit in inside})
+def _move(entry_list: EntryList, hers: str, edits: PlacedEdits) -> PlacedEdits:
+    start, end = entry_list.span_of(entry_list.position)
+    inside = _edits_within(entry_list, edits)
+    new = edited(entry_list.written, {TextEdit(edit.start - start, edit.end - start, edit.text) for _, edit in inside})
     others = [edit for edit in edits if edit not in inside]
-    return [*others, (found.text, TextEdit(start, end, hers)), *((found.text, edit) for edit in _appended(found, new))]
+    return [
+        *others,
+        (entry_list.text, TextEdit(start, end, hers)),
+        *((entry_list.text, edit) for edit in _append_entry(entry_list, new)),
+    ]
 
 
-def _appended(found: EntryList, new: str) -> Iterator[TextEdit]:
-    text = found.text.text
-    start, end = found.span_of(-1)
+def _append_entry(entry_list: EntryList, new: str) -> Iterator[TextEdit]:
+    text = entry_list.text.text
+    start, end = entry_list.span_of(-1)
     margin = margin_at(text, start)
     rest = text[end:].partition("\n")[0]
     line_end = end + len(rest)
-    if isinstance(found.entries[-1][0], ast.stmt):
+    if isinstance(entry_list.entries[-1][0], ast.stmt):
         yield TextEdit(line_end, line_end, f"\n{margin}{new}")
     elif not text[:start].endswith(f"\n{margin}"):
         line_start = text.rfind("\n", 0, end) + 1
         if "\n" not in new and line_end - line_start + len(f", {new}") <= MAX_LINE_LENGTH:
             yield TextEdit(end, end, f", {new}")
         else:  # it goes below her first entry
-            first, _ = found.span_of(0)
+            first, _ = entry_list.span_of(0)
             below_first = " " * (first - text.rfind("\n", 0, first) - 1)
             lines = new.replace(f"\n{margin_at(text, first)}", f"\n{below_first}")
             yield TextEdit(end, end, f",\n{below_first}{lines}")
@@ -252,25 +260,29 @@ def _appended(found: EntryList, new: str) -> Iterator[TextEdit]:
         yield TextEdit(end, end, f",\n{margin}{new}")
 
 
-def _parallel_lists(model: ReplacedModel, found: EntryList, edits: PlacedEdits) -> Iterator[EntryList]:
+def _parallel_lists(model: ReplacedModel, compared: EntryList, edits: PlacedEdits) -> Iterator[EntryList]:
     """Yield the lists that have an entry for each model, such as their names, colours or grids."""
     zipped = _zipped_with_models(model)
     for text in model.code:
         for node in text.nodes:
             entries = _entries_of(text, node) if isinstance(node, ast.expr) else []
             if (
-                len(entries) != len(found.entries)
-                or entries == found.entries
+                len(entries) != len(compared.entries)
+                or entries == compared.entries
                 or model.flow.classes.calls(ast.walk(node))
             ):
                 continue
             lists = [EntryList(text, entries, index) for index in range(len(entries))]
-            named = (one for one in lists if one.label == found.label or model.renaming.mentions(one.label))
-            labelled = [one for one in named if one.label and _edits_within(one, edits)]
-            if labelled and all(one.label for one in lists):
+            named = (
+                candidate
+                for candidate in lists
+                if candidate.label == compared.label or model.renaming.mentions(candidate.label)
+            )
+            labelled = [candidate for candidate in named if candidate.label and _edits_within(candidate, edits)]
+            if labelled and all(candidate.label for candidate in lists):
                 yield labelled[0]
             elif node in zipped:
-                yield lists[found.position]
+                yield lists[compared.position]
 
 
 def _zipped_with_models(model: ReplacedModel) -> set[ast.AST]:
@@ -287,11 +299,11 @@ def _zipped_with_models(model: ReplacedModel) -> set[ast.AST]:
     return {*partners, *values}
 
 
-def label_in_parallel(model: ReplacedModel, found: EntryList) -> str:
+def label_in_parallel(model: ReplacedModel, compared: EntryList) -> str:
     """Return the name that another list has for the model's entry; "" if there is none."""
     for node in sorted(_zipped_with_models(model), key=ast.dump):
-        if isinstance(node, ast.List | ast.Tuple) and len(node.elts) == len(found.entries):
-            match node.elts[found.position]:
+        if isinstance(node, ast.List | ast.Tuple) and len(node.elts) == len(compared.entries):
+            match node.elts[compared.position]:
                 case ast.Constant(str(label)) if model.renaming.mentions(label):
                     return label
     return ""

@@ -84,7 +84,10 @@ class ModelFlow:
                 self._visit(statement, scope, is_certain=True)
         self._follow_attributes()
         self.variables = list(dict.fromkeys(self.variable_of.values()))
-        unbound = [(one, one.name) for one in self.variables if one.is_global and not one.values]  # as by `import *`
+        # A global without a value may come from `import *`.
+        unbound = [
+            (variable, variable.name) for variable in self.variables if variable.is_global and not variable.values
+        ]
         for variable, name in (*self._imported, *unbound):
             if values := self._in_modules(name):
                 variable.values += values
@@ -214,17 +217,19 @@ class ModelFlow:
                 return True
             case ast.Name() if node in self.variable_of:
                 values = self.variable_of[node].values
-                return bool(values) and all(isinstance(one, ast.Call) and self._is_her_object(one) for one in values)
+                return bool(values) and all(
+                    isinstance(value, ast.Call) and self._is_her_object(value) for value in values
+                )
             case ast.Call(ast.Attribute(ast.Call() as owner, "fit")):
                 return self._is_her_object(owner)
             case ast.Call(function):
                 values = self.variable_of[function].values if function in self.variable_of else []
-                return any(isinstance(one, ast.ClassDef) for one in values or self._in_modules(called_name(node)))
+                return any(isinstance(value, ast.ClassDef) for value in values or self._in_modules(called_name(node)))
         return False
 
     def _in_modules(self, name: str) -> list[ast.AST]:
-        found = (scope.variables[name][-1] for scope in self._modules.values() if name in scope.variables)
-        return [value for variable in found for value in variable.values]
+        variables = (scope.variables[name][-1] for scope in self._modules.values() if name in scope.variables)
+        return [value for variable in variables for value in variable.values]
 
     def function_of(self, call: ast.Call) -> Function | None:
         """Return the function of hers that a call calls."""
@@ -280,8 +285,8 @@ class ModelFlow:
             case ast.Call(ast.Attribute(owner, method)) if method.startswith(("fit", "predict", "score")):
                 yield from self._models_in(owner)  # another model may have chosen its columns
             case ast.Attribute(ast.Name(module), name) if module in self._modules and self._is_import(node.value):
-                found = self._modules[module].variables.get(name, [])
-                yield from (model for variable in found for model in variable.models)
+                variables = self._modules[module].variables.get(name, [])
+                yield from (model for variable in variables for model in variable.models)
             case _:
                 yield from self.models_of(*ast.iter_child_nodes(node))
 

@@ -35,21 +35,25 @@ def searches_in(code: Sequence[ParsedCode]) -> Iterator[tuple[ParsedCode, ast.Ca
 
 def fill_grid(model: ReplacedModel, before: Sequence[ParsedCode], *, keeps_hers: bool) -> PlacedEdits:
     """Return the edits that replace an empty grid; none if there is none, or we know nothing to search."""
-    hers, searches = list(searches_in(before)), list(searches_in(model.code))
-    for (old_text, old), (text, search) in zip(hers, searches, strict=True) if len(hers) == len(searches) else ():
-        grid, old_grid = _grid_of(search), _grid_of(old)
+    hers = list(searches_in(before))
+    searches = list(searches_in(model.code))
+    if len(hers) != len(searches):
+        return []
+    for (old_text, old), (text, search) in zip(hers, searches, strict=True):
+        grid = _grid_of(search)
+        old_grid = _grid_of(old)
         if grid is None or old_grid is None or ast.unparse(grid) != "{}" or ast.unparse(old_grid) == "{}":
             continue
         if model.flow.models_of(search) != {model.new.call} or not (item := _item(model)):
             continue
-        inline = [(text, TextEdit(*span(text.text, grid), _written(item, old_text, old_grid)))]
-        unused = (one for one in model.flow.variables if one.name == ast.unparse(old_grid) and not one.is_read)
+        inline = [(text, TextEdit(*span(text.text, grid), _write_grid(item, old_text, old_grid)))]
+        unused = (other for other in model.flow.variables if other.name == ast.unparse(old_grid) and not other.is_read)
         variable = None if keeps_hers else next(unused, None)
         if variable is not None and len(variable.values) == 1 and isinstance(value := variable.values[0], ast.Dict):
             home = variable.uses[0][0]
             edits = [
                 (text, TextEdit(*span(text.text, grid), variable.name)),
-                (home, TextEdit(*span(home.text, value), _written(item, home, value))),
+                (home, TextEdit(*span(home.text, value), _write_grid(item, home, value))),
             ]
             return edits if are_allowed(edits) else inline
         return inline
@@ -57,7 +61,7 @@ def fill_grid(model: ReplacedModel, before: Sequence[ParsedCode], *, keeps_hers:
 
 
 def _grid_of(search: ast.Call) -> ast.expr | None:
-    named = (one.value for one in search.keywords if one.arg in ("param_grid", "param_distributions"))
+    named = (keyword.value for keyword in search.keywords if keyword.arg in ("param_grid", "param_distributions"))
     return next(named, search.args[1] if len(search.args) > 1 else None)
 
 
@@ -90,7 +94,7 @@ def _prefix(model: ReplacedModel) -> str | None:
     return None
 
 
-def _written(item: str, text: ParsedCode, hers: ast.expr) -> str:
+def _write_grid(item: str, text: ParsedCode, hers: ast.expr) -> str:
     """Return the grid with her quotation marks, and on as many lines as hers."""
     if "'" in text.source(hers):
         item = item.replace('"', "'")

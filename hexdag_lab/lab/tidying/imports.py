@@ -15,10 +15,11 @@ from .code import ParsedCode
 from .kinds import kind_of
 
 _MODEL_LIBRARY = re.compile(r"import (xgboost|lightgbm|catboost)\b")
+_CONTEXT_LENGTH = 40  #: the characters above an import by which we find its place in her code
 
 
 def imports_in(code: Sequence[ParsedCode]) -> set[tuple[str, str]]:
-    """Return the import of each name as a statement, after its module, or "" for her file."""
+    """Return a pair for each imported name: the module that imports it ("" for her file), and the statement."""
     return {
         (_file_of(text), line)
         for text in code
@@ -103,7 +104,7 @@ def _move_and_remove(
             if is_added or (_is_used(before, file, name) and name not in kept and is_removable):
                 code = [_without(text, line, last) if _file_of(text) == file else text for text in code]
         elif is_added:
-            code = _moved(code, before, file, line, last)
+            code = _move_import(code, before, file, line, last)
     return code
 
 
@@ -129,7 +130,9 @@ def _is_passed_on(code: Sequence[ParsedCode], module: str, name: str) -> bool:
     return False
 
 
-def _moved(code: list[ParsedCode], before: Sequence[ParsedCode], file: str, line: str, last: int) -> list[ParsedCode]:
+def _move_import(
+    code: list[ParsedCode], before: Sequence[ParsedCode], file: str, line: str, last: int
+) -> list[ParsedCode]:
     """If none of her imports may change, it stays where the agent has put it."""
     rest = [_without(text, line, last, old) for text, old in zip(code, before, strict=True)]
     name = line.split()[-1]
@@ -176,7 +179,8 @@ def _has_package(block: Sequence[ImportStatement], *packages: str) -> bool:
 
 def _difference(old: str, new: str) -> TextEdit:
     """Return the edit of whole lines that makes one text of another."""
-    before, after = lines_of(old), lines_of(new)
+    before = lines_of(old)
+    after = lines_of(new)
     start = 0
     while before and after and before[0] == after[0]:
         start += len(before.pop(0))
@@ -216,17 +220,24 @@ def _removals(text: ParsedCode, line: str, old: ParsedCode | None) -> Iterator[T
         if ending is None or is_alone or text.text[:start][-1:] not in ("", "\n"):
             continue
         end += ending.end()
-        above, below = text.text[:start], text.text[end:]
+        above = text.text[:start]
+        below = text.text[end:]
         comment = re.search(r"(?im)^[ \t]*#+ *import.*\n\Z", above)
         if comment and not re.match(r"[ \t]*(from|import) ", below):  # it is about this line alone
-            start, above = comment.start(), above[: comment.start()]
+            start = comment.start()
+            above = above[:start]
         if not below.strip():
-            yield TextEdit(len(above.rstrip("\n")) + text.text.endswith("\n") * bool(above.strip()), len(text.text), "")
+            start = len(above.rstrip("\n"))
+            if above.strip() and text.text.endswith("\n"):  # her last line keeps its line break
+                start += 1
+            yield TextEdit(start, len(text.text), "")
             continue
         blank = len(below) - len(below.lstrip("\n"))
         is_first = not above.strip() or above.endswith("\n\n")
         came_with_it = old is not None and _had_no_gap(text, start, old)
-        yield TextEdit(start, end + blank * (is_first or came_with_it), "")
+        if is_first or came_with_it:
+            end += blank
+        yield TextEdit(start, end, "")
 
 
 def _had_no_gap(text: ParsedCode, offset: int, old: ParsedCode) -> bool:
@@ -235,4 +246,4 @@ def _had_no_gap(text: ParsedCode, offset: int, old: ParsedCode) -> bool:
     for start, hers in zip(starts, old.pieces, strict=False):
         if start == offset:
             return not hers.text.startswith("\n")
-    return re.search(re.escape(text.text[:offset][-40:]) + r"[^\n]", old.text) is not None
+    return re.search(re.escape(text.text[:offset][-_CONTEXT_LENGTH:]) + r"[^\n]", old.text) is not None

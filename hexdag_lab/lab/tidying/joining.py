@@ -22,7 +22,7 @@ from .tables import entries_of
 from .variables import RenamedVariables, edits_of
 
 MAX_REPEATED_LINES = 30  #: a longer block makes a change that nobody reads
-_LABEL = re.compile(r"""(?<![\w\[])(['"])[\w ]+\1""")  #: but no key that is looked up
+_LABEL = re.compile(r"""(?<![\w\[])(['"])[\w ]+\1""")  #: a plain string, but not a key that is looked up
 _STEPS_OF_TUNER = {"make_pipeline", "SimpleImputer", "StandardScaler"}
 
 StatementPlace = tuple[int, int]
@@ -50,8 +50,8 @@ class _CopiedStatement(NamedTuple):
 
 def numbered_statements(text: ParsedCode) -> list[ast.stmt]:
     """Return all statements but imports, from the top."""
-    found = (node for node in text.nodes if isinstance(node, ast.stmt) and not isinstance(node, ImportStatement))
-    return sorted(found, key=lambda node: (node.lineno, node.col_offset))
+    statements = (node for node in text.nodes if isinstance(node, ast.stmt) and not isinstance(node, ImportStatement))
+    return sorted(statements, key=lambda node: (node.lineno, node.col_offset))
 
 
 def join_model(
@@ -97,9 +97,9 @@ class _BlockWriter:
 
     def _new_names(self, renamed: RenamedVariables) -> Iterator[tuple[FlowVariable, str]]:
         block = self._block
-        repeated = [one for run in block.runs for one in run.statements]
-        of_copy = {variable for one in repeated for variable in block.set_by(one)}
-        of_followers = {variable for one in block.followers for variable in block.set_by(one)}
+        repeated = [statement for run in block.runs for statement in run.statements]
+        of_copy = {variable for statement in repeated for variable in block.set_by(statement)}
+        of_followers = {variable for statement in block.followers for variable in block.set_by(statement)}
         for variable in block.variables:
             if variable not in of_copy | of_followers:
                 continue
@@ -111,15 +111,17 @@ class _BlockWriter:
     def _can_be_reused(self, variable: FlowVariable) -> bool:
         """If she calls each model `clf`, so does the copy, unless later code still wants hers."""
         block = self._block
-        users = [one for one in block.statements if variable in block.variables_in(one.node)]
+        users = [statement for statement in block.statements if variable in block.variables_in(statement.node)]
         if len(users) == 1 and hasattr(users[0].node, "body") and not variable.is_global:  # of a repeated function
             return True
-        namesakes = (one for one in self._model.flow.variables if one.name == variable.name and one is not variable)
-        if not any(one.models for one in namesakes) and users[0].node is not _loop_of(variable):
+        namesakes = (
+            other for other in self._model.flow.variables if other.name == variable.name and other is not variable
+        )
+        if not any(other.models for other in namesakes) and users[0].node is not _loop_of(variable):
             return False
-        run = next(run for run in block.runs if any(one in users for one in run.statements))
+        run = next(run for run in block.runs if any(statement in users for statement in run.statements))
         inside = block.statements[block.statements.index(run.statements[0]) : block.statements.index(run.anchor) + 1]
-        return all(one in inside or one in block.followers for one in users)
+        return all(statement in inside or statement in block.followers for statement in users)
 
     def _free_name(self, name: str) -> str:
         taken = {*self._model.words, *self._names.values()}
@@ -139,16 +141,18 @@ class _BlockWriter:
 
     def _reword(self, text: ParsedCode, start: int, end: int, *more: TextEdit) -> str:
         edits = [*self._edits_in(text, start, end), *more]
-        return edited(text.text[start:end], (TextEdit(one.start - start, one.end - start, one.text) for one in edits))
+        return edited(
+            text.text[start:end], (TextEdit(edit.start - start, edit.end - start, edit.text) for edit in edits)
+        )
 
     def _has_label(self, text: ParsedCode, start: int, end: int) -> bool:
         return any(owner is text and start <= edit.start < end for owner, edit in self._wording)
 
     def _names_hers(self, text: str) -> bool:
-        return any(found.is_certain for found in self._model.renaming.mentions(text))
+        return any(mention.is_certain for mention in self._model.renaming.mentions(text))
 
     def _relabel(self, label: str) -> str:
-        return self._model.renaming.reworded(label, self._model.renaming.mentions(label))
+        return self._model.renaming.reword(label, self._model.renaming.mentions(label))
 
     def _copy_of(self, statement: BlockStatement, *, is_first: bool) -> _CopiedStatement:
         text = statement.text
@@ -184,7 +188,8 @@ class _BlockWriter:
 
     def _copies_of(self, run: StatementRun) -> list[_CopiedStatement]:
         copies = [self._copy_of(one, is_first=one is run.statements[0]) for one in run.statements]
-        first, label = copies[0], self._model.renaming.new.label
+        first = copies[0]
+        label = self._model.renaming.new.label
         margin = margin_at(first.code, 0)
         prints = [copy for copy in copies if copy.code.lstrip().startswith("print(")]
         if prints and not any(self._has_label(copy.hers.text, *_lines_span(copy.hers)) for copy in copies):
@@ -229,7 +234,8 @@ class _BlockWriter:
 
     def _restore(self, hers: ModelSite) -> tuple[ParsedCode, TextEdit]:
         text, call = self._model.new.text, self._model.new.call
-        new, old = text.statement_of(call), hers.text.statement_of(hers.call)
+        new = text.statement_of(call)
+        old = hers.text.statement_of(hers.call)
         added = {name.id for name in name_nodes(new)} - {name.id for name in name_nodes(old, call)}
         if added <= _STEPS_OF_TUNER:
             return text, TextEdit(*span(text.text, new), hers.text.source(old))
@@ -239,33 +245,33 @@ class _BlockWriter:
     def _restore_searches(self, hers: ModelSite, before: Sequence[ParsedCode]) -> Iterator[tuple[ParsedCode, TextEdit]]:
         """The tuner may have taken away her search, or its grid."""
         flow = ModelFlow(before)
-        repeated = [one for run in self._block.runs for one in run.statements]
+        repeated = [statement for run in self._block.runs for statement in run.statements]
         for text, search in searches_in(before):
             old = text.statement_of(search)
             if hers.call not in flow.models_of(search) or hers.call in ast.walk(old):
                 continue
             target = ast.unparse(old).partition(" = ")[0]
-            new = [one for one in repeated if one.code.partition(" = ")[0] == target]
+            new = [statement for statement in repeated if statement.code.partition(" = ")[0] == target]
             if len(new) != 1:
                 raise CannotJoin
             yield new[0].text, TextEdit(*span(new[0].text.text, new[0].node), text.source(old))
 
     def _of_followers(self) -> Iterator[tuple[ParsedCode, TextEdit]]:
         statements = self._block.statements
-        for one, below in zip(statements, [*statements[1:], None], strict=True):
-            if one in self._block.followers:
-                start, end = _lines_span(one)
-                start = min([start, *(first for first, _ in _lines_above(one))])
-                if below is not None and below.text is one.text and below.role == "neutral" and below.is_print:
+        for statement, below in zip(statements, [*statements[1:], None], strict=True):
+            if statement in self._block.followers:
+                start, end = _lines_span(statement)
+                start = min([start, *(first for first, _ in _lines_above(statement))])
+                if below is not None and below.text is statement.text and below.role == "neutral" and below.is_print:
                     end = _lines_span(below)[1]
-                yield from ((one.text, edit) for edit in self._edits_in(one.text, start, end))
+                yield from ((statement.text, edit) for edit in self._edits_in(statement.text, start, end))
 
     def _of_tables(self) -> Iterator[tuple[ParsedCode, TextEdit]]:
         for entry in entries_of(self._model, self._block, self._wording):
             new = self._reword(entry.text, entry.start, entry.end)
             is_labelled = self._has_label(entry.text, entry.start, entry.end)
             if not is_labelled:  # her label stays for whatever has to match it, so the further one is free
-                relabelled = _LABEL.sub(lambda found: self._relabel(found[0]), new)
+                relabelled = _LABEL.sub(lambda match: self._relabel(match[0]), new)
                 is_labelled = relabelled != new
                 new = relabelled
             if self._names_hers(new) or (entry.needs_label and not is_labelled):
@@ -278,7 +284,7 @@ class _BlockWriter:
         edits: PlacedEdits,
         code: Sequence[ParsedCode],
     ) -> Iterator[tuple[StatementPlace, StatementPlace]]:
-        def moved(text: ParsedCode, offset: int) -> int:
+        def new_offset(text: ParsedCode, offset: int) -> int:
             earlier = {edit for owner, edit in edits if owner is text and edit.end <= offset}
             return offset + sum(len(edit.text) - (edit.end - edit.start) for edit in earlier)
 
@@ -291,12 +297,12 @@ class _BlockWriter:
             return index, lines.index(line)
 
         for anchor, copies in insertions:
-            offset = moved(anchor.text, _end_of(anchor))
+            offset = new_offset(anchor.text, _end_of(anchor))
             for copy in reversed(copies):
                 offset -= len(copy.code)
                 hers = copy.hers.text
                 # Her line begins after the line break, whatever is put in at its start.
-                start = moved(hers, _lines_span(copy.hers)[0] - 1) + 1
+                start = new_offset(hers, _lines_span(copy.hers)[0] - 1) + 1
                 yield place(hers, start), place(anchor.text, offset)
                 offset -= len(copy.above) + 1
 
@@ -309,14 +315,14 @@ def _loop_of(variable: FlowVariable) -> ast.stmt | None:
 
 def _lines_span(statement: BlockStatement) -> tuple[int, int]:
     """Return where its first line starts and its last one ends."""
-    lines, node = lines_of(statement.text.text), statement.node
+    lines = lines_of(statement.text.text)
+    node = statement.node
     start = sum(map(len, lines[: first_line(node) - 1]))
     end = len("".join(lines[: node.end_lineno]).removesuffix("\n"))
     first, last = span(statement.text.text, node)
-    shares_line = statement.text.text[last:end].partition("#")[0].strip(" \t\r;")
-    if shares_line or (
-        node.lineno == first_line(node) and statement.text.text[start:first].strip() not in ("", "%time")
-    ):
+    has_code_before = node.lineno == first_line(node) and statement.text.text[start:first].strip() not in ("", "%time")
+    has_code_after = statement.text.text[last:end].partition("#")[0].strip(" \t\r;")
+    if has_code_before or has_code_after:  # a copy of its lines would repeat that code too
         raise CannotJoin
     return start, end
 
@@ -332,11 +338,11 @@ def _lines_above(statement: BlockStatement) -> list[tuple[int, int]]:
     """Return where the comments and blank lines are that stand above a statement and its imports."""
     lines = lines_of(statement.text.text)[: first_line(statement.node) - 1]
     end = sum(map(len, lines))
-    found = []
+    spans = []
     for line in reversed(lines):
         if re.match(r"\s*(#(?!\s*(%%|In ?\[))|$)", line):
-            found.append((end - len(line), end))
+            spans.append((end - len(line), end))
         elif not re.match(r"\s*(from \S+ +)?import |from  ", line):
             break
         end -= len(line)
-    return found[::-1]
+    return spans[::-1]

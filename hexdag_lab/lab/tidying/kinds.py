@@ -102,8 +102,8 @@ class Mention(NamedTuple):
     @property
     def ending(self) -> str:
         """What a new name keeps of it, such as "_vect" of "count_vect"."""
-        found = _VECTORIZER_ENDING.search(self.text)
-        return found[0] if found else ""
+        match = _VECTORIZER_ENDING.search(self.text)
+        return match[0] if match else ""
 
     @property
     def is_clear_in_prose(self) -> bool:
@@ -140,7 +140,9 @@ def _has_other_meaning(word: str, rest: str) -> bool:
 
 
 def _stands_alone(text: str, start: int, end: int) -> bool:
-    before, word, after = text[:start], text[start:end], text[end:]
+    before = text[:start]
+    word = text[start:end]
+    after = text[end:]
     follows_escape = before[-2:] in ("\\n", "\\t")
     is_hump = word[0].isupper() and before[-1:].islower()
     begins = follows_escape or is_hump or _GLUED_BEFORE.search(before[-8:])
@@ -165,13 +167,13 @@ class Renaming(NamedTuple):
         spelled_out = label.lower().replace(" ", "_")
         is_spelled_out = any(len(mention.text) > len("logistic") for mention in self.mentions(name))
         if is_spelled_out and not name.islower():
-            yield self._replaced(name, label.replace(" ", "_" if "_" in name else ""))
+            yield self._replace_mentions(name, label.replace(" ", "_" if "_" in name else ""))
         short = self.new.abbreviation
         words = [spelled_out, short] if is_spelled_out else [short, spelled_out]
         for word in (*words, f"{short}_model", *(f"{short}{number}" for number in range(2, 100))):
-            yield self._replaced(name, word)
+            yield self._replace_mentions(name, word)
 
-    def _replaced(self, name: str, word: str) -> str:
+    def _replace_mentions(self, name: str, word: str) -> str:
         for mention in reversed(self.mentions(name)):
             # `Lasso_Reg` becomes `HGB_Reg`, and `bestLasso` `bestHgb`.
             is_acronym = word in _ACRONYMS and mention.text[0].isupper() and name[mention.end :][:1] in ("", "_")
@@ -183,12 +185,13 @@ class Renaming(NamedTuple):
             name = name[: mention.start] + written + name[mention.end :]
         return name
 
-    def reworded(self, text: str, found: Sequence[Mention]) -> str:
+    def reword(self, text: str, places: Sequence[Mention]) -> str:
         """Return a label or a comment with the new model's name at some places."""
-        for mention in reversed(found):
+        for mention in reversed(places):
             rest = text[mention.end :]
             if role := re.match(r"Classifier|Regressor", rest):
-                written, rest = self.new_class, rest[role.end() :]
+                written = self.new_class
+                rest = rest[role.end() :]
             elif mention.text == "CountVectorizer":
                 written = self.new_class
             else:
@@ -203,7 +206,7 @@ class Renaming(NamedTuple):
     def _label_like(self, mention: Mention, text: str) -> str:
         label = self.new.label
         if "_" in (text[: mention.start][-1:], text[mention.end :][:1]):  # it quotes a variable
-            return self._replaced(mention.text, self.new.abbreviation)
+            return self._replace_mentions(mention.text, self.new.abbreviation)
         label += mention.ending
         if mention.text.isupper() and len(mention.text) > len("LGBM"):
             return label.upper()

@@ -65,7 +65,7 @@ def rename_labels(model: ReplacedModel, columns: Collection[str], entry: str | N
         ]
         if key == entry or named:
             _rename_key(model, uses, _new_key(model, key, {*taken, *result.keys.values()}), result, entry)
-        elif any(found.is_certain for found in model.renaming.mentions(key)):
+        elif any(mention.is_certain for mention in model.renaming.mentions(key)):
             result.kept.extend(use for use in uses if _may_mean_new(model, use))
     return result
 
@@ -142,15 +142,15 @@ def _reword(model: ReplacedModel, string: CodeString, result: RenamedLabels) -> 
     start, end = span(text.text, node)
     fields = text.fields(node) if isinstance(node, ast.JoinedStr) else []
     written = text.text[start:end]
-    found = [
+    mentions = [
         mention
         for mention in model.renaming.mentions(written)
         if not any(first <= start + mention.start < last for first, last in fields)
         and _names_model(model, string, mention)
     ]
-    if not found:
+    if not mentions:
         return
-    edits = [(text, edit) for edit in edits_at(model, written, start, found)]
+    edits = [(text, edit) for edit in edits_at(model, written, start, mentions)]
     is_label = len(re.findall(r"[^\W\d]+", string.value)) <= MAX_LABEL_WORDS and not _has_path(string.value, model)
     is_known = model.is_about_new(_subject(model, string)) or not re.search(r"\d\.\d", string.value)  # an old score
     if is_label and is_known and are_allowed(edits):
@@ -159,13 +159,13 @@ def _reword(model: ReplacedModel, string: CodeString, result: RenamedLabels) -> 
         result.kept.append(string)
 
 
-def edits_at(model: ReplacedModel, written: str, start: int, found: list[Mention]) -> Iterator[TextEdit]:
+def edits_at(model: ReplacedModel, written: str, start: int, mentions: list[Mention]) -> Iterator[TextEdit]:
     """Yield an edit for each mention in a text that begins at an offset. They leave the code in its fields alone."""
-    for mention in found:
+    for mention in mentions:
         tail = re.match(rf"(?i)(classifier|regressor| regression)?({VARIANT})?", written[mention.end :])
         assert tail is not None
         end = mention.end + tail.end()
-        new = model.renaming.reworded(written, [mention])
+        new = model.renaming.reword(written, [mention])
         yield TextEdit(start + mention.start, start + end, new[mention.start : len(new) - len(written[end:])])
 
 
@@ -227,7 +227,7 @@ def _models_beside(model: ReplacedModel, names: ast.List | ast.Tuple, index: int
         return beside
     is_list_of_models = all(isinstance(item, ast.Constant) for item in names.elts) and len(names.elts) > 1
     item = names.elts[index]
-    is_clear = any(found.is_clear_in_prose for found in model.renaming.mentions(ast.unparse(item)))
+    is_clear = any(mention.is_clear_in_prose for mention in model.renaming.mentions(ast.unparse(item)))
     return frozenset([model.new.call]) if is_list_of_models and is_clear and not _has_numbers(model, names) else beside
 
 
@@ -242,9 +242,9 @@ def _has_numbers(model: ReplacedModel, names: ast.expr) -> bool:
 
 def _new_key(model: ReplacedModel, key: str, taken: Collection[str]) -> str:
     renaming = model.renaming
-    found = renaming.mentions(key)
+    mentions = renaming.mentions(key)
     is_name = key.isidentifier() and (not key[0].isupper() or "_" in key or key.isupper())
-    if not found:
+    if not mentions:
         choices = [renaming.new.abbreviation if is_name else renaming.new.label]
     elif key in (kind.label for kind in renaming.old):
         choices = [renaming.new.label]
@@ -253,7 +253,7 @@ def _new_key(model: ReplacedModel, key: str, taken: Collection[str]) -> str:
     elif is_name:
         choices = list(renaming.names_for(key))
     else:
-        choices = [renaming.reworded(key, found)]
+        choices = [renaming.reword(key, mentions)]
     choices += [f"{choices[0]} (tuned)", *(f"{choices[0]} {number}" for number in range(2, 100))]
     return next(choice for choice in choices if choice not in taken)
 

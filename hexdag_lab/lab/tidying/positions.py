@@ -19,10 +19,10 @@ def shift_positions(
     """Return the edits of her indexes; None if we cannot tell what one of them means.
 
     Args:
-        flow: That of her code.
+        flow: The flow of models through her code.
         lists: The list of models, or what is appended to it, and the lists that have an entry for each model.
         compared: The models in it.
-        position: That of the scored model.
+        position: The index of the scored model.
         count: How many entries she has.
     """
     aligned = _aligned_with(flow, lists)
@@ -35,7 +35,7 @@ def shift_positions(
             if variable not in aligned or isinstance(lookup.slice, ast.Slice):
                 return None
             old = ast.literal_eval(lookup.slice)
-            new = _shifted(old, position, count)
+            new = _shift_index(old, position, count)
             if new != old:
                 places = text.find(lookup, rf"(?<={variable.name}\[){old}(?=\])")
                 if not places:
@@ -44,8 +44,8 @@ def shift_positions(
     return edits
 
 
-def _shifted(index: int, position: int, count: int) -> int:
-    """What has meant the scored model means the new one, as its key does in a dict."""
+def _shift_index(index: int, position: int, count: int) -> int:
+    """An index that meant the scored model now means the new one, as its key does in a dict."""
     if index >= 0:
         return count if index == position else index
     return -1 if index + count == position else index - 1
@@ -62,10 +62,11 @@ def _aligned_with(flow: ModelFlow, lists: Collection[ast.AST]) -> set[FlowVariab
     """Return the variables that have one item for each model, in the same order."""
     aligned: set[FlowVariable] = set()
     while True:
-        found = {one for one in flow.variables if _is_aligned(flow, one, lists, aligned) and not _is_reordered(one)}
-        if found <= aligned:
+        in_order = (variable for variable in flow.variables if not _is_reordered(variable))
+        next_round = {variable for variable in in_order if _is_aligned(flow, variable, lists, aligned)}
+        if next_round <= aligned:
             return aligned
-        aligned |= found
+        aligned |= next_round
 
 
 def _is_aligned(flow: ModelFlow, variable: FlowVariable, lists: Collection[ast.AST], known: set[FlowVariable]) -> bool:

@@ -54,7 +54,7 @@ def _as_she_would_say(kind: ModelKind, old: Sequence[ModelKind], code: Sequence[
     assert classic is not None
     if kind != kind_of("HistGradientBoosting") or classic in old:
         return kind
-    is_taken = any(found.is_certain for text in code for found in mentions(text.text, [classic]))
+    is_taken = any(mention.is_certain for text in code for mention in mentions(text.text, [classic]))
     return kind if is_taken else kind._replace(label=classic.label)
 
 

@@ -36,8 +36,11 @@ class QuotedSetting(NamedTuple):
 
 def quoted_settings(before: Sequence[ParsedCode], code: Sequence[ParsedCode]) -> Iterator[QuotedSetting]:
     """Yield where her text at a model or a vectorizer has a value that is no longer its own."""
-    old, new = sites_in(before, ALL_KINDS), sites_in(code, ALL_KINDS)
-    for hers, site in zip(old, new, strict=True) if len(old) == len(new) else ():
+    old = sites_in(before, ALL_KINDS)
+    new = sites_in(code, ALL_KINDS)
+    if len(old) != len(new):
+        return
+    for hers, site in zip(old, new, strict=True):
         if hers.class_name != site.class_name:
             continue
         values = {keyword.arg: keyword.value for keyword in hers.call.keywords}
@@ -58,8 +61,8 @@ def _quotes_of(site: ModelSite, keyword: ast.keyword, old: str, code: Sequence[P
     sure = rf"(?i)\b({spelled}|{called})( of | is |\s*[=:]?\s*)['\"]?(?P<after>{value})|(?P<before>{value}) ({counted})"
 
     def edits_in(start: int, written: str) -> Iterator[TextEdit]:
-        for found in re.finditer(sure, written):
-            first, last = found.span("after" if found["after"] else "before")
+        for match in re.finditer(sure, written):
+            first, last = match.span("after" if match["after"] else "before")
             yield TextEdit(start + first, start + last, new)
 
     for comment in comments_at(site.text, site.call):
@@ -83,7 +86,7 @@ def _quotes_of(site: ModelSite, keyword: ast.keyword, old: str, code: Sequence[P
 def allowed_edits(quotes: Sequence[QuotedSetting]) -> PlacedEdits:
     """Return the edits that may be made."""
     return [
-        (one.text, one.edit)
-        for one in quotes
-        if one.edit is not None and one.text.allows(one.edit, is_inert=one.quote.startswith("#"))
+        (setting.text, setting.edit)
+        for setting in quotes
+        if setting.edit is not None and setting.text.allows(setting.edit, is_inert=setting.quote.startswith("#"))
     ]

@@ -21,6 +21,7 @@ from .settings import QuotedSetting
 
 MAX_QUOTE_LENGTH = 70
 MAX_LINE_LENGTH = 400
+_LENGTH_AFTER_NAME = 20  #: the characters that a quote keeps after the model's name
 _MARKUP = re.compile(r"</?[a-zA-Z][^<>]*>|!?\[(?=[^\]]*\]\()|\]\([^)]*\)|\*\*|`")
 
 
@@ -45,17 +46,18 @@ def stale_prose(model: ReplacedModel) -> Iterator[StaleSpot]:
     """Yield the first line of each Markdown cell that names the old model."""
     done = set()
     for cell, line in model.whole.prose:
-        found = [mention for mention in model.renaming.mentions(line) if mention.is_clear_in_prose]
-        if found and cell not in done and not _introduces_namesake(model, cell):
+        clear = [mention for mention in model.renaming.mentions(line) if mention.is_clear_in_prose]
+        if clear and cell not in done and not _introduces_namesake(model, cell):
             done.add(cell)
-            start = max(0, found[0].end - MAX_QUOTE_LENGTH + 20)
+            start = max(0, clear[0].end - MAX_QUOTE_LENGTH + _LENGTH_AFTER_NAME)
             excerpt = "…" + line[start:].partition(" ")[2] if start else line.strip("# ")
             yield StaleSpot(cell, None, f"{'the heading' if line.startswith('#') else 'the text'} {_quote(excerpt)}")
 
 
 def stale_verdicts(model: ReplacedModel) -> Iterator[StaleSpot]:
     """Yield the prose that names her model below its code. If it stays, a heading above it is still true."""
-    uses = (text.key for one in model.flow.variables if one.models == {model.new.call} for text, _ in one.uses)
+    own = (variable for variable in model.flow.variables if variable.models == {model.new.call})
+    uses = (text.key for variable in own for text, _ in variable.uses)
     last = max((key for key in uses if isinstance(key, int)), default=0)
     return (spot for spot in stale_prose(model) if isinstance(spot.key, int) and spot.key > last)
 
@@ -102,8 +104,10 @@ def stale_attributes(model: ReplacedModel) -> Iterator[StaleSpot]:
 
 def stale_settings(quotes: Iterable[QuotedSetting]) -> Iterator[StaleSpot]:
     """Yield the comments and labels that have the old value of an argument."""
-    for one in quotes:
-        yield StaleSpot(one.text.key, one.line, f"the old `{one.argument}`: {_quote(one.quote.strip('# '))}")
+    for setting in quotes:
+        yield StaleSpot(
+            setting.text.key, setting.line, f"the old `{setting.argument}`: {_quote(setting.quote.strip('# '))}"
+        )
 
 
 def pointless_searches(model: ReplacedModel, before: Sequence[ParsedCode]) -> Iterator[StaleSpot]:

@@ -57,13 +57,13 @@ def entries_of(model: ReplacedModel, block: ModelBlock, labels: PlacedEdits) -> 
         elif statement.role == "rival" and _chooses(model, statement.node):
             raise CannotJoin  # the new model would get the last branch, which is another one's
     lengths = {len(entry.container.elts) for entry in entries if isinstance(entry.container, ast.List | ast.Tuple)}
-    appends = any(".append(" in one.code for run in block.runs for one in run.statements)
+    appends = any(".append(" in statement.code for run in block.runs for statement in run.statements)
     if lengths or appends:
         entries += _lists_of_names(model, block, labels, None if appends else lengths)
         _check_room(model, entries)
     # In a loop, the study finds the score by its label. A position would still mean her model.
     has_label = any(
-        owner is one.text and one.start <= edit.start < one.end for one in entries for owner, edit in labels
+        owner is entry.text and entry.start <= edit.start < entry.end for entry in entries for owner, edit in labels
     )
     if any(not has_label or "enumerate(" in ast.unparse(loop.iter) for loop in block.scoring_loops):
         raise CannotJoin
@@ -140,7 +140,7 @@ def _lists_of_names(
                 start, end = span(text.text, item)
                 if any(owner is text and start <= edit.start < end for owner, edit in labels):
                     yield TableEntry(text, node, start, end, needs_label=True)
-                elif any(found.is_clear_in_prose for found in model.renaming.mentions(text.source(item))):
+                elif any(mention.is_clear_in_prose for mention in model.renaming.mentions(text.source(item))):
                     raise CannotJoin
 
 

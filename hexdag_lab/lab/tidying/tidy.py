@@ -42,10 +42,10 @@ def tidy(
     """Return the tidying of an experiment.
 
     Args:
-        plan: That of its study.
+        plan: The plan of its study.
         old: Her regions.
-        parent: Those of the experiment that it builds on.
-        new: Its own.
+        parent: The regions of the experiment that it builds on.
+        new: Its own regions.
         earlier: The tidying of its parent, which says what built-in agents have done so far.
         is_built_in: Whether its author is a built-in agent.
     """
@@ -59,16 +59,16 @@ def tidy(
     result = Tidying(imports=tuple(sorted(imports)))
     tidied = code
     plots = [_grown_finding(plan, plot, code, before) for plot in islice(grown_plots(before, code), MAX_LISTED)]
-    found = list(plots)
-    found_untidied = list(plots)
+    findings = list(plots)
+    findings_if_undone = list(plots)
     last = max((key for key in old if isinstance(key, int)), default=0)
     twins: list[tuple[StatementPlace, StatementPlace]] = []
     if quotes := list(quoted_settings(before, code)):
         requoted = allowed_edits(quotes) if is_built_in else []
         tidied = apply_edits(code, requoted)
-        left = [one for one in quotes if (one.text, one.edit) not in requoted]
-        found += _findings(plan, list(stale.stale_settings(left)), code, before, "")
-        found_untidied += _findings(plan, list(stale.stale_settings(quotes)), code, before, "")
+        left = [quote for quote in quotes if (quote.text, quote.edit) not in requoted]
+        findings += _findings(plan, list(stale.stale_settings(left)), code, before, "")
+        findings_if_undone += _findings(plan, list(stale.stale_settings(quotes)), code, before, "")
     if pair := find_replacement(before, tidied, VECTORIZERS):
         hers, site = pair
         if (is_built_in and find_replacement(between, code, VECTORIZERS)) or site.class_name == earlier.vectorizer:
@@ -76,8 +76,8 @@ def tidy(
         vectorizer = ReplacedModel(tidied, site, [hers.class_name], whole)
         renamed = _rename(plan, vectorizer, hers, before, result, last, is_allowed=bool(result.vectorizer))
         tidied, result = renamed.code, renamed.tidying
-        found += _findings(plan, renamed.spots, code, before, hers.class_name)
-        found_untidied += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
+        findings += _findings(plan, renamed.spots, code, before, hers.class_name)
+        findings_if_undone += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
     if pair := find_replacement(before, tidied):
         hers, site = pair
         step = find_replacement(between, code) if is_built_in else None
@@ -89,22 +89,22 @@ def tidy(
         model = ReplacedModel(tidied, site, sorted(replaced), whole)
         if result.model and (grid := fill_grid(model, before, keeps_hers=bool(rivals_of(model)))):
             searches = list(stale.pointless_searches(model, before))
-            found_untidied += _findings(plan, searches, code, before, hers.class_name)
+            findings_if_undone += _findings(plan, searches, code, before, hers.class_name)
             model = model.after(grid)
         renamed = _rename(plan, model, hers, before, result, last, is_allowed=bool(result.model))
-        tidied, result, twins = renamed.code, renamed.tidying, list(renamed.twins)
-        found += _findings(plan, renamed.spots, code, before, hers.class_name)
-        found_untidied += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
-    result = result._replace(findings=_as_json(found))
+        tidied, result = renamed.code, renamed.tidying
+        twins = list(renamed.twins)
+        findings += _findings(plan, renamed.spots, code, before, hers.class_name)
+        findings_if_undone += _findings(plan, renamed.untidied_spots, code, before, hers.class_name)
+    result = result._replace(findings=_as_json(findings))
     if result.model or result.imports:
         kept = set(whole.shared_names)
         if not (result.model or is_built_in):  # what another agent leaves unused is its own business
             kept |= {line.split()[-1] for _, line in imports_in(before)}
         tidied = tidy_imports(tidied, before, result.imports, kept, last)
     result = result._replace(repeated=tuple(_lines(tidied, hers) + _lines(tidied, copy) for hers, copy in twins))
-    pieces = (zip(one.pieces, other.pieces, strict=True) for one, other in zip(code, tidied, strict=True))
-    edits = {one.key: (one.text, other.text) for pairs in pieces for one, other in pairs if one.text != other.text}
-    result = result._replace(edits=edits, findings_if_undone=_as_json(found_untidied) if edits else "")
+    edits = dict(_changed_pieces(code, tidied))
+    result = result._replace(edits=edits, findings_if_undone=_as_json(findings_if_undone) if edits else "")
     return result.undo() if earlier.is_undone and edits else result
 
 
@@ -119,6 +119,15 @@ def loses_member(plan: FilePlan, old: RegionTexts, new: RegionTexts) -> bool:
         if pair is not None and rivals_of(ReplacedModel(code, pair[1], [pair[0].class_name], whole)):
             return not tidy(plan, old, old, new, Tidying(), is_built_in=True).keeps_hers
     return False
+
+
+def _changed_pieces(
+    code: Sequence[ParsedCode], tidied: Sequence[ParsedCode]
+) -> Iterator[tuple[RegionKey, tuple[str, str]]]:
+    for old_text, new_text in zip(code, tidied, strict=True):
+        for old, new in zip(old_text.pieces, new_text.pieces, strict=True):
+            if old.text != new.text:
+                yield old.key, (old.text, new.text)
 
 
 def _lines(code: Sequence[ParsedCode], place: StatementPlace) -> list[int]:
@@ -213,7 +222,9 @@ def _findings(
     for spot in [spot for spot in ordered if spot.is_search][:MAX_LISTED]:
         yield caution("pointless_search", spot.what, "delete it, or adapt it to the new model").at(place_of(spot))
     about = f"Still about {old_class}:" if old_class else "Still quotes"
-    found = [caution("stale_text", f"{about} {spot.what}").at(place_of(spot)) for spot in ordered if not spot.is_search]
-    yield from found[:MAX_LISTED]
-    if rest := found[MAX_LISTED:]:
+    cautions = [
+        caution("stale_text", f"{about} {spot.what}").at(place_of(spot)) for spot in ordered if not spot.is_search
+    ]
+    yield from cautions[:MAX_LISTED]
+    if rest := cautions[MAX_LISTED:]:
         yield replace(rest[0], text=f"{about} {len(rest)} more, from here on")

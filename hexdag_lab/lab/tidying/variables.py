@@ -46,8 +46,8 @@ def rename_variables(model: ReplacedModel, frozen: Container[str]) -> RenamedVar
 def misnamed_variables(model: ReplacedModel) -> Iterator[FlowVariable]:
     """Yield the variables that come from the new model, and have the old one's name."""
     for variable in model.flow.variables:
-        found = model.renaming.mentions(variable.name) if variable.uses else []
-        if not found or _is_member(variable) or _is_validation(model, variable):
+        mentions = model.renaming.mentions(variable.name) if variable.uses else []
+        if not mentions or _is_member(variable) or _is_validation(model, variable):
             continue
         if model.is_about_new(variable.models | model.flow.models_of(*variable.contents)):
             yield variable

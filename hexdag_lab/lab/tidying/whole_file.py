@@ -94,8 +94,7 @@ def _project_files(path: Path) -> Iterator[Path]:
     near = [folder for folder in path.resolve().parents[:3] if folder != Path.home()]
     root = next((folder for folder in near if any((folder / mark).exists() for mark in _ROOT_MARKS)), path.parent)
     for folder, folders, files in islice(os.walk(root), MAX_FILES):
-        is_environment = "pyvenv.cfg" in files or "conda-meta" in folders
-        folders[:] = (
-            [] if is_environment else sorted(name for name in folders if name[0] != "." and name != "node_modules")
-        )
+        if "pyvenv.cfg" in files or "conda-meta" in folders:
+            folders.clear()
+        folders[:] = sorted(name for name in folders if name[0] != "." and name != "node_modules")
         yield from (Path(folder, name) for name in sorted(files) if name.endswith((".py", ".ipynb")))

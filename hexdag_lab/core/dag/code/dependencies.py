@@ -61,7 +61,7 @@ class _GlobalScope:
         changes = {name for name in self._with_held(changes) if not self._is_imported(name)}
         written = set(_files_written_by(node))
         reads |= _files_named_in(node) - written
-        found = [source for name in sorted(reads) for source in self._sources.get(name, ())]
+        sources = [source for name in sorted(reads) for source in self._sources.get(name, ())]
 
         replaced = _surely_bound_by(node) | written
         imported = {name for part in _imports_in(node) for name in bound_by(part)}
@@ -70,7 +70,7 @@ class _GlobalScope:
             earlier = [] if name in replaced or name in reads else self._sources.get(name, [])
             self._sources[name] = [*earlier, NameSource(name, index, name in imported)]
         self._remember(node, replaced)
-        return found
+        return sources
 
     def _remember(self, node: ast.stmt, replaced: set[str]) -> None:
         for name in replaced:
@@ -91,14 +91,14 @@ class _GlobalScope:
 
     def _definitions_behind(self, names: set[str]) -> list[ast.stmt]:
         """Her functions and classes that some names stand for, and those that these use."""
-        found: list[ast.stmt] = []
+        definitions: list[ast.stmt] = []
         waiting = sorted(names)
         while waiting:
             definition = self._definitions.get(waiting.pop())
-            if definition is not None and definition not in found:
-                found.append(definition)
+            if definition is not None and definition not in definitions:
+                definitions.append(definition)
                 waiting += sorted(read_by([definition]))
-        return found
+        return definitions
 
     def _changed_arguments(self, node: ast.stmt) -> Iterator[str]:
         """Yield `forest` for `train(forest)`, if her function fits its parameter."""
