@@ -87,9 +87,10 @@ class CellProcess:
     def receive(self, report: Callable[[CellProgress], None] = lambda progress: None, *, is_plain: bool = False) -> Any:
         """Return its next result. Raises `Refused` if it refuses, or dies. `is_plain`: accept no objects."""
         assert self._process.stdout is not None
+        unpickler = _PlainUnpickler if is_plain else pickle.Unpickler
         while True:
             try:
-                message = (_PlainUnpickler if is_plain else pickle.Unpickler)(self._process.stdout).load()
+                message = unpickler(self._process.stdout).load()
             except (EOFError, pickle.UnpicklingError):
                 text = f"the process that runs the cells ended with code {self._process.wait()} in {self._now}"
                 message = Refused(text, rule="cell-fails", fix="check that the file runs, and that the memory suffices")

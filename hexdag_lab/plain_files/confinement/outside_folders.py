@@ -27,8 +27,8 @@ def outside_folders(directory: Path, code: str) -> tuple[str, ...]:
     words = set(re.findall(r"\w+", text))
     values = [value for name, value in os.environ.items() if name in words and value.startswith(os.sep)]
     # In a shell line or among arguments, a path ends at a space.
-    named = [path for found in _PATH.findall(text) for path in (found, *found.split())]
-    named = [*values, *filter(_PATH.match, named)]
+    candidates = [part for match in _PATH.findall(text) for part in (match, *match.split())]
+    named = [*values, *filter(_PATH.match, candidates)]
     paths = [*_TEMPORARY, tempfile.gettempdir(), *named]
     if _REMOVES_FOLDERS.search(text):  # that changes the folder above
         paths += [f"{path}/.." for path in named]

@@ -16,11 +16,11 @@ from ...worker.sandbox.libc import call
 from ...worker.sandbox.private_folders import make_mounts_private
 from .foreign_files import ForeignFiles
 
-_BIND = 0x1000
+_BIND = 0x1000  #: MS_BIND of mount(2)
 
 
 class Overlays(NamedTuple):
-    """What a process sees otherwise.
+    """The folders of which a process gets a private view.
 
     Attributes:
         project: The folders of the project, whose changes are private.
@@ -65,7 +65,8 @@ def mount_overlays(overlays: Overlays, scratch: Path, *, is_trial: bool = False)
     # All is opened first, because an overlay hides the mounts below it, and perhaps `scratch`.
     layers = {}
     uppers = {}
-    for number, (target, lower) in enumerate({**{top: top for top in folders}, **overlays.aliases}.items()):
+    lowers = {folder: folder for folder in folders} | dict(overlays.aliases)
+    for number, (target, lower) in enumerate(lowers.items()):
         upper = uppers[target] = scratch / f"upper{number}"
         work = scratch / f"work{number}"
         upper.mkdir(parents=True)

@@ -87,11 +87,14 @@ def project_folders(file: Path, directory: Path, code: str) -> tuple[str, ...]:
     return tuple(map(str, folders))
 
 
+def is_shared_folder(folder: Path) -> bool:
+    """Return whether a folder holds many projects, as her home does."""
+    return folder in (Path.home(), *Path.home().parents, Path(tempfile.gettempdir()).resolve())
+
+
 def _project_of(file: Path, directory: Path) -> Path:
     """The repository or package of a file; else the working directory if the file is below it; else its folder."""
-    # These hold many projects.
-    shared = {Path.home(), *Path.home().parents, Path(tempfile.gettempdir()).resolve()}
-    above = [folder for folder in file.parents if folder not in shared]
+    above = [folder for folder in file.parents if not is_shared_folder(folder)]
     for mark in _PROJECT_MARKS:
         for folder in above:
             if (folder / mark).exists():

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 GIT = ".git"
+_SHA256_DIGITS = 64
 #: Git sets these for a hook, and they would lead past the stand-in.
 LOCATING_VARIABLES = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY")
 _OF_ALL_WORKTREES = ("refs", "packed-refs", "reftable", "shallow", "info")
@@ -80,8 +81,9 @@ def without_history(root: Path) -> dict[str, bytes]:
 
     Git takes a commit without files or parents in place of hers, so no object of hers is needed."""
     branch = _ask(root, "symbolic-ref", "HEAD")
-    commit, _, time = _ask(root, "rev-list", "-1", "--format=%ct", "HEAD").removeprefix("commit ").partition("\n")
-    algorithm = "sha256" if len(commit) == 64 else "sha1"
+    head = _ask(root, "rev-list", "-1", "--format=%ct", "HEAD")  # "commit ID", and the time on a second line
+    commit, _, time = head.removeprefix("commit ").partition("\n")
+    algorithm = "sha256" if len(commit) == _SHA256_DIGITS else "sha1"
     files = {
         "config": _config(algorithm),
         "HEAD": f"ref: {branch or 'refs/heads/main'}\n".encode(),

@@ -6,7 +6,7 @@ import ast
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import islice
 from pathlib import Path
@@ -42,7 +42,12 @@ class CodeFile:
     @cached_property
     def predicts(self) -> bool:
         """Whether it asks any model for predictions."""
-        return any(isinstance(node, ast.Attribute) and node.attr.startswith("predict") for node in self.nodes)
+        return has_prediction(self.nodes)
+
+
+def has_prediction(nodes: Iterable[ast.AST]) -> bool:
+    """Return whether some code names a method such as `predict` or `predict_proba`."""
+    return any(isinstance(node, ast.Attribute) and node.attr.startswith("predict") for node in nodes)
 
 
 def code_files(root: Path, words: re.Pattern[str], *, is_recursive: bool) -> list[CodeFile]:
@@ -50,14 +55,17 @@ def code_files(root: Path, words: re.Pattern[str], *, is_recursive: bool) -> lis
     files = []
     for path in islice(_paths(root, MAX_FOLDERS if is_recursive else 1), MAX_FILES):
         try:
-            if path.stat().st_size <= MAX_FILE_SIZE and any(map(words.search, texts := read_cells(path).values())):
-                files.append(CodeFile(path, list(texts)))
+            if path.stat().st_size > MAX_FILE_SIZE:
+                continue
+            texts = list(read_cells(path).values())
+            if any(map(words.search, texts)):
+                files.append(CodeFile(path, texts))
         except (HexdagError, OSError, ValueError, RecursionError):
             continue
     return files
 
 
-def merged_bindings(files: Sequence[CodeFile]) -> Bindings:
+def merge_bindings(files: Sequence[CodeFile]) -> Bindings:
     """Return the bindings of all files, for a name that one of them imports."""
     merged: dict[str, list[ast.expr]] = defaultdict(list)
     for file in files:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import tempfile
 from pathlib import Path
 
 from ...core.dag.code_review import libraries_in
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.plan_parts import ProjectFacts
-from ..confinement.private_copy import project_folders
+from ..confinement.private_copy import is_shared_folder, project_folders
 from ..step1_source.request import FileRequest
 from .installed import modules_of
 from .loaders import Loading, find_loaders
@@ -28,10 +27,10 @@ def read_project(request: FileRequest, plan: FilePlan) -> ProjectFacts:
     }
     texts = list(request.file.texts.values())
     imported = libraries_in(texts) | {name.partition(".")[0] for name in plan.first_run.packages}
-    own = {path.stem for folder in folders for pattern in ("*.py", "*/") for path in _code_in(folder, pattern)}
+    own = {name for folder in folders for name in _own_modules(folder)}  # they are no libraries
     listed = {name for names in (*lists.values(), *map(installed_by, texts)) for name in names}
     try:
-        loading = find_loaders(root, file, plan.model.saved_as, is_shared=_is_shared(root))
+        loading = find_loaders(root, file, plan.model.saved_as, is_shared=is_shared_folder(root))
     except RecursionError:  # generated code beside her file must not keep a study from opening
         loading = Loading()
     return ProjectFacts(
@@ -43,12 +42,13 @@ def read_project(request: FileRequest, plan: FilePlan) -> ProjectFacts:
     )
 
 
-def _code_in(folder: Path, pattern: str) -> list[Path]:
-    """Her own modules and packages are no libraries. A folder of logs may be named after one."""
-    if _is_shared(folder):
+def _own_modules(folder: Path) -> list[str]:
+    """Return the names of her modules and packages in a folder."""
+    if is_shared_folder(folder):
         return []
-    found = (path for path in folder.glob(pattern) if path.stem.isidentifier())
-    return [path for path in found if path.suffix == ".py" or any(path.glob("*.py"))]
+    paths = (path for pattern in ("*.py", "*/") for path in folder.glob(pattern) if path.stem.isidentifier())
+    # A folder without code is no package: one of logs may be named after a library.
+    return [path.stem for path in paths if path.suffix == ".py" or any(path.glob("*.py"))]
 
 
 def _root_of(file: Path, directory: Path) -> Path:
@@ -56,11 +56,6 @@ def _root_of(file: Path, directory: Path) -> Path:
     if not file.is_relative_to(root):
         root = file.parent
     is_marked = (root / ".git").exists() or (root / "pyproject.toml").exists()
-    if root.name.lower() in _INNER_FOLDERS and not is_marked and not _is_shared(root.parent):
+    if root.name.lower() in _INNER_FOLDERS and not is_marked and not is_shared_folder(root.parent):
         return root.parent
     return root
-
-
-def _is_shared(folder: Path) -> bool:
-    """Whether a folder holds many projects."""
-    return folder in (Path.home(), *Path.home().parents, Path(tempfile.gettempdir()).resolve())

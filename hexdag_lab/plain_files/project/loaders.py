@@ -13,11 +13,12 @@ from typing import NamedTuple
 from ...core.dag.code.syntax import Function
 from ...tuner.reading import called_name
 from ...tuner.usage import needs_in
-from .code_files import Bindings, CodeFile, code_files, merged_bindings, name_of, texts_behind
+from .code_files import Bindings, CodeFile, code_files, has_prediction, merge_bindings, name_of, texts_behind
 
 _LOADS = frozenset({"load", "loads", "read_pickle", "load_model", "Booster", "Unpickler"})
 _SAVES = frozenset({"dump", "save_model", "to_pickle"})
 _OF_DATA = frozenset({"json", "yaml", "toml", "tomllib", "np", "numpy", "spacy"})  #: their `load` gives no model
+_BOOSTERS = ("catboost", "lightgbm", "xgboost")
 _FILE_NAME = re.compile(r".*\.\w+")
 _SETTINGS_FILE = re.compile(r".*\.(ya?ml|json|toml|ini|cfg|env|py)")
 MAX_WRAPPERS = 2  #: functions of hers between a path and the library that loads it
@@ -40,12 +41,12 @@ class _FileCall(NamedTuple):
     names: set[str]
     function: Function | None
 
-    def named(self, saved: Collection[str]) -> set[str]:
+    def files_among(self, saved: Collection[str]) -> set[str]:
         """Return the saved files that it names. A bare `*.pkl` counts only in code that predicts."""
         patterns = [f"*{name}" if name.startswith(".") else name for name in self.names if name.strip("*")]
         if not self.file.predicts:
             patterns = [pattern for pattern in patterns if not pattern.startswith("*.")]
-        return {name for name in saved if any(name == one or fnmatchcase(name, one) for one in patterns)}
+        return {name for name in saved if any(name == pattern or fnmatchcase(name, pattern) for pattern in patterns)}
 
     @property
     def is_open(self) -> bool:
@@ -58,8 +59,9 @@ def find_loaders(root: Path, studied: Path, saved: Sequence[str], *, is_shared: 
     if not saved:
         return Loading()
     endings = (re.escape(PurePath(name).suffix or name) for name in saved)
-    files = code_files(root, re.compile("|".join(["load|read_pickle|Booster", *endings])), is_recursive=not is_shared)
-    project = merged_bindings(files)
+    words = re.compile("|".join(["load|read_pickle|Booster", *endings]))
+    files = code_files(root, words, is_recursive=not is_shared)
+    project = merge_bindings(files)
     saves = [save for file in files for save in _calls(file, _SAVES, project) if file.path != studied]
     loaded: set[str] = set()
     loaders: set[str] = set()
@@ -74,13 +76,15 @@ def find_loaders(root: Path, studied: Path, saved: Sequence[str], *, is_shared: 
 
 
 def _loads(files: Sequence[CodeFile], saved: Sequence[str], project: Bindings) -> Iterator[tuple[_FileCall, set[str]]]:
-    """Yield each call that loads, with the saved files that it may get."""
+    """Yield each call that loads, with the saved files that it may get.
+
+    The first round finds the calls of libraries, and each later one the calls of her functions that wrap those."""
     functions = {name: set[str]() for name in _LOADS}  # with the saved files that each loads by itself
     for _ in range(MAX_WRAPPERS + 1):
         wrappers: dict[str, set[str]] = {}
         for load in (load for file in files for load in _calls(file, functions, project)):
             called = called_name(load.call)
-            names = load.named(saved) or (functions[called] if load.is_open else set())
+            names = load.files_among(saved) or (functions[called] if load.is_open else set())
             is_passed_on = load.function is not None and _only_loads(load.function)
             if load.function is not None and is_passed_on and (names or load.is_open):
                 wrappers[load.function.name] = names
@@ -94,8 +98,7 @@ def _loads(files: Sequence[CodeFile], saved: Sequence[str], project: Bindings) -
 def _only_loads(function: Function) -> bool:
     """Whether it leaves the predictions to its callers."""
     nodes = list(ast.walk(function))
-    predicts = any(isinstance(node, ast.Attribute) and node.attr.startswith("predict") for node in nodes)
-    return not predicts and any(isinstance(node, ast.Return) for node in nodes)
+    return not has_prediction(nodes) and any(isinstance(node, ast.Return) for node in nodes)
 
 
 def _calls(file: CodeFile, functions: Collection[str], project: Bindings) -> Iterator[_FileCall]:
@@ -143,9 +146,5 @@ def _format_of(load: _FileCall) -> set[str]:
     modules = {node.module or "" for node in load.file.nodes if isinstance(node, ast.ImportFrom)}
     modules |= {node.name for node in load.file.nodes if isinstance(node, ast.alias)}
     packages = {module.partition(".")[0] for module in modules}
-    is_own_loader = called_name(load.call) in ("load_model", "Booster") and packages & {
-        "xgboost",
-        "lightgbm",
-        "catboost",
-    }
+    is_own_loader = called_name(load.call) in ("load_model", "Booster") and not packages.isdisjoint(_BOOSTERS)
     return {OWN_FORMAT} if is_own_loader or "skops" in packages else set()

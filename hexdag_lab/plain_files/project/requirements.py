@@ -34,11 +34,17 @@ def requirement_files(folder: Path) -> list[Path]:
 def requirements_in(path: Path, includes: int = MAX_INCLUDES) -> set[str]:
     """Return the packages that a file lists; none if it cannot be read."""
     readers: dict[str, Callable[[str], Iterator[str]]] = {
-        ".toml": _in_toml, "": _in_toml, ".yml": _in_yaml, ".yaml": _in_yaml, ".cfg": _in_cfg, ".py": _in_setup,
-    }  # fmt: skip
+        "": _in_toml,  # a Pipfile
+        ".toml": _in_toml,
+        ".yml": _in_yaml,
+        ".yaml": _in_yaml,
+        ".cfg": _in_cfg,
+        ".py": _in_setup,
+    }
+    reader = readers.get(path.suffix.lower())
     try:
         text = re.sub(r"\r\n?", "\n", read_text(path)).replace("\N{NO-BREAK SPACE}", " ")
-        lines = list(readers[path.suffix.lower()](text)) if path.suffix.lower() in readers else text.splitlines()
+        lines = text.splitlines() if reader is None else list(reader(text))
     except Exception:  # each format has errors of its own, and a library that is not known to be listed is only named
         return set()
     packages = set(map(package_in, lines))
@@ -62,8 +68,8 @@ def package_in(line: str) -> str:
     line = line.strip().strip("\"'")
     if line.startswith("#"):
         return ""
-    found = re.search(r"[#&]egg=([\w.-]+)", line) or _PACKAGE.match(line)
-    return found[1] if found else ""
+    match = re.search(r"[#&]egg=([\w.-]+)", line) or _PACKAGE.match(line)
+    return match[1] if match else ""
 
 
 def _in_toml(text: str) -> Iterator[str]:
@@ -111,4 +117,5 @@ def _in_setup(text: str) -> Iterator[str]:
         if isinstance(node, ast.keyword) and node.arg in ("install_requires", "extras_require"):
             values = [variables.get(part.id, part) if isinstance(part, ast.Name) else part for part in ast.walk(node)]
             lists = (part for value in values for part in ast.walk(value) if isinstance(part, ast.List | ast.Tuple))
-            yield from (str(item.value) for one in lists for item in one.elts if isinstance(item, ast.Constant))
+            items = (item for sequence in lists for item in sequence.elts)
+            yield from (str(item.value) for item in items if isinstance(item, ast.Constant))
