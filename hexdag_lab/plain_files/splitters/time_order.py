@@ -115,9 +115,11 @@ class InTime(Arrangement):
 
         So do amounts if changed code has her lags at hand, since a tree may put one false value into the same leaf."""
         has_classes = codes_of(labels).max() < MAX_CLASSES
-        shares = [0.35, 0.5, 0.65] if has_lags else [0.5]
+        shares = [0.5]
         if has_classes:
             shares = np.linspace(0.3, 0.8, 8).tolist()
+        elif has_lags:
+            shares = [0.35, 0.5, 0.65]
         start = self.start_of(holdout.scored)
         ends = {self._period_start(start + int(share * len(holdout.scored))) for share in shares}
         positions = self._position[holdout.scored]

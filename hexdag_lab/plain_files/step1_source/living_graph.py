@@ -58,7 +58,7 @@ def _arguments(nodes: Mapping[str, ast.FunctionDef]) -> str:
     """Guess them from her nodes: the first that looks like a score, and those before it that do not load."""
     if not nodes:
         return '"score", may_change=["model"]'
-    inputs = {name: [one.arg for one in node.args.args if one.arg in nodes] for name, node in nodes.items()}
+    inputs = {name: [arg.arg for arg in node.args.args if arg.arg in nodes] for name, node in nodes.items()}
     scores = (name for name in nodes if named_direction(name) or re.search("score|eval", name))
     objective = next(scores, list(nodes)[-1])
     changeable = [name for name in inputs[objective] if inputs[name]] or [objective]
@@ -68,7 +68,7 @@ def _arguments(nodes: Mapping[str, ast.FunctionDef]) -> str:
 
 def _may_score(body: Sequence[ast.stmt]) -> bool:
     """Whether the lines of a file, or a definition that they call, have a call that may lead to a score."""
-    definitions = {one.name: one for one in body if isinstance(one, ast.FunctionDef | ast.ClassDef)}
+    definitions = {node.name: node for node in body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
     pending = [part for statement in body for part in run_at_once(statement)]
     while pending:
         call = pending.pop()

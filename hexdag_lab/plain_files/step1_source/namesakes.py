@@ -21,8 +21,8 @@ def find_namesakes(paths: Iterable[str], project: Path) -> str:
     # A Windows path splits at both kinds of slash, and its case may be anything.
     names = {PureWindowsPath(path).name.casefold() for path in paths}
     entries = islice(_entries_below(project), MAX_ENTRIES)
-    found = (entry for entry in entries if entry.name.casefold() in names and entry.is_file())
-    return safe_line(" and ".join(os.path.relpath(entry.path) for entry in islice(found, MAX_NAMESAKES)))
+    namesakes = (entry for entry in entries if entry.name.casefold() in names and entry.is_file())
+    return safe_line(" and ".join(os.path.relpath(entry.path) for entry in islice(namesakes, MAX_NAMESAKES)))
 
 
 def _entries_below(project: Path) -> Iterator[os.DirEntry[str]]:

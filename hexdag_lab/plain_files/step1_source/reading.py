@@ -19,6 +19,8 @@ from .request import FileRequest
 from .running_cell import RunningCell, cells_above, running_notebook
 from .source import PlainFile
 
+MAX_FOLDS = 20
+
 CellNumbers = int | str | tuple[int, int] | list[int] | range
 
 
@@ -33,18 +35,19 @@ def file_request(
     named = re.fullmatch(r"\s*(\d*)\s*:?\s*([A-Za-z]\w*(?::\w+)?|)\s*", "" if score is None else str(score))
     if named is None:
         raise ValueError(f'score must be a cell, a metric or both, as in 7 or "7:f1_score", not {score!r}')
-    if folds is not None and (type(folds) is not int or not 1 <= folds <= 20):
-        raise ValueError(f"folds must be a whole number from 1 to 20, not {folds!r}")
+    if folds is not None and (type(folds) is not int or not 1 <= folds <= MAX_FOLDS):
+        raise ValueError(f"folds must be a whole number from 1 to {MAX_FOLDS}, not {folds!r}")
     running = running or RunningCell.now()
     path = running_notebook(running) if file is None else Path(file).expanduser()
     for note in recover(path.resolve().parent):  # or half of a killed pull would be studied
         warnings.warn(safe(note), stacklevel=3)
-    if not path.exists() and (found := find_namesakes([path.name], Path.cwd())):
-        raise Refused(f"there is no file {path}", rule="no-file", fix=f"did you mean {found}?")
+    if not path.exists() and (namesakes := find_namesakes([path.name], Path.cwd())):
+        raise Refused(f"there is no file {path}", rule="no-file", fix=f"did you mean {namesakes}?")
     texts = read_cells(path)
     if file is None:
         texts = cells_above(path, texts, running)
-    path, cell = path.resolve(), int(named[1]) if named[1] else None
+    path = path.resolve()
+    cell = int(named[1]) if named[1] else None
     source = PlainFile(path.name, texts, prompts_of(path, texts, runs_here=file is None))
     directory = str(_directory(path, source))
     return FileRequest(source, str(path), directory, cell, named[2], _cell_range(cells), folds)
@@ -55,9 +58,12 @@ def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
         return None
     text = f"{min(cells)}-{max(cells)}" if isinstance(cells, tuple | list | range) and cells else str(cells)
     numbers = re.fullmatch(r"\s*(\d+)\s*(?:[-–]\s*(\d+)\s*)?", text)
-    if numbers is None or int(numbers[1]) > int(numbers[2] or numbers[1]):
-        raise ValueError(f'cells must be a number or a range, as in 7 or "6-7", not {cells!r}')
-    return int(numbers[1]), int(numbers[2] or numbers[1])
+    if numbers is not None:
+        first = int(numbers[1])
+        last = int(numbers[2] or numbers[1])
+        if first <= last:
+            return first, last
+    raise ValueError(f'cells must be a number or a range, as in 7 or "6-7", not {cells!r}')
 
 
 def _directory(path: Path, source: PlainFile) -> Path:

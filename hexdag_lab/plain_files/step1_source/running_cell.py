@@ -23,6 +23,7 @@ from ...lab.pull.notebook_json import cells_of
 
 SAVED_WITHIN = 2.0  #: seconds; our extension saves an edited notebook when this cell is run
 RUN_ALL_PATIENCE = 3  #: times as long, if a saved cell has surely been edited; her cells compete with the save
+MIN_RUN_ALL_SIMILARITY = 0.5  #: between the cells that have just run and the saved ones above this cell
 _OUR_CALL = re.compile(r"\b(check|improve)\(")
 _COMMENTED_MAGIC = re.compile(r"^# ?(?=[%!])")  #: as jupytext saves it
 
@@ -129,12 +130,13 @@ def _wait_for_run_all(cell: RunningCell, history: list[str]) -> str:
         above = cells_of(path)[: (cell.number_in(path) or 1) - 1]
         saved = [text for text in map(_code_of, above) if text]
         ran = since_last_call[-len(saved) :] if saved else []
-        is_run_all = SequenceMatcher(None, ran, saved, autojunk=False).ratio() >= 0.5
+        is_run_all = SequenceMatcher(None, ran, saved, autojunk=False).ratio() >= MIN_RUN_ALL_SIMILARITY
         if ran == saved or not is_run_all:
             break
         # She may also have run her cells by hand, and one of them twice. Then nothing is missing.
         is_edited = bool(set(ran) - set(saved)) and bool(set(saved) - set(since_last_call))
-        if time.monotonic() - began >= SAVED_WITHIN * (RUN_ALL_PATIENCE if is_edited else 1):
+        patience = RUN_ALL_PATIENCE * SAVED_WITHIN if is_edited else SAVED_WITHIN
+        if time.monotonic() - began >= patience:
             return _describe_unsaved(path) if is_edited else ""
         time.sleep(0.1)
     return ""

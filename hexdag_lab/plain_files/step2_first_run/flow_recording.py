@@ -65,7 +65,9 @@ class FlowRecorder:
             return None
         if name == "transform":
             return self.using
-        return None if name == "fit" and hasattr(owner, "predict") else self.fitting
+        if name == "fit" and hasattr(owner, "predict"):  # a model, which `Recorder.on_fit` passes on to us
+            return None
+        return self.fitting
 
     def _rows(self, call: OwnerCall) -> tuple[Any, Any]:
         """The features and the labels of a call, as they are before it."""
@@ -154,7 +156,8 @@ class FlowRecorder:
             self._depth -= 1
         if self._depth or not call.args or not hasattr(result, "detach"):  # a layer within her module
             return result
-        if len(call.args) == 2 and not length(result) and self._batch is not None:
+        is_loss = len(call.args) == 2 and not length(result)  # `criterion(output, labels)` gives one number
+        if is_loss and self._batch is not None:
             self._batch = self._batch[0], call.args[1]
         elif length(result):
             self._batch = call, None
@@ -188,7 +191,8 @@ class FlowRecorder:
             call = call._replace(keywords=scopes | call.keywords)
         result = call.run()
         after = call.receiver if result is None else result
-        if length(before) / 2 < length(after) < length(before) and len(self._flow.filters) < MAX_FILTERS:
+        drops_minority = length(before) / 2 < length(after) < length(before)
+        if drops_minority and len(self._flow.filters) < MAX_FILTERS:
             self._flow.filters.append(SeenFilter(self._tick()[0], call.site, before, keep(after)))
         return result
 

@@ -32,7 +32,8 @@ class OtherNumber(NamedTuple):
         if isfinite(self.ours):
             hers, ours = rounded_pair(self.hers, self.ours, None)
         else:
-            hers, ours = rounded_pair(self.hers, self.hers, None)[0], "no number"
+            hers, _ = rounded_pair(self.hers, self.hers, None)
+            ours = "no number"
         text = f"Your code computes {hers}, but {metric} of the same predictions gives {ours}"
         fix = "add a score that calls a metric on the test labels and the predictions, or name one with scoring="
         if self.has_weights:
@@ -60,6 +61,7 @@ def are_close(hers: float, ours: float) -> bool:
 
 
 def _of_calls(score: ScoreCandidate) -> float | None:
+    """Return what the study's scorer gives for her predictions; None if that is her number."""
     metric = score.scorer.load()
     arguments = (seen.call.arguments for seen in score.calls)
     ours = mean(metric(arrays[score.position], arrays[1 - score.position]) for arrays in arguments)

@@ -272,8 +272,8 @@ class PlainRun:
             fix = f"install {error.name} in this environment, or remove the import"
         elif isinstance(error, FileNotFoundError):
             fix = "put the file there, or correct its path, which is relative to the folder of " + self.file.name
-        if found := self._namesake_of_missing_file(index):
-            fix = f"your project has {found}; if that is the file, correct the path"
+        if namesakes := self._namesake_of_missing_file(index):
+            fix = f"your project has {namesakes}; if that is the file, correct the path"
         return Refused(f"{where} fails: {error_text(error)}", rule="cell-fails", fix=fix)
 
     def _namesake_of_missing_file(self, index: int) -> str:

@@ -81,8 +81,9 @@ class Planner:
         self._directory = self._snapshot.directory if self._snapshot else request.directory
         self._check()
         self._shipped = ShippedModel(run, self._choice, self._score)
-        self._seen_model = self._score.seen.model.state.model if self._score.seen.model else None
-        self._description = self._score.seen.model.describe() if self._score.seen.model else None
+        scored_model = score.seen.model
+        self._seen_model = scored_model.state.model if scored_model else None
+        self._description = scored_model.describe() if scored_model else None
         self._duplicates = find_duplicates(run.trace, self._splitter)
 
     def _check(self) -> None:
@@ -353,7 +354,8 @@ def resampling_above(run: PlainRun, split: RunMoment, rows: int, *, has_copies: 
     feeding = leading_to([statement.node for statement in run.statements], split.statement)
     above = [drawn for drawn in run.trace.resamplings if drawn.moment.clock < split.clock]
     above = [drawn for drawn in reversed(above) if drawn.moment.statement in feeding]
-    return next((drawn for drawn in above if drawn.rows == rows), above[0] if above and has_copies else None)
+    source_of_copies = above[0] if above and has_copies else None
+    return next((drawn for drawn in above if drawn.rows == rows), source_of_copies)
 
 
 def find_duplicates(trace: Trace, splitter: Splitter) -> list[int]:

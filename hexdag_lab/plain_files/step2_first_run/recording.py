@@ -180,7 +180,8 @@ class Recorder(CodeFollower):
     def _on_resampling(self, call: OwnerCall) -> Any:
         result = call.run()
         name = call.function.__name__
-        draws = self.trace.resamplings if call.keywords.get("replace", name != "sample") else self.trace.samples
+        may_repeat_rows = call.keywords.get("replace", name != "sample")  # only `sample` does not by default
+        draws = self.trace.resamplings if may_repeat_rows else self.trace.samples
         if self._has_room_at(("draw", call.site), MAX_SCORES_AT_SITE):
             for _, table in list(tables_in(result))[:1]:
                 draws.append(Resampling(self._now(), length(table), name))
@@ -318,7 +319,7 @@ class Recorder(CodeFollower):
         division = self._divide("validation", type(splitter).__name__, arrays, splitter, validation.groups)
         run = partial(self.unheard, validation.run_with, call, splitter, division.pairs, partial(self.deal, division))
         result = models.fitting(call, run) if is_search(call.receiver) else run()
-        state = models.validated(validation.estimator, validation.X, call)
+        state = models.state_after_validation(validation.estimator, validation.X, call)
         state.model.fitted_on = describe_input(validation.X, validation.y, validation.params)
         if call.function.__name__ == "cross_val_predict":
             models.note_out_of_fold(state, call, self.statement, result)

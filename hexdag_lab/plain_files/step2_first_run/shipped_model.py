@@ -58,6 +58,7 @@ class ShippedModel:
         if self._scored is None:
             return
         scored = self._scored.state
+        # A save is known by its file, or else by its call. What shares one with the scored model is a part of it.
         of_scored = {save.site for save in self._saves if not save.target} | {save.target for save in self._saves}
         others = [save for save in self._models.saves if (save.target or save.site) not in of_scored]
         if others and not self._saves:

@@ -78,16 +78,16 @@ class Preparation:
             text = "the last of its folds, which would decide, has only one class"
             raise Refused(text, rule="no-score", fix="use stratified folds, or fewer")
         self._columns = ColumnSurvey(baseline, self._chosen)
-        self._opening = self._hiding_lagged_columns(self._hiding_columns(self._chosen.opening))
+        self._opening = self._hide_lagged_columns(self._hide_columns(self._chosen.opening))
         self.code = ChangeableCode(self._first, baseline.program, self._opening)
         self._folds = self._make_folds()
         self._too_short = self._splitter.arrangement.too_short(self._holdout, self._splitter.labels)
         self.plan = self._make_plan(draft)
 
-    def _hiding_columns(self, opening: LabelOpening) -> LabelOpening:
+    def _hide_columns(self, opening: LabelOpening) -> LabelOpening:
         return opening._replace(layout=opening.layout.with_columns(opening.tables, self._columns.hidden))
 
-    def _hiding_lagged_columns(self, opening: LabelOpening) -> LabelOpening:
+    def _hide_lagged_columns(self, opening: LabelOpening) -> LabelOpening:
         """If she uses only last week's revenue, that of the day itself is hidden with the sales that it tells."""
         for name in self._columns.telling if opening.lags else ():
             wider = opening._replace(layout=opening.layout.with_columns(opening.tables, [name]))
@@ -110,13 +110,12 @@ class Preparation:
         findings = [*merge(draft.found, self._chosen.findings), *self._columns.findings()]
         if self._too_short:
             findings.append(doubt("test_period", self._too_short))
+        kept_calls = filter(None, [table, *map(masked_code, code.lags), *draft.context.kept_calls])
         context = CodeContext(
             above=file.above(min(code.texts, default=1)).text(),
             below=code.below(),
             fixed=code.fixed(),
-            kept_calls=tuple(
-                dict.fromkeys(filter(None, [table, *map(masked_code, code.lags), *draft.context.kept_calls]))
-            ),
+            kept_calls=tuple(dict.fromkeys(kept_calls)),
         )
         model = replace(
             draft.model,
@@ -222,7 +221,7 @@ class Preparation:
         if not self._takes_above_split(MIN_SAVED_SECONDS + snapshot.names.size / MAX_BYTES_PER_SAVED_SECOND):
             return
         for opening in self._survey.at_variables()[:1]:
-            opening = self._hiding_columns(opening)
+            opening = self._hide_columns(opening)
             opening = opening._replace(start=opening.start._replace(skips=self._opening.start.skips))
             run = self._baseline.run(opening, self._holdout, self._survey.donors)
             if self._survey.is_faithful(run) and not run.causes and not self._survey.exposure(opening, run):
@@ -380,7 +379,8 @@ class Preparation:
         for fit in reshuffled:
             rows = fit.deal.scored if fit.future is None else np.setdiff1d(fit.deal.scored, fit.future)
             compared.append((np.isin(scored, rows), np.isin(fit.deal.scored, rows)))
-        own_leaks = (one for one in self.plan.findings if one.effect == "leak" and one.check not in _NOT_OF_LABELS)
+        leaks = (finding for finding in self.plan.findings if finding.effect == "leak")
+        own_leaks = (finding for finding in leaks if finding.check not in _NOT_OF_LABELS)
         return LeaksInput(
             own_leak=next(map(str, own_leaks), ""),
             too_short=self._too_short,

@@ -136,7 +136,8 @@ class Survey:
             true = baseline.run(opening, self._holdout, baseline.true_donors)
             if self.is_faithful(true):  # so it is the labels
                 self._note_dependence(opening, hidden)
-                return self.with_lags(opening) if self._has_lags and self._dependence is None else None
+                needs_only_lags = self._has_lags and self._dependence is None
+                return self.with_lags(opening) if needs_only_lags else None
         return None
 
     def with_lags(self, opening: LabelOpening) -> tuple[LabelOpening, BaselineRun] | None:
@@ -191,7 +192,7 @@ class Survey:
 
     def _result(self, opening: LabelOpening, run: BaselineRun, findings: list[Finding]) -> SurveyResult:
         predicted = self._baseline.accept(run)
-        if self._first.resampling is None:  # else the first run has named that, and no table was tried
+        if self._first.resampling is None:  # else the first run has named that leak, and no table was tried
             findings = self._with_leak(opening, findings)
         if opening.lags:
             findings.append(remark("changeable_code", "The lags need earlier labels, so they stay as they are"))

@@ -134,8 +134,8 @@ def _describe_failure(failure: Result) -> Finding:
 
 
 def saved_model(runs: ChangeRuns) -> Iterator[Finding]:
-    """Has the model that the changed file saves the steps and settings of the scored one?"""
-    why_not = runs.whole.get("why_not_saved")
+    """Does the changed file save a model with the steps and settings of the scored one?"""
+    why_not = runs.whole.get("why_not_saved")  # None if her own file does not save the scored model
     if why_not:
         yield failed("saved_model", str(why_not)[:MAX_REASON_LENGTH])
     elif why_not is not None:

@@ -68,13 +68,13 @@ def predictions(cells: Result, program: Any, folds: Any) -> Any:
     """What her program predicts for each fold of the training rows."""
     confined = context().task.confined
     rule = None if confined is None else confined.first_fold
-    return _run(partial(FileExperiment.predict, rule=rule), _untidied(cells), program, folds)["predictions"]
+    return _run(partial(FileExperiment.predict, rule=rule), _without_tidying(cells), program, folds)["predictions"]
 
 
 def fold_predictions(cells: Result, program: Any, folds: Any, number: int) -> Any:
     """What it predicts for one fold."""
     fold = folds._replace(fits=[folds.fits[number]], predictions=[folds.predictions[number]])
-    return _run(partial(FileExperiment.predict, first=number), _untidied(cells), program, fold)["predictions"][0]
+    return _run(partial(FileExperiment.predict, first=number), _without_tidying(cells), program, fold)["predictions"][0]
 
 
 def join_folds(**of_folds: Any) -> Any:
@@ -140,7 +140,7 @@ def checks(cells: Result, test_predictions: Any, reshuffled: Any, whole_file: An
     }
 
 
-def _untidied(cells: Result) -> Result:
+def _without_tidying(cells: Result) -> Result:
     """Other names give the same predictions, and her own model need not be fitted again beside the new one."""
     return {**cells, "tidying": None}
 

@@ -94,7 +94,7 @@ class FileExperiment:
             earlier = reference_predictions(rule, rows)
             if rule.kind == "race":
                 stop_if_hopeless(self._given, rows, rule, predictions[0], time.perf_counter() - began)
-            elif is_reproduced(earlier[0], predictions[0]):
+            elif is_reproduced(earlier[0], predictions[0]):  # then the other folds would come out the same too
                 return {"predictions": [*predictions, *earlier[1:]]}
         with silence():
             for number, fit in enumerate(rows.fits[1:], first + 1):

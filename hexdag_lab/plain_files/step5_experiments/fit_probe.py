@@ -56,7 +56,8 @@ class FitProbe:
         estimator = probe.call.receiver
         while (inner := wrapped_by(estimator)) is not None:
             estimator = inner
-        rows, labels = probe.call.argument(0, "X"), probe.call.argument(1, "y")
+        rows = probe.call.argument(0, "X")
+        labels = probe.call.argument(1, "y")
         index = next((part.index for part in (labels, rows) if isinstance(part, pd.Series | pd.DataFrame)), None)
         return FitInput(rows, probe.features, np.asarray(labels), estimator, self._groups(len(labels)), index)
 

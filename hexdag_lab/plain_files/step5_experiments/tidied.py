@@ -36,7 +36,6 @@ def tidy_program(
     program = program._replace(blocks={key: old for key, (old, _) in cells.items()} | dict(program.blocks))
     texts = {**texts, **{key: new for key, (_, new) in cells.items()}}
     files = {**files, **{key: new for key, (_, new) in tidying.edits.items() if isinstance(key, str)}}
-    # A plot that could be skipped, or a line that fails anyway, stays what it was under another name.
     statements = program.edit(texts, files).statements
     copies = _copies(program.file, statements, tidying)
     twins = dict(_twins(untidied, statements, copies))
@@ -44,6 +43,7 @@ def tidy_program(
     if tidying.repeated:
         program = _with_copies(program, statements, copies, tidying)
     route = program.score.route
+    # A plot that could be skipped, or a line that fails anyway, stays what it was under another name.
     program = program._replace(
         side_statements={twins.get(key, key): side for key, side in program.side_statements.items()},
         excused=program.excused | {dumps.get(dump, dump) for dump in program.excused},
@@ -54,7 +54,7 @@ def tidy_program(
             )
             for saved in program.saved_models
         ],
-        score=program.score._replace(route=route and _renamed_route(route, tidying)),
+        score=program.score._replace(route=route and _rename_route(route, tidying)),
     )
     return TidiedProgram(program, texts, files, dumps)
 
@@ -65,7 +65,7 @@ def _cell_of(file: PlainFile, statement: CellStatement) -> int:
 
 def _copies(file: PlainFile, statements: Sequence[CellStatement], tidying: Tidying) -> dict[int, int]:
     """Return, by the index of each statement that repeats one of hers, the index of that."""
-    indexes = {(_cell_of(file, one), one.first): index for index, one in enumerate(statements)}
+    indexes = {(_cell_of(file, statement), statement.first): index for index, statement in enumerate(statements)}
     pairs = (((cell, line), (her_cell, her_line)) for her_cell, her_line, _, cell, line, _ in tidying.repeated)
     return {indexes[copy]: indexes[hers] for copy, hers in pairs if copy in indexes and hers in indexes}
 
@@ -75,9 +75,9 @@ def _with_copies(
 ) -> FileProgram:
     """The copy of her block takes its place: its scores count, and the run goes on to the copy of her score."""
     hers = [index for index in range(len(statements)) if index not in copies]
-    last = hers[len(hers) - program.later - 1]
+    last = hers[len(hers) - program.later - 1]  # it ends the cell of her score
     end = max([last, *(copy for copy, original in copies.items() if original <= last)]) + 1
-    names = {_cell_of(program.file, one): one.filename for one in statements}
+    names = {_cell_of(program.file, statement): statement.filename for statement in statements}
     unscored = {(names[cell], line) for cell, first, final, *_ in tidying.repeated for line in range(first, final + 1)}
     dumps = [(ast.dump(statements[copy].node), ast.dump(statements[index].node)) for copy, index in copies.items()]
     excused = program.excused | {copy for copy, original in dumps if original in program.excused}
@@ -87,10 +87,11 @@ def _with_copies(
 def _twins(
     old: Sequence[CellStatement], new: Sequence[CellStatement], copies: Container[int]
 ) -> Iterator[tuple[CountedDump, CountedDump]]:
+    """Yield the key of each statement before and after the tidying. They are paired by their shape."""
     old_keys = statement_keys(old)
     new_keys = [key for index, key in enumerate(statement_keys(new)) if index not in copies]
-    new = [statement for index, statement in enumerate(new) if index not in copies]
-    before, after = ([_shape(statement.node) for statement in side] for side in (old, new))
+    before = [_shape(statement.node) for statement in old]
+    after = [_shape(statement.node) for index, statement in enumerate(new) if index not in copies]
     for tag, start, end, new_start, new_end in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
         if tag == "equal" or end - start == new_end - new_start:
             yield from zip(old_keys[start:end], new_keys[new_start:new_end], strict=True)
@@ -103,7 +104,7 @@ def _shape(statement: ast.stmt) -> str:
     return " ".join(type(node).__name__ for node in ast.walk(statement))
 
 
-def _renamed_route(route: CallRoute, tidying: Tidying) -> CallRoute:
+def _rename_route(route: CallRoute, tidying: Tidying) -> CallRoute:
     calls = (re.sub(r"(?<![\w.])\w+", lambda word: tidying.names.get(word[0], word[0]), call) for call in route.calls)
     names = dict(tidying.keys)
     numbers: dict[float, float] = {}

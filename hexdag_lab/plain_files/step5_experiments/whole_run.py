@@ -103,7 +103,7 @@ class WholeRun(ProgramReplay):
         run = partial(super()._replace_cross_validation, call)
         result = self._models.fitting(call, run) if is_search(call.receiver) else run()
         validation = CrossValidation.of(call)
-        state = self._models.validated(validation.estimator, validation.X, call)
+        state = self._models.state_after_validation(validation.estimator, validation.X, call)
         if call.function.__name__ == "cross_val_predict":
             self._models.note_out_of_fold(state, call, self.index, result)
         else:

@@ -93,7 +93,7 @@ class DataFlow:
 
     def forget_changed(self) -> None:
         """After the run: forget the records of arrays that were too large to copy, and that she has changed since."""
-        changed = self.snapshots.changed()
+        changed = self.snapshots.changed_ids()
         kinds: tuple[list[Any], ...] = (self.fits, self.uses)
         for records in kinds:
             for index in reversed(range(len(records))):
@@ -106,7 +106,8 @@ class DataFlow:
             is_best = getattr(fit.estimator, "__dict__", {}).get("best_estimator_") is estimator
             if fit.clock < clock and (fit.estimator is estimator or is_best):
                 first, last = self._forgotten.get(id(fit.estimator), (0, 0))
-                return None if first < clock and fit.clock < last else fit
+                may_be_refitted = first < clock and fit.clock < last  # by a fit that we have forgotten
+                return None if may_be_refitted else fit
         return None
 
     def clear(self) -> None:

@@ -205,13 +205,17 @@ class CodeFollower(CodeListener):
         result = call.run()
         for drawn, curve in self._curves:
             is_roc = drawn.function.__name__ == "roc_curve"
-            x, y = curve[:2] if is_roc else curve[1::-1]
+            x, y = curve[:2] if is_roc else curve[1::-1]  # the recall comes second, but is the x axis
             if call.argument(0, "x") is x and call.argument(1, "y") is y:
                 labels, scores, *_ = drawn.by_name().values()
                 positive = drawn.keywords.get("pos_label")
                 options = {} if positive in (None, 1) else {"pos_label": positive}
-                name = "roc_curve_auc_score" if options else "roc_auc_score"
-                name = name if is_roc else "precision_recall_auc_score"
+                if not is_roc:
+                    name = "precision_recall_auc_score"
+                elif options:  # `roc_auc_score` takes no `pos_label`
+                    name = "roc_curve_auc_score"
+                else:
+                    name = "roc_auc_score"
                 arrays = as_array(labels), as_array(scores)
                 metric = MetricCall(name, arrays, options, float(result), "", source="formula")
                 self._report(call.site, metric._replace(has_weights=_has_weights(drawn)))
@@ -235,7 +239,7 @@ class CodeFollower(CodeListener):
     def _imply(self, site: CallSite, metric: str, left: Any, right: Any, result: Any) -> None:
         with suppress(TypeError, ValueError):  # they are no labels and predictions
             arrays = as_array(left), as_array(right)
-            getattr(sys.modules["sklearn.metrics"], metric).__wrapped__(*arrays)
+            getattr(sys.modules["sklearn.metrics"], metric).__wrapped__(*arrays)  # only to see that it takes them
             # Her number comes from her own result: pandas pairs the rows by their index, and skips gaps.
             terms = np.abs(as_array(result).astype(float))
             value = np.nanmean(terms**2 if metric == "mean_squared_error" else terms)

@@ -71,7 +71,8 @@ class InputSample:
         with suppress(Exception):  # her model may take anything
             rows = self.rows
             if hasattr(rows, "toarray"):
-                return InputDescription((), rows.shape[1], (float(rows.sum()),) * with_values)
+                total = float(rows.sum())
+                return InputDescription((), rows.shape[1], (total,) if with_values else ())
             names = tuple(map(str, getattr(rows, "columns", ())))
             table = rows if isinstance(rows, pd.DataFrame) else pd.DataFrame(np.asarray(rows).reshape(len(rows), -1))
             checksums = tuple(_checksum(column) for _, column in table.items()) if with_values else ()
@@ -82,6 +83,7 @@ class InputSample:
 def _checksum(column: pd.Series[Any]) -> float:
     if not pd.api.types.is_numeric_dtype(column):
         return float(zlib.crc32(repr(column.tolist()).encode(errors="replace")))
+    # Gaps get values that data seldom has, and each row a weight of its own, so that the order counts.
     values = np.nan_to_num(column.to_numpy(dtype=float, na_value=np.nan), nan=-np.pi, posinf=np.e, neginf=-np.e)
     return float(values @ np.sqrt(np.arange(1, len(values) + 1)))
 
@@ -157,7 +159,8 @@ def _given_arguments(estimator: Any) -> dict[str, object]:
     for kind in reversed(type(estimator).__mro__):  # XGBoost passes most on to its base class
         with suppress(TypeError, ValueError):
             parameters = inspect.signature(kind).parameters.values()
-            defaults |= {one.name: one.default for one in parameters if one.default is not one.empty}
+            optional = (parameter for parameter in parameters if parameter.default is not parameter.empty)
+            defaults |= {parameter.name: parameter.default for parameter in optional}
     given = {name: _plain(value, MAX_DEPTH) for name, value in _parameters(estimator).items() if value is not None}
     return {name: value for name, value in given.items() if repr(value) != repr(_plain(defaults.get(name), MAX_DEPTH))}
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import product
 from typing import Any
 
 import numpy as np
@@ -29,16 +30,16 @@ Settings = tuple[tuple[tuple[str, ...], str], ...]
 
 def settings_of(estimator: Any, *, is_fitted: bool = True) -> frozenset[Settings]:
     """Return the settings that a model stands for. A fitted search also stands for those that it has chosen."""
-    estimators = [estimator]
     if not is_fitted:
         return frozenset([tuple(_flatten(estimator, ()))])
+    estimators = [estimator]
     with suppress(Exception):  # it is no search, or has not run
         from sklearn.base import clone
 
         estimators.append(clone(estimator.estimator).set_params(**clone(estimator.best_params_, safe=False)))
     if hasattr(estimator, "best_estimator_"):
         estimators.append(estimator.best_estimator_)
-    return frozenset(tuple(_flatten(one, ())) for one in estimators)
+    return frozenset(tuple(_flatten(model, ())) for model in estimators)
 
 
 def settings_by_rounds(estimator: Any, predictor: Any) -> frozenset[Settings]:
@@ -71,10 +72,11 @@ def _stopping_round(predictor: Any) -> int:
 
 def describe_difference(ours: frozenset[Settings], theirs: frozenset[Settings]) -> str:
     """Return the first difference between two models: "max_depth=3 instead of 5"."""
-    pairs = ((one, other) for one in sorted(ours) for other in sorted(theirs))
-    one, other = min(pairs, key=lambda pair: len(set(pair[0]) ^ set(pair[1])))
-    others = dict(other)
-    for path, value in one:
+    # Each model stands for several settings, so the two that are most alike are compared.
+    pairs = product(sorted(ours), sorted(theirs))
+    our_settings, their_settings = min(pairs, key=lambda pair: len(set(pair[0]) ^ set(pair[1])))
+    others = dict(their_settings)
+    for path, value in our_settings:
         if others.get(path, value) != value:
             name = f"{path[-1]}=" if path and path[-1].isidentifier() else ""
             return f"{name}{shortened(value, MAX_VALUE_LENGTH)} instead of {shortened(others[path], MAX_VALUE_LENGTH)}"

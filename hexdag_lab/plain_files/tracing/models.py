@@ -166,12 +166,12 @@ class SeenModels:
         settings = model.settings or settings_of(estimator)
         return ModelState(model, _variable_of(estimator, site), fit, settings, model.columns)
 
-    def validated(self, estimator: Any, features: Any, call: OwnerCall) -> ModelState:
+    def state_after_validation(self, estimator: Any, features: Any, call: OwnerCall) -> ModelState:
         """Return the model that a cross-validation has just scored. Unless it is a search, only clones were fitted."""
         state = self.state_of(estimator, call.site)
         fit = state.fit if estimator is call.receiver else None
-        state = state._replace(sample=InputSample.of(features))
-        return state._replace(fit=fit, settings=settings_of(estimator), columns=_count_columns(features))
+        sample = InputSample.of(features)
+        return state._replace(fit=fit, settings=settings_of(estimator), columns=_count_columns(features), sample=sample)
 
     def has_regressor(self) -> bool:
         """Return whether a model is known to predict numbers, and not classes."""
@@ -231,7 +231,7 @@ class SeenModels:
 
     def note_saved_value(self, value: Any, target: str, site: CallSite, statement: int) -> None:
         """Note the models in a value that is saved, also within a dict or an object of hers."""
-        for member in _bundled(value, MAX_BUNDLE_DEPTH):
+        for member in _estimators_in(value, MAX_BUNDLE_DEPTH):
             self._saved_steps += _steps_of(member)
             if _is_predictor(member):
                 self.saves.append(SeenSave(self.state_of(self._owner_of(member), site), target, site, statement))
@@ -310,7 +310,7 @@ def _is_predictor(value: Any) -> bool:
     return _UNSUPERVISED.isdisjoint(kind.__name__ for kind in type(predictor_of(value)).__mro__)
 
 
-def _bundled(value: Any, depth: int) -> Iterator[Any]:
+def _estimators_in(value: Any, depth: int) -> Iterator[Any]:
     """Yield the estimators in a value."""
     if hasattr(type(value), "predict") or hasattr(type(value), "get_params"):
         yield value
@@ -322,7 +322,7 @@ def _bundled(value: Any, depth: int) -> Iterator[Any]:
     elif isinstance(value, SimpleNamespace) or is_own(type(value).__module__):
         members = getattr(value, "__dict__", {}).values()
     for member in islice(members, MAX_BUNDLE_MEMBERS) if depth else ():
-        yield from _bundled(member, depth - 1)
+        yield from _estimators_in(member, depth - 1)
 
 
 def _variable_of(estimator: Any, site: CallSite) -> str:
@@ -339,7 +339,8 @@ def _variable_of(estimator: Any, site: CallSite) -> str:
         if member is estimator
     ]
     # A loop's variable soon stands for the next model.
-    return next(iter(entries + names if is_in_loop() else names + entries), "")
+    choices = entries + names if is_in_loop() else names + entries
+    return choices[0] if choices else ""
 
 
 def _fit_keywords(call: OwnerCall) -> tuple[str, ...]:

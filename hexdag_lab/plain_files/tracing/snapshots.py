@@ -15,6 +15,8 @@ from ..values.tables import keep
 
 MAX_COPIED_BYTES = 16 * MB
 SAMPLE_ROWS = 200  #: of a larger array, which tell whether it has changed
+_VALUE_BYTES = 8
+_SPARSE_VALUE_BYTES = 12  #: with its index
 _COPIES_ON_WRITE = int(pd.__version__.partition(".")[0]) >= 3
 
 
@@ -56,7 +58,7 @@ class Snapshots:
         self._large.append((weakref.ref(view), _sample(view)))
         return view
 
-    def changed(self) -> set[int]:
+    def changed_ids(self) -> set[int]:
         """Return the ids of the large arrays that are no longer as they were taken."""
         arrays = ((reference(), sample) for reference, sample in self._large)
         return {id(array) for array, sample in arrays if array is not None and _sample(array) != sample}
@@ -71,5 +73,7 @@ def size_of(table: Any) -> int:
     if isinstance(table, np.ndarray):
         return table.nbytes
     if hasattr(table, "tocsr"):
-        return 12 * int(table.nnz)
-    return 8 * length(table) * (len(table.columns) if length(table) and hasattr(table, "columns") else 1)
+        return _SPARSE_VALUE_BYTES * int(table.nnz)
+    rows = length(table)
+    columns = len(table.columns) if rows and hasattr(table, "columns") else 1
+    return _VALUE_BYTES * rows * columns
