@@ -23,9 +23,11 @@ def text_of(*findings, score=SCORE):
     return ReportText("churn.ipynb", score, findings, (), fixable, silenced=2)
 
 
-def on_screen(text):
+def on_screen(text, height=25):
     out = io.StringIO()
-    print_report(Console(file=out, width=80, height=25), text, fix_command="check --fix", full_command="check --all")
+    print_report(
+        Console(file=out, width=80, height=height), text, fix_command="check --fix", full_command="check --all"
+    )
     return out.getvalue().splitlines()
 
 
@@ -49,6 +51,11 @@ def test_it_fits_one_screen_and_keeps_the_worst_finding_whole(count, sentence):
     shown = "\n".join(lines)
     assert all(part in shown for part in ("cell 1, line 1", "0.846", "Split first.", "check --fix"))
     assert f"cell {count}," in shown or "more. For all of it: check --all" in shown
+
+
+def test_a_report_without_problems_is_printed_whole_in_a_terminal_that_is_too_low_for_it():
+    text = text_of(passed("overlap", "None"))
+    assert on_screen(text, height=4) == on_screen(text)
 
 
 def test_a_check_that_did_not_run_everywhere_is_not_counted_as_passed():

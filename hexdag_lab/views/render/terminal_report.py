@@ -47,7 +47,7 @@ def print_report(
     gap = [Text()] if text.having("failed", "warned") else []
     room = console.height - PROMPT_ROWS - len(head) - len(foot) - 2 * len(gap)
     body = [row for entry in entries for row in entry.whole]
-    if len(body) > room:
+    if body and len(body) > room:  # in a low terminal, even the other rows may not fit
         body = _fit(entries, room, width, full_command)
     for row in (*head, *gap, *body, *gap, *foot):
         console.print(row, soft_wrap=True)
