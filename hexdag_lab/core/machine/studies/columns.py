@@ -104,6 +104,6 @@ def _count_new_mentions(state: RunState, experiment: _Experiment, column: str) -
 
 def _count_mentions(state: RunState, change: Changeset, column: str) -> int:
     name = re.escape(column)
-    pattern = rf"""["']{name}["']|\.{name}\b"""  # df["paid"] or df.paid
+    pattern = rf"""["']{name}["']|\.{name}\b(?!\()"""  # df["size"] or df.size, but not the method .size()
     texts = regions_in(state.dag.apply(change).nodes.get(CELLS)).values()
     return sum(len(re.findall(pattern, text)) for text in texts)
