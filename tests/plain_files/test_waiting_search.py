@@ -98,6 +98,14 @@ def test_what_was_tried_counts_each_idea_and_the_failures() -> None:
     assert all(part in text for part in ("3 experiments", "a forest (2 times)", "an SVM", "1 of them"))
 
 
+@pytest.mark.parametrize("link", ["same_as", "origin"])
+def test_a_repeat_or_a_copy_for_a_smaller_proposal_is_no_further_try(link) -> None:
+    change = Changeset.on(hx.Dag.of())
+    first = ExperimentRecord("e1", "tuner", change, reason="a forest", score=0.5)
+    again = ExperimentRecord("e2", "dana", change, reason="a forest", score=0.5, **{link: "e1"})
+    assert describe_tried([first, again]) == describe_tried([first])
+
+
 @pytest.mark.parametrize(("gain", "is_perfect", "part"), [(0.0312, False, "0.031"), (None, True, "perfect")])
 def test_it_says_how_large_a_gain_could_have_shown(gain, is_perfect, part) -> None:
     assert part in describe_visible_gain(SimpleNamespace(metric="f1_score", visible_gain=gain, is_perfect=is_perfect))

@@ -30,8 +30,7 @@ def without_gain(study: Study) -> list[str]:
         return []
     if evidence is not None and evidence.verdict not in ("unclear", "worse"):
         return []
-    tried = [record for record in state.in_order() if not record.same_as]
-    lines = [describe_tried(tried)]
+    lines = [describe_tried(state.in_order())]
     # A change that is larger than the estimate from before the search, and still no gain, would contradict it.
     if evidence is None or not _exceeds(evidence, plan.visible_gain):
         lines.append(describe_visible_gain(plan))
@@ -43,8 +42,10 @@ def _exceeds(evidence: Evidence, gain: float | None) -> bool:
     return gain is not None and before is not None and after is not None and abs(after - before) > gain
 
 
-def describe_tried(records: Sequence[ExperimentRecord]) -> str:
+def describe_tried(experiments: Sequence[ExperimentRecord]) -> str:
     """Return "Tried in 9 experiments: Tune the random forest (8 times); Add weekday."."""
+    # The study's own count leaves out repeats, and copies that were only measured for a proposal.
+    records = [record for record in experiments if not (record.same_as or record.origin)]
     if not records:
         return "No experiment was made."
     counts = Counter(map(_idea, records))
