@@ -89,7 +89,7 @@ def _score_guesses(evaluation: SeenEvaluation, scoring: Scoring) -> float | None
     if validation is None:
         calls = [evaluation.score] if evaluation.candidate is None else evaluation.candidate.calls
         known = _training_labels(evaluation)
-        folds = [(known, one.call.arguments[evaluation.position]) for one in calls]
+        folds = [(known, seen.call.arguments[evaluation.position]) for seen in calls]
     else:
         folds = [(scoring.labels[train], scoring.labels[test]) for train, test in validation.pairs]
     values = [scoring.value_of(_guess(scoring, known, len(labels)), labels) for known, labels in folds]

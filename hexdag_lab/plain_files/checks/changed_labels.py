@@ -36,12 +36,12 @@ def find_changed_labels(checked: CheckedRun, sides: Sides, sources: list[Any]) -
         return
     read = pd.concat(columns, ignore_index=True)
     if read.nunique() <= MIN_VALUES:
-        yield from _balanced(checked, sides, read, names[0])
+        yield from _find_balanced_classes(checked, sides, read, names[0])
     elif read.dtype.kind in "iuf" and sides.test.labels.dtype.kind in "iuf":
-        yield from _replaced(checked, sides, numbers_of(read), names[0])
+        yield from _find_replaced_labels(checked, sides, numbers_of(read), names[0])
 
 
-def _replaced(checked: CheckedRun, sides: Sides, read: Array, name: str) -> Iterator[Finding]:
+def _find_replaced_labels(checked: CheckedRun, sides: Sides, read: Array, name: str) -> Iterator[Finding]:
     """Nearly all values are as often there as in her files, but a limit or a mean is there more often."""
     labels = sides.test.labels
     if sides.is_split and sides.train.labels.dtype.kind in "iuf":
@@ -58,9 +58,12 @@ def _replaced(checked: CheckedRun, sides: Sides, read: Array, name: str) -> Iter
         if (excess.index == 0).all() or not np.isin(sides.test.labels.astype(np.float32), excess.index).any():
             return
         origins = Origins(checked)
-        made = origins.of_column(name)
+        assignments = origins.of_column(name)
         split = split_moment(checked.trace, sides)
-        place = origins.locate(made[0]) if made else checked.locate(sides.fit_site if split is None else split.site)
+        if assignments:
+            place = origins.locate(assignments[0])
+        else:
+            place = checked.locate(sides.fit_site if split is None else split.site)
         text = (
             f"{int(excess.sum()):,} values of the label `{safe_line(name)}` are replaced by a limit or a typical "
             "value, also in the test rows. The score is not that of the true labels"
@@ -70,7 +73,7 @@ def _replaced(checked: CheckedRun, sides: Sides, read: Array, name: str) -> Iter
         return
 
 
-def _balanced(checked: CheckedRun, sides: Sides, read: pd.Series, name: str) -> Iterator[Finding]:
+def _find_balanced_classes(checked: CheckedRun, sides: Sides, read: pd.Series, name: str) -> Iterator[Finding]:
     """She has drawn as many rows of the common class as there are of the rare one."""
     division = sides.test.division
     if division is None or not sides.is_split or read.nunique() < 2:
@@ -84,10 +87,11 @@ def _balanced(checked: CheckedRun, sides: Sides, read: pd.Series, name: str) -> 
     draws = [drawn for drawn in draws if leads_to(checked, drawn.moment.clock, division.moment.clock)]
     if any(drawn.method == "fit_resample" for drawn in draws) or after.min() > read.value_counts().min():
         return  # `overlap` names a sampler, and copies
-    for drawn in [drawn for drawn in draws if drawn.rows in (after.max(), after.sum())][:1]:
+    balancing = next((drawn for drawn in draws if drawn.rows in (after.max(), after.sum())), None)
+    if balancing is not None:
         text = (
             f"The classes of `{safe_line(name)}` are balanced above the split: the commonest has {share:.0%} of the "
             f"rows, but {before.max():.0%} in your data. Accuracy and precision will differ on new rows"
         )
         advice = "split first, and balance the training rows only"
-        yield caution(CHECK, text, advice).at(checked.locate(drawn.moment.site)).about(name)
+        yield caution(CHECK, text, advice).at(checked.locate(balancing.moment.site)).about(name)

@@ -97,16 +97,16 @@ class CheckedRun:
             return self._evaluation(self.chosen.seen)
         if not self.evaluations:
             return None
-        evaluations = [one for one in self.evaluations if one.score in self.named] or self.evaluations
+        evaluations = [other for other in self.evaluations if other.score in self.named] or self.evaluations
         best = min(map(_rank, evaluations))
         rivals = [evaluation for evaluation in evaluations if _rank(evaluation) == best]
         last = rivals[-1]
         if last.fit is None:
             return last
-        return next(one for one in rivals if one.fit is last.fit and are_equal(one.labels, last.labels))
+        return next(rival for rival in rivals if rival.fit is last.fit and are_equal(rival.labels, last.labels))
 
     def _evaluation(self, score: SeenScore) -> SeenEvaluation:
-        candidate = next((one for one in self.choice.candidates if score in one.calls), None)
+        candidate = next((other for other in self.choice.candidates if score in other.calls), None)
         use = self._use_behind(score)
         fit = None
         if use is not None and use.method != OUT_OF_FOLD:
@@ -153,10 +153,11 @@ class CheckedRun:
 def leads_to(checked: CheckedRun, earlier: int, later: int) -> bool:
     """Return whether the results of the statement at one clock reach the statement at another."""
     source, target = map(checked.statement_at, (earlier, later))
-    return earlier < later and source in leading_to([one.node for one in checked.run.statements], target)
+    return earlier < later and source in leading_to([statement.node for statement in checked.run.statements], target)
 
 
 def _rank(evaluation: SeenEvaluation) -> tuple[bool, ...]:
+    """The reasons against taking a score for the main one, the strongest first. The lowest rank wins."""
     fit = evaluation.fit
     is_of_training = fit is not None and length(fit.labels) == len(evaluation.labels)
     has_no_model = evaluation.use is None and evaluation.score.validation is None

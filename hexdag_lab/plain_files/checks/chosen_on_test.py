@@ -61,9 +61,11 @@ def _have_same_rows(one: SeenEvaluation, other: SeenEvaluation) -> bool:
 
 def _is_tested_later(checked: CheckedRun, main: SeenEvaluation, clock: int) -> bool:
     """Whether other held-out rows are scored after a choice, so that the rows of the choice were for validation."""
-    later = (one for one in checked.evaluations if one.score.moment.clock > clock and one.score.validation is None)
-    others = (one for one in later if one.candidate is not None and not are_alike(one.labels, main.labels))
-    return any(not _is_of_training_rows(one) for one in others)
+    later = (
+        other for other in checked.evaluations if other.score.moment.clock > clock and other.score.validation is None
+    )
+    others = (other for other in later if other.candidate is not None and not are_alike(other.labels, main.labels))
+    return any(not _is_of_training_rows(other) for other in others)
 
 
 # -- loops and searches
@@ -72,11 +74,11 @@ def _is_tested_later(checked: CheckedRun, main: SeenEvaluation, clock: int) -> b
 def _find_loops(checked: CheckedRun) -> list[list[SeenEvaluation]]:
     """The turns of each call that scores as many rows again and again."""
     loops: dict[object, list[SeenEvaluation]] = {}
-    for one in checked.evaluations:
-        score = one.score
+    for evaluation in checked.evaluations:
+        score = evaluation.score
         if score.validation is None:
-            key = score.moment.statement, score.sites, score.call.identity, len(one.labels)
-            loops.setdefault(key, []).append(one)
+            key = score.moment.statement, score.sites, score.call.identity, len(evaluation.labels)
+            loops.setdefault(key, []).append(evaluation)
     return [turns for turns in loops.values() if len(turns) >= MIN_SETTINGS]
 
 
@@ -192,34 +194,35 @@ def _is_picked(checked: CheckedRun, main: SeenEvaluation, turns: list[SeenEvalua
     if tried != "thresholds" and len(turns) >= MANY_SETTINGS and any(turn.score is main.score for turn in turns):
         return True  # her only scores, of which a reader takes the best
     # She may have read the best value off a plot, and typed it in.
-    later = [one for one in checked.evaluations if one.score.moment.clock > last.moment.clock]
-    earlier = [one.score.model for one in checked.evaluations if one.score.moment.clock < turns[0].score.moment.clock]
+    later = [other for other in checked.evaluations if other.score.moment.clock > last.moment.clock]
+    start = turns[0].score.moment.clock
+    earlier = [other.score.model for other in checked.evaluations if other.score.moment.clock < start]
     best = _best_of(turns)
-    for one in later:
-        model = one.score.model
-        if model is None or not _have_same_rows(one, main):
+    for evaluation in later:
+        model = evaluation.score.model
+        if model is None or not _have_same_rows(evaluation, main):
             continue
         if not model.is_direct:
-            if best is not None and are_same(one.predictions, best.predictions):
+            if best is not None and are_same(evaluation.predictions, best.predictions):
                 return True
         elif (
-            not one.score.route.numbers
-            and _is_among(one, turns)
+            not evaluation.score.route.numbers
+            and _is_among(evaluation, turns)
             and not any(other and other.state.is_like(model.state) for other in earlier)
         ):
-            return not _is_searched(checked, one)
+            return not _is_searched(checked, evaluation)
     return False
 
 
-def _is_among(one: SeenEvaluation, turns: list[SeenEvaluation]) -> bool:
-    model = one.score.model
+def _is_among(evaluation: SeenEvaluation, turns: list[SeenEvaluation]) -> bool:
+    model = evaluation.score.model
     tried = (turn.score.model for turn in turns)
     return model is not None and any(other and other.is_direct and other.state.is_like(model.state) for other in tried)
 
 
-def _is_searched(checked: CheckedRun, one: SeenEvaluation) -> bool:
+def _is_searched(checked: CheckedRun, evaluation: SeenEvaluation) -> bool:
     """Whether a cross-validation has scored the same settings, and so may be what she went by."""
-    model = one.score.model
+    model = evaluation.score.model
     validated = (score.model for score in checked.trace.scores if score.validation is not None)
     return model is not None and any(other and other.state.is_like(model.state) for other in validated)
 
@@ -294,28 +297,32 @@ def _check_curve(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]
     """A threshold from `roc_curve` or `precision_recall_curve` is itself the probability of one of the test rows."""
     numbers = [value for value in checked.run.variables.values() if isinstance(value, float | np.floating)]
     outputs = ModelOutputs(checked.trace.flow)
-    for one in checked.evaluations:
-        clock = one.score.moment.clock
-        if one.score.validation is not None or one.score.route.numbers or not are_same(one.labels, main.labels):
+    for evaluation in checked.evaluations:
+        clock = evaluation.score.moment.clock
+        if evaluation.score.validation is not None or evaluation.score.route.numbers:
             continue
-        cut = outputs.cut_from(one.predictions, clock)
+        if not are_same(evaluation.labels, main.labels):
+            continue
+        cut = outputs.cut_from(evaluation.predictions, clock)
         if cut is None or _is_tested_later(checked, main, clock):
             continue
         _, probabilities = cut
-        is_above = one.predictions == np.unique(one.predictions)[1]
+        is_above = evaluation.predictions == np.unique(evaluation.predictions)[1]
         edges = (probabilities[is_above].min(), probabilities[~is_above].max())
         # A forest's probabilities are round, so a threshold of hers may equal one by chance.
         is_round = len(np.unique(probabilities)) < len(probabilities) / 2 or round(float(edges[0]), 3) == edges[0]
-        if any(edge in numbers for edge in edges) and (not is_round or _is_best_cut(one.labels, probabilities, edges)):
-            if _is_drawn(checked, one):
+        is_in_variable = any(edge in numbers for edge in edges)
+        if is_in_variable and (not is_round or _is_best_cut(evaluation.labels, probabilities, edges)):
+            if _is_drawn(checked, evaluation):
                 text = "The threshold was picked from a curve of the test rows, so their score is too good"
-                yield caution(CHECK, text, f"pick it {ON_VALIDATION_ROWS}").at(checked.locate(one.score.moment.site))
+                place = checked.locate(evaluation.score.moment.site)
+                yield caution(CHECK, text, f"pick it {ON_VALIDATION_ROWS}").at(place)
             return
 
 
-def _is_drawn(checked: CheckedRun, one: SeenEvaluation) -> bool:
+def _is_drawn(checked: CheckedRun, evaluation: SeenEvaluation) -> bool:
     """A quantile of the test probabilities is one of them too, but needs no labels."""
-    earlier = checked.run.statements[: one.score.moment.statement + 1]
+    earlier = checked.run.statements[: evaluation.score.moment.statement + 1]
     calls = (node for statement in earlier for node in ast.walk(statement.node) if isinstance(node, ast.Call))
     return any(ast.unparse(call.func).endswith(("roc_curve", "precision_recall_curve")) for call in calls)
 
@@ -329,7 +336,7 @@ def _is_best_cut(labels: Array, probabilities: Array, edges: tuple[float, float]
     precision, recall, of_precision = precision_recall_curve(is_positive, probabilities)
     f1 = (precision * recall / np.maximum(precision + recall, np.finfo(float).tiny))[:-1]
     best = {of_roc[np.argmax(true_rate - false_rate)], of_precision[np.argmax(f1)]}
-    return not best.isdisjoint(set(edges) - {0.5})
+    return not best.isdisjoint(set(edges) - {0.5})  # the usual threshold is no choice of hers
 
 
 # -- early stopping
@@ -352,7 +359,7 @@ def _stops_on(fit: SeenFit, labels: Array) -> bool:
     sets = watched[0] if isinstance(watched[0], list) and not np.isscalar(watched[0][0]) else watched
     if type(predictor_of(fit.estimator)).__module__.startswith(("xgboost", "catboost")):
         sets = sets[-1:]  # they stop by the last one
-    return any(_has_labels(one, labels) for one in sets)
+    return any(_has_labels(data, labels) for data in sets)
 
 
 def _has_labels(watched: Any, labels: Array) -> bool:
@@ -371,10 +378,10 @@ def _stops_early(fit: SeenFit) -> bool:
         return True
     if type(model).__module__.startswith("catboost"):  # it keeps the best round unless it is told not to
         return bool(fit.keywords.get("use_best_model", model.get_params().get("use_best_model", True)))
-    return _best_round(model) or bool(getattr(model, "do_early_stopping_", False))
+    return _has_best_round(model) or bool(getattr(model, "do_early_stopping_", False))
 
 
-def _best_round(model: Any) -> bool:
+def _has_best_round(model: Any) -> bool:
     """XGBoost has that attribute only after early stopping. Without it, LightGBM has 0 or -1."""
     with suppress(Exception):  # a property of a model that has not stopped
         best = model.best_iteration_ if hasattr(model, "best_iteration_") else model.best_iteration

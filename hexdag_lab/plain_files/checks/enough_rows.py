@@ -66,9 +66,9 @@ def _without_interval(measured: MeasuredScore, count: int) -> Finding:
         return caution(CHECK, f"On {count:,} scored rows, only a large gain could show", MORE_ROWS)
     if measured.scoring is not None and measured.scoring.has_classes:
         codes = codes_of(measured.scoring.labels)
-        others = min(int(codes.astype(bool).sum()), int((codes == 0).sum()))
-        if codes.max() <= 1 and others < FEWEST_OF_A_CLASS:
-            text = f"Only {others} of the {count:,} scored rows have the rarer label, so only a large gain could show"
+        rarer = min(int((codes != 0).sum()), int((codes == 0).sum()))
+        if codes.max() <= 1 and rarer < FEWEST_OF_A_CLASS:
+            text = f"Only {rarer} of the {count:,} scored rows have the rarer label, so only a large gain could show"
             return caution(CHECK, text, MORE_ROWS)
     return passed(CHECK, f"The score is of {count:,} rows. It has no interval, which would tell how large a gain shows")
 

@@ -41,7 +41,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     for sides in rows.held_out:
         if sides.is_main or not sides.is_search:
             by_labels.setdefault(sides.test.labels.tobytes(), sides)
-    findings = (found for sides in list(by_labels.values())[:MAX_SPLITS] for found in _find(checked, sides))
+    findings = (finding for sides in list(by_labels.values())[:MAX_SPLITS] for finding in _find(checked, sides))
     # A lower and an upper limit, or the columns of a frame and its labels, are one decision.
     yield next(findings, passed("filtered_by_label", "No test rows are dropped for their label"))
 
@@ -60,8 +60,11 @@ def _limits_on_label(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
     if len(names) != 1 or division is None or len(np.unique(sides.train.labels)) <= MIN_VALUES:
         return
     trace = checked.trace
-    masks = (one for one in trace.selections if 2 * len(one.rows) > length(one.table) and hasattr(one.table, "iloc"))
-    filters = [SeenFilter(one.moment.clock, one.moment.site, one.table, take(one.table, one.rows)) for one in masks]
+    filters = [
+        SeenFilter(moment.clock, moment.site, table, take(table, rows))
+        for moment, table, rows, _ in trace.selections
+        if 2 * len(rows) > length(table) and hasattr(table, "iloc")
+    ]
     filters = [seen for seen in (*filters, *trace.flow.filters) if seen.clock < division.moment.clock]
     read = [length(table) for table in rows_of(checked).sources if names[0] in column_names(table)]
     if not filters or division.rows >= max(read, default=0) or not sides.train.has_column_of_labels(names[0]):
@@ -70,17 +73,24 @@ def _limits_on_label(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
     for seen in sorted(filters, key=lambda seen: seen.clock):
         if names[0] not in column_names(seen.before) or not leads_to(checked, seen.clock, division.moment.clock):
             continue
-        made = {name: origins.of_column(name)[-1:] for name in origins.limited_at(seen.site)}
-        ratios = [name for name, last in made.items() if any(reads_own_row(one.value, names[0]) for one in last)]
-        if (ratios or names[0] in made) and _has_lost_rows(seen, names[0], made.keys() - {*ratios, names[0]}):
+        limited = origins.limited_at(seen.site)
+        of_label = {name for name in limited if name == names[0] or _is_made_of(origins, name, names[0])}
+        if of_label and _has_lost_rows(seen, names[0], limited - of_label):
             count = length(seen.before) - length(seen.after)
             finding = _warning(count if length(seen.after) >= division.rows else None, names[0], "by a limit on")
             yield finding.at(checked.locate(seen.site))
 
 
+def _is_made_of(origins: Origins, column: str, label: str) -> bool:
+    """Whether the last assignment to a column reads the label of the same row."""
+    assignments = origins.of_column(column)
+    return bool(assignments) and reads_own_row(assignments[-1].value, label)
+
+
 def _has_lost_rows(seen: SeenFilter, label: str, limited: set[str]) -> bool:
     """Whether a filter has dropped rows with true labels, and no limit on a feature explains them all."""
-    before, after = frame_of(seen.before), frame_of(seen.after)
+    before = frame_of(seen.before)
+    after = frame_of(seen.after)
     dropped = _dropped_rows(before, after)
     labels = numbers_of(dropped[label])
     if list(before) != list(after) or _stand_for_missing(labels[np.isfinite(labels)]):
@@ -110,7 +120,8 @@ def _filters(trace: Trace, sides: Sides) -> list[SeenFilter]:
 def _judge_filter(seen: SeenFilter, sides: Sides) -> Iterator[Finding]:
     if np.ndim(seen.before) > 2 or np.size(seen.before) > MAX_COLUMNS * length(seen.before):
         return
-    before, after = frame_of(seen.before), frame_of(seen.after)
+    before = frame_of(seen.before)
+    after = frame_of(seen.after)
     yield from _outliers_of_classes(before, after, sides)
     if sides.test.labels.dtype.kind in "iuf":
         yield from _outliers(before, after, sides)
@@ -194,12 +205,14 @@ def _is_label(key: Any, column: pd.Series, sides: Sides) -> bool:
 
 
 def _stand_for_missing(labels: Array) -> bool:
+    """Whether some labels are only codes such as 0, -1 or 999. To drop those is to drop missing labels."""
     values = np.unique(labels)
     return len(values) <= 2 and all(_STANDS_FOR_MISSING.fullmatch(f"{value:.10g}") for value in values)
 
 
 def _is_outside(dropped: pd.Series, kept: pd.Series) -> Array:
-    values, others = numbers_of(dropped), numbers_of(kept)
+    values = numbers_of(dropped)
+    others = numbers_of(kept)
     if np.isnan(others).all():
         return np.zeros(len(values), bool)
     is_new_gap = np.isnan(values) & ~np.isnan(others).any()

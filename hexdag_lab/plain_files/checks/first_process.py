@@ -84,10 +84,10 @@ def run_checks(checked: CheckedRun) -> CheckOutcome:
 
     for name, check in CHECKS.items():
         try:
-            found = list(check(checked))
+            outcomes = list(check(checked))
         except Exception as error:  # her values can be anything
-            found = [not_run(name, f"The check {name} has crashed: {error_text(error)}")]
-        for item in found:
+            outcomes = [not_run(name, f"The check {name} has crashed: {error_text(error)}")]
+        for item in outcomes:
             if isinstance(item, FixHint):
                 hints.append(item._replace(finding=note(item.finding)))
             elif isinstance(item, Suspicion):

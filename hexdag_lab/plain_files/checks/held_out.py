@@ -90,7 +90,7 @@ def _has_counterpart(checked: CheckedRun, seen: SeenEvaluation) -> bool:
         return True
     is_own_score = seen.use is not None and seen.use.labels is not None  # a last look at a refitted model
     nearby = checked.run.statements[moment.statement : moment.statement + 2]
-    is_declared = any(re.search("train|in.sample", ast.unparse(one.node).lower()) for one in nearby)
+    is_declared = any(re.search("train|in.sample", ast.unparse(statement.node).lower()) for statement in nearby)
     return bool(others) and (is_own_score or is_declared)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import combinations
+from itertools import combinations, product
 from typing import Any
 
 import numpy as np
@@ -49,9 +49,14 @@ def is_same_measure(values: Array, labels: Array) -> bool:
     if len(np.unique(values)) <= min(MAX_CLASSES, len(values) / 2):
         return True
     with np.errstate(all="ignore"):
-        forms = [[one, np.log(one), np.log1p(one), np.sqrt(one), codes_of(one)] for one in (values, labels)]
-        pairs = [(one, other) for one in forms[0] for other in forms[1]][:-1]  # the ranks are equal in any case
-        return any(abs(np.corrcoef(one, other)[0, 1]) > 1 - MAX_BEND for one, other in pairs)
+        pairs = list(product(_forms_of(values), _forms_of(labels)))
+        pairs.pop()  # the ranks are equal in any case
+        return any(abs(np.corrcoef(first, second)[0, 1]) > 1 - MAX_BEND for first, second in pairs)
+
+
+def _forms_of(values: Array) -> list[Array]:
+    """A measure in its usual units, and last its ranks."""
+    return [values, np.log(values), np.log1p(values), np.sqrt(values), codes_of(values)]
 
 
 def dummies_of(columns: Columns, labels: Array) -> list[Any]:
@@ -91,8 +96,9 @@ def formula_of(columns: Columns, labels: Array) -> list[Any]:
     if len(np.unique(labels)) <= MAX_CLASSES:
         return []
     for pair in combinations(list(columns)[:MAX_PAIRED_COLUMNS], 2):
-        one, other = (columns[name] for name in pair)
-        if all(_gives(one[:rows], other[:rows], labels[:rows]) for rows in (MIN_ROWS, None)):
+        first, second = (columns[name] for name in pair)
+        # A few rows rule most pairs out quickly.
+        if all(_gives(first[:rows], second[:rows], labels[:rows]) for rows in (MIN_ROWS, None)):
             return list(pair)
     return []
 

@@ -57,7 +57,8 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
         text = "Not checked for the label among the features, because so few rows can match by chance"
         yield not_run("label_in_features", text, "use more rows of each class")
     else:
-        count, total = len(searches[0].columns.rows), len(rows.sides[0].train)
+        count = len(searches[0].columns.rows)
+        total = len(rows.sides[0].train)
         sample = f", in a sample of {count:,} of the {total:,} training rows" if count < total else ""
         yield passed("label_in_features", f"No feature is the label in another form{sample}")
 
@@ -91,22 +92,22 @@ class _FeatureSearch:
         labels = all_labels[columns.rows]
         keys = [key for key, values in columns.values.items() if label_forms.is_one_to_one(values, labels)]
         if keys and self._holds_everywhere(keys[0], all_labels):
-            made = [one for key in keys for one in self._made_of_label(key, name)]
+            assignments = [assignment for key in keys for assignment in self._made_of_label(key, name)]
             is_itself = [columns.describe(key) for key in keys] == [name]
             text = "{label} is among the features" if is_itself else "The features have {label} as {features}"
             # Two measures may also rise together without exception, as the weight and the size of a fruit.
             is_proven = is_itself or any(self._is_made_alike(key, name, labels) for key in keys)
             text = text if is_proven else "{features} rises or falls with {label} in every row. " + _QUESTION
-            yield _Twin(keys, text, made[0] if made else None, is_proven=is_proven)
+            yield _Twin(keys, text, assignments[0] if assignments else None, is_proven=is_proven)
         yield _Twin(label_forms.dummies_of(columns.values, labels), "{features} and {label} are made of one column")
-        made_of = {key: made[0] for key in columns.names if (made := self._made_of_label(key, name))}
+        made_of = {key: causes[0] for key in columns.names if (causes := self._made_of_label(key, name))}
         if made_of and self._is_label_of_row(name):
             yield _Twin(list(made_of), "Your code computes {features} from {label}", next(iter(made_of.values())))
         yield self._windows(name)
         # A file that invents its rows has to compute their labels.
         if any(result.source for result in self._checked.trace.results):
             yield self._rule(labels, name)
-            pair = label_forms.formula_of(columns.unscaled(), labels)
+            pair = label_forms.formula_of(columns.unscaled_values(), labels)
             yield _Twin(pair, "{label} follows exactly from {features}", is_in_data=True)
             yield self._sum(labels, name)
             yield from self._ranges(labels)
@@ -133,12 +134,12 @@ class _FeatureSearch:
         assignments = self._origins.of_column(name)[-1:] if name != label else []
         if not assignments:
             return []
-        mapped = [one for one in assignments if maps_column(one.value, label)]
+        mapped = [assignment for assignment in assignments if maps_column(assignment.value, label)]
         values = self.columns.values[key]
         if mapped and values.std() and determines(self._labels[0][self.columns.rows], values):
             return mapped
         forms = self._forms_of_label(label) - {name}
-        return [one for one in assignments if any(reads_own_row(one.value, form) for form in forms)]
+        return assignments if any(reads_own_row(assignments[0].value, form) for form in forms) else []
 
     def _forms_of_label(self, label: str) -> set[str]:
         """The label, the column of which it is the logarithm, and what her code makes of these row by row."""
@@ -157,9 +158,9 @@ class _FeatureSearch:
         own = [key for key, name in self.columns.names.items() if name not in read or self._origins.of_column(name)]
         suspects = [key for key in own if calls and self.columns.names[key] != label][:MAX_WINDOW_COLUMNS]
         keys = [key for key in suspects if self._is_window(self.columns.names[key])]
-        made = [one for key in keys for one in self._origins.of_column(self.columns.names[key])[-1:]]
+        assignments = [last for key in keys for last in self._origins.of_column(self.columns.names[key])[-1:]]
         text = "The window of {features} includes {label} of the same row"
-        return _Twin(keys, text, next(iter(made or calls), None), advice="call shift(1) on the label first")
+        return _Twin(keys, text, next(iter(assignments or calls), None), advice="call shift(1) on the label first")
 
     def _is_window(self, name: str) -> bool:
         groupings = self._origins.groupings()
@@ -168,15 +169,17 @@ class _FeatureSearch:
 
     def _sum(self, labels: Array, name: str) -> _Twin:
         """If the sum is in her data, it may be a law, or a table that was made for practice."""
-        keys = label_forms.terms_of(self.columns.unscaled(), labels)
+        keys = label_forms.terms_of(self.columns.unscaled_values(), labels)
         if keys and {self.columns.describe(key) for key in keys} <= self._columns_behind_label(name):
             return _Twin(keys, _COMPUTED)
         return _Twin(keys, "{label} follows exactly from {features}. " + _QUESTION, is_proven=False)
 
     def _formula(self, label: str) -> _Twin:
         """Her code makes the label of nothing but features, as a class of the body mass index."""
-        made = self._origins.of_column(label)
-        operands = (self._origins.operands_of(made[0].value) if len(made) == 1 else None) or set()
+        assignments = self._origins.of_column(label)
+        operands: set[str] = set()
+        if len(assignments) == 1:
+            operands = self._origins.operands_of(assignments[0].value) or set()
         keys = [key for key, name in self.columns.names.items() if name in operands]
         is_complete = 0 < len(keys) == len(operands) and self._sides.train.has_column_of_labels(label)
         return _Twin(keys if is_complete else [], f"{_COMPUTED}. {_QUESTION}", is_proven=False)
@@ -196,9 +199,9 @@ class _FeatureSearch:
 
     def _is_label_of_row(self, name: str) -> bool:
         """Tomorrow's price may be named like today's, from which features are rightly made."""
-        made = self._origins.of_column(name)
-        for one in made:
-            if name in self._origins.columns_behind(one.value) and not reads_own_row(one.value, name):
+        for assignment in self._origins.of_column(name):
+            value = assignment.value
+            if name in self._origins.columns_behind(value) and not reads_own_row(value, name):
                 return False
         return bool(name) and self._sides.train.has_column_of_labels(name)
 
@@ -214,23 +217,25 @@ class _FeatureSearch:
         if len(parents) < 2:
             return []
         table = self._sides.train.columns.take(self.columns.rows)
-        terms = {key: values for key, values in self.columns.unscaled().items() if key in parents}
+        terms = {key: values for key, values in self.columns.unscaled_values().items() if key in parents}
         sums = (numbers_of(table[name]) for name in sorted(behind) if name in table and self._origins.of_column(name))
         sources = (values for values in sums if label_forms.is_rule_of({"sum": values}, labels))
         return next(filter(None, (label_forms.terms_of(terms, values) for values in sources)), [])
 
     def _columns_behind_label(self, name: str) -> set[str]:
-        made = self._origins.of_column(name) or filter(None, [self._argument(1)])
-        return {column for one in made for column in self._origins.columns_behind(one.value)}
+        assignments = self._origins.of_column(name) or filter(None, [self._argument(1)])
+        return {column for assignment in assignments for column in self._origins.columns_behind(assignment.value)}
 
     def _finding(self, twin: _Twin, name: str) -> Finding:
         features = [self.columns.describe(key) for key in twin.keys]
         label = f"the label `{safe_line(name)}`" if name else "the label"
         quoted = listed([f"`{safe_line(feature)}`" for feature in features], most=MAX_NAMED)
         text = twin.text.format(features=quoted, label=label)
-        fix = twin.advice or f"drop {quoted} from the features, and check that you predict the right column"
+        if twin.is_proven:
+            fix = twin.advice or f"drop {quoted} from the features, and check that you predict the right column"
+        else:
+            fix = f"if not, drop {quoted} from the features"
         report = failed if twin.is_proven else caution
-        fix = fix if twin.is_proven else f"if not, drop {quoted} from the features"
         finding = report("label_in_features", text[0].upper() + text[1:], fix).at(self._place(twin))
         finding = finding.about(*dict.fromkeys(filter(None, [name, *features])))
         finding = replace(finding, honest_value=self.columns.score_without(twin.keys))
@@ -242,9 +247,9 @@ class _FeatureSearch:
         return self._origins.of_argument(self._call, position, after_model=sides.fit is None and not sides.is_search)
 
     def _place(self, twin: _Twin) -> Place:
-        made = twin.made_at or self._argument(0)
-        if made is None:
+        assignment = twin.made_at or self._argument(0)
+        if assignment is None:
             return self._checked.locate(self._call)
         if twin.made_at is None:
-            made = self._origins.of_list(made, self.columns.describe(twin.keys[0]))
-        return self._origins.locate(made)
+            assignment = self._origins.of_list(assignment, self.columns.describe(twin.keys[0]))
+        return self._origins.locate(assignment)

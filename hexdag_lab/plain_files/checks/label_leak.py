@@ -29,9 +29,11 @@ from .run_rows import rows_of
 from .sides import Sides
 
 FIX_ABOVE_SPLIT = "move that step below the split, and let it use only the training rows"
+_FIX_WITHIN_FOLDS = "make that step and the model a Pipeline, so that each fold fits it anew"
 MAX_MODELS = 6
 MAX_PROBED_ROWS = 1_000
 MIN_GROUPS = 3
+MAX_GROUPS_PER_ROW = 0.9  #: with more distinct values, a column is no average of groups
 _GROUPINGS = ("group_by", "groupby", "over", "pivot_table")
 
 
@@ -62,11 +64,7 @@ def _fitted_steps(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
                 yield _remark_on_folds(fit).at(checked.locate(fit.site))
                 continue
             text = f"`{masked_code(fit.site.text)}` uses the test labels"
-            fix = (
-                FIX_ABOVE_SPLIT
-                if sides.fit
-                else "make that step and the model a Pipeline, so that each fold fits it anew"
-            )
+            fix = FIX_ABOVE_SPLIT if sides.fit else _FIX_WITHIN_FOLDS
             finding = failed("label_leak", text, fix).at(checked.locate(fit.site))
             yield replace(finding.about(*sides.train.label_names), honest_value=_score_with_honest_step(fit, sides))
 
@@ -124,9 +122,9 @@ def _is_honest_twin(other: SeenFit, fit: SeenFit, sides: Sides) -> bool:
 
 
 def _shares_column(output: Any, fit: SeenFit, sides: Sides) -> bool:
-    made = [hash_rows(column) for _, column in frame_of(output).items()]
+    returned = [hash_rows(column) for _, column in frame_of(output).items()]
     given = [hash_rows(column) for _, column in frame_of(fit.features).items()]
-    new = [column for column in made if not any(np.array_equal(column, old) for old in given)]
+    new = [column for column in returned if not any(np.array_equal(column, old) for old in given)]
     features = [hash_rows(column) for _, column in frame_of(sides.test.features).items()]
     return any(are_among(feature, column).all() for column in new for feature in features)
 
@@ -148,6 +146,7 @@ def _uses_labels(fit: SeenFit) -> bool:
     with suppress(Exception):  # her step
         shuffled = np.random.Generator(np.random.PCG64(0)).permutation(rows)
         true = output(rows)
+        # The third fit tells a step that uses the labels from one that is just random.
         return true != output(shuffled) and true == output(rows)
     return False
 
@@ -185,12 +184,13 @@ def _group_means(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
     columns = cache(partial(ModelColumns, sides))
     is_test = np.arange(len(labels)) >= len(train)
     has_groups = bool(Origins(checked).calls_of(_GROUPINGS))
-    train_frame, test_frame = frame_of(train.features), frame_of(test.features)
+    train_frame = frame_of(train.features)
+    test_frame = frame_of(test.features)
     for key, column in train_frame.items():
         if column.dtype.kind != "f" or key not in test_frame:
             continue
         values = np.concatenate([numbers_of(column), numbers_of(test_frame[key])])
-        if not MIN_GROUPS <= len(pd.unique(values)) <= 0.9 * len(values):
+        if not MIN_GROUPS <= len(pd.unique(values)) <= MAX_GROUPS_PER_ROW * len(values):
             continue
         is_leak = _averages_test_labels(values, labels, is_test)
         is_leak = is_leak or (has_groups and _averages_whole_table(columns().describe(key), sides))
@@ -230,8 +230,10 @@ def _is_average(values: Array, labels: Array) -> bool:
     labels = labels[is_known]
     groups, distinct_values = pd.factorize(values[is_known], sort=True)
     count = len(distinct_values)
+    if not MIN_GROUPS <= count <= MAX_GROUPS_PER_ROW * len(values):
+        return False
     # In a planned experiment, the mean can rise exactly with the level of a factor.
-    if not MIN_GROUPS <= count <= 0.9 * len(values) or is_linear(distinct_values, np.arange(count, dtype=float)):
+    if is_linear(distinct_values, np.arange(count, dtype=float)):
         return False
     if is_linear(distinct_values, np.bincount(groups, labels) / np.bincount(groups)):
         return True
@@ -242,8 +244,8 @@ def _is_average(values: Array, labels: Array) -> bool:
 
 def _encoding(checked: CheckedRun, sides: Sides, name: str) -> Finding:
     origins = Origins(checked)
-    made = next(reversed(origins.of_column(name)), None) or origins.of_argument(sides.fit_site, 0)
-    place = checked.locate(sides.fit_site) if made is None else origins.locate(made)
+    assignment = next(reversed(origins.of_column(name)), None) or origins.of_argument(sides.fit_site, 0)
+    place = checked.locate(sides.fit_site) if assignment is None else origins.locate(assignment)
     text = f"`{safe_line(name)}` is an average of the labels that includes the test labels"
     fix = "compute it from the training rows only, as TargetEncoder does in a Pipeline"
     return failed("label_leak", text, fix).at(place).about(name, *sides.train.label_names)

@@ -56,7 +56,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
 
 def _find_mistakes(checked: CheckedRun, outputs: ModelOutputs, evaluation: SeenEvaluation) -> list[ArgumentMistake]:
     if evaluation.score.validation is not None:
-        found = [_find_scorer_of_classes(evaluation) or find_stale_validation(checked, evaluation)]
+        mistakes = [_find_scorer_of_classes(evaluation) or find_stale_validation(checked, evaluation)]
     else:
         mismatch = (
             find_self_comparison(checked, outputs, evaluation)
@@ -68,10 +68,10 @@ def _find_mistakes(checked: CheckedRun, outputs: ModelOutputs, evaluation: SeenE
             or find_other_class(evaluation)
             or find_wrong_pairs(evaluation)
         )
-        found = [mismatch] if mismatch else [_find_swap(outputs, evaluation), _find_classes(outputs, evaluation)]
-        if not any(found):
-            found = [find_stray_score(checked, evaluation)]
-    return [mistake for mistake in found if mistake is not None]
+        mistakes = [mismatch] if mismatch else [_find_swap(outputs, evaluation), _find_classes(outputs, evaluation)]
+        if not any(mistakes):
+            mistakes = [find_stray_score(checked, evaluation)]
+    return [mistake for mistake in mistakes if mistake is not None]
 
 
 def _report(checked: CheckedRun, evaluation: SeenEvaluation, mistake: ArgumentMistake) -> Finding | FixHint:

@@ -61,13 +61,13 @@ def find_feature(checked: CheckedRun, outputs: ModelOutputs, evaluation: SeenEva
     score = evaluation.score
     if not is_of_amounts(score.call) or any(array.ndim > 1 for array in score.call.arguments):
         return None
-    made = [outputs.source_of(array, score.moment.clock) is not None for array in score.call.arguments]
+    is_predicted = [outputs.source_of(array, score.moment.clock) is not None for array in score.call.arguments]
     for position, array in enumerate(score.call.arguments):
-        column = None if made[position] else outputs.feature_named(array)
-        if column is None or _has_true_score(checked, outputs, evaluation, is_baseline=not made[1 - position]):
+        column = None if is_predicted[position] else outputs.feature_named(array)
+        if column is None or _has_true_score(checked, outputs, evaluation, is_baseline=not is_predicted[1 - position]):
             continue
         feature = f"the feature `{column}`" if column else "a feature"
-        other = "predictions" if made[1 - position] else "labels"
+        other = "predictions" if is_predicted[1 - position] else "labels"
         text = f"{score.call.metric} compares {feature} with the {other}, so it is not the error of a model"
         advice = "pass the labels, and the model's predictions for the same rows"
         return ArgumentMistake(text, advice, is_mismatch=True, columns=(column,) if column else ())
@@ -172,8 +172,8 @@ def _is_split_apart(checked: CheckedRun, evaluation: SeenEvaluation) -> bool:
     singles = [split for split in splits_before(checked, evaluation) if len(split.arrays) == 1]
     of_labels = [split for split in singles if _has_test_part(split, evaluation.labels)]
     of_features = [split for split in singles if _has_test_part(split, as_array(evaluation.use.features))]
-    pairs = [(one, other) for one in of_labels for other in of_features if one.rows == other.rows]
-    return bool(pairs) and not any(np.array_equal(one.pairs[0][1], other.pairs[0][1]) for one, other in pairs)
+    pairs = [(first, second) for first in of_labels for second in of_features if first.rows == second.rows]
+    return bool(pairs) and not any(np.array_equal(first.pairs[0][1], second.pairs[0][1]) for first, second in pairs)
 
 
 def _has_test_part(split: Division, values: Array) -> bool:

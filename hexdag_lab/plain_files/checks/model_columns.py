@@ -51,7 +51,7 @@ class ModelColumns:
         """Return her name of a feature, or its position."""
         return self.names.get(key, f"column {key}")
 
-    def unscaled(self) -> dict[Any, Array]:
+    def unscaled_values(self) -> dict[Any, Array]:
         """Return the features as her table has them, as far as it does."""
         table = self._sides.train.columns.take(self.rows)
         named = {key: numbers_of(table[name]) for key, name in self.names.items() if name in table}
@@ -85,7 +85,9 @@ def refitted_score(sides: Sides, train: Any, test: Any) -> float | None:
     """Return her score with a clone of her model on other features; None if it cannot be repeated quickly."""
     from sklearn.base import clone
 
-    evaluation, fit, metric = sides.evaluation, sides.fit, sides.metric()
+    evaluation = sides.evaluation
+    fit = sides.fit
+    metric = sides.metric()
     if not sides.is_main or fit is None or fit.keywords or fit.seconds > MAX_REFIT_SECONDS:
         return None
     if evaluation is None or evaluation.use is None or metric is None:

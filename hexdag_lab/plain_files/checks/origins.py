@@ -43,7 +43,7 @@ class Origins:
         self._ran = {name.rpartition(".")[2] for _, name in checked.trace.functions}
         self._functions: dict[str, ast.AST] = {}
         self._nodes = [(file, node) for file, tree in self._trees() for node in self._walk(tree)]
-        self._assignments = [found for file, node in self._nodes for found in _assignments_of(node, file)]
+        self._assignments = [assignment for file, node in self._nodes for assignment in _assignments_of(node, file)]
 
     def _trees(self) -> Iterator[tuple[str, ast.AST]]:
         for module in list(sys.modules.values()):
@@ -68,7 +68,7 @@ class Origins:
 
     def of_column(self, name: str) -> list[Assignment]:
         """Return the assignments to a column, in the order of her code."""
-        return [one for one in self._assignments if one.is_column and one.target == name]
+        return [assignment for assignment in self._assignments if assignment.is_column and assignment.target == name]
 
     def calls_of(self, methods: Collection[str]) -> list[Assignment]:
         """Return her calls of some methods, each as an assignment without a target."""
@@ -78,14 +78,14 @@ class Origins:
 
     def groupings(self) -> list[list[str]]:
         """Return the lists of names by which her code groups rows."""
-        found: dict[tuple[str, ...], None] = {}
-        for call in (one.value for one in self.calls_of({"groupby", "group_by", "over"})):
+        groupings: dict[tuple[str, ...], None] = {}
+        for call in (assignment.value for assignment in self.calls_of({"groupby", "group_by", "over"})):
             given = [*getattr(call, "args", ()), *(keyword.value for keyword in getattr(call, "keywords", ()))]
             for keys in given[:1]:
                 lists = self._formulas_of(keys.id)[-1:] if isinstance(keys, ast.Name) else [keys]
                 names = (_column_name(node) for value in lists for node in ast.walk(value))
-                found[tuple(dict.fromkeys(filter(None, names)))] = None
-        return [list(names) for names in found if names]
+                groupings[tuple(dict.fromkeys(filter(None, names)))] = None
+        return [list(names) for names in groupings if names]
 
     def limited_at(self, site: CallSite) -> set[str]:
         """Return the names that a subscript or a call compares with a limit. `> 0` only asks for a valid value."""
@@ -108,33 +108,33 @@ class Origins:
         call = next((node for node in at_site if isinstance(node, ast.Call)), None)
         if call is None or len(call.args) <= position + after_model:
             return None
-        found = Assignment("", False, call.args[position + after_model], site.file, site.line)
+        origin = Assignment("", False, call.args[position + after_model], site.file, site.line)
         for _ in range(MAX_STEPS):
-            earlier = self._before(found, _passed_variable(found.value, position))
+            earlier = self._before(origin, _passed_variable(origin.value, position))
             if earlier is None:
                 break
-            found = earlier
-        return found
+            origin = earlier
+        return origin
 
     def of_list(self, table: Assignment, column: str) -> Assignment:
         """Return the list of names by which a table takes a column; without one, the table's own assignment."""
         variables = (node.id for node in ast.walk(table.value) if isinstance(node, ast.Name))
-        for made in filter(None, (self._before(table, variable) for variable in variables)):
-            if isinstance(made.value, ast.List) and column in map(_column_name, made.value.elts):
-                return made
+        for assignment in filter(None, (self._before(table, variable) for variable in variables)):
+            if isinstance(assignment.value, ast.List) and column in map(_column_name, assignment.value.elts):
+                return assignment
         return table
 
     def _before(self, later: Assignment, variable: str) -> Assignment | None:
         # `X = scaler.transform(X)` must not find itself.
-        same_place = (one for one in self._assignments if (one.file, one.line) == (later.file, later.line))
+        same_place = (other for other in self._assignments if (other.file, other.line) == (later.file, later.line))
         last = next(same_place, None)
         above = self._assignments[: self._assignments.index(last)] if last else self._above(later)
-        return next((one for one in reversed(above) if not one.is_column and one.target == variable), None)
+        return next((other for other in reversed(above) if not other.is_column and other.target == variable), None)
 
     def _above(self, later: Assignment) -> list[Assignment]:
         end = next(index for index, (_, node) in enumerate(self._nodes) if node is later.value)
         earlier = {id(node) for _, node in self._nodes[:end]}
-        return [one for one in self._assignments if id(one.value) in earlier]
+        return [other for other in self._assignments if id(other.value) in earlier]
 
     def columns_behind(self, value: ast.AST) -> set[str]:
         """Return the names that an expression may read as columns, also through her columns, functions and limits."""
@@ -148,7 +148,7 @@ class Origins:
             seen.add(id(node))
             if (name := _column_name(node)) is not None:
                 names.add(name)
-                pending += (one.value for one in self.of_column(name))
+                pending += (assignment.value for assignment in self.of_column(name))
             if isinstance(node, ast.Name):
                 pending += [self._functions[node.id]] if node.id in self._functions else self._formulas_of(node.id)
             pending += ast.iter_child_nodes(node)
@@ -157,10 +157,10 @@ class Origins:
     def forms_of(self, column: str) -> set[str]:
         """Return a column, and those that her code makes of its value in the same row and never changes."""
         forms = {column}
-        for one in self._assignments:
-            is_once = one.is_column and len(self.of_column(one.target)) == 1
-            if is_once and any(reads_own_row(one.value, form) for form in forms):
-                forms.add(one.target)
+        for assignment in self._assignments:
+            is_once = assignment.is_column and len(self.of_column(assignment.target)) == 1
+            if is_once and any(reads_own_row(assignment.value, form) for form in forms):
+                forms.add(assignment.target)
         return forms
 
     def operands_of(self, value: ast.AST, steps: int = MAX_STEPS) -> set[str] | None:
@@ -170,10 +170,10 @@ class Origins:
             case ast.Constant():
                 return set()
             case ast.Subscript(value=ast.Name(), slice=ast.Constant(value=str(name))):
-                made = self.of_column(name)
-                if not made:
+                assignments = self.of_column(name)
+                if not assignments:
                     return {name}
-                return self.operands_of(made[0].value, steps - 1) if steps and len(made) == 1 else None
+                return self.operands_of(assignments[0].value, steps - 1) if steps and len(assignments) == 1 else None
             case ast.Call(func=ast.Attribute(attr="astype", value=receiver)):
                 parts = [receiver]
             case ast.Call(func=ast.Attribute(attr=method, value=receiver), args=args) if _ROW_WISE.fullmatch(method):
@@ -182,12 +182,16 @@ class Origins:
                 parts = [part for part in ast.iter_child_nodes(value) if isinstance(part, ast.expr)]
             case _:
                 return None
-        found = [self.operands_of(part, steps) for part in parts]
-        return None if None in found else {name for names in found for name in names or ()}
+        operands = [self.operands_of(part, steps) for part in parts]
+        return None if None in operands else {name for names in operands for name in names or ()}
 
     def _formulas_of(self, variable: str) -> list[ast.AST]:
         # A frame's variable would lead to all of its columns, so only limits and masks are followed.
-        values = (one.value for one in self._assignments if not one.is_column and one.target == variable)
+        values = (
+            assignment.value
+            for assignment in self._assignments
+            if not assignment.is_column and assignment.target == variable
+        )
         return [value for value in values if isinstance(value, ast.BinOp | ast.Compare | ast.List)]
 
 
@@ -248,7 +252,9 @@ def _assignments_of(node: ast.AST, file: str) -> Iterator[Assignment]:
             for target in targets:
                 yield from _targets_of(target, value, file, node.lineno)
         case ast.Call(func=ast.Attribute(attr="assign" | "with_columns"), keywords=[_, *_] as keywords):
-            yield from (Assignment(one.arg or "", True, one.value, file, one.value.lineno) for one in keywords)
+            yield from (
+                Assignment(keyword.arg or "", True, keyword.value, file, keyword.value.lineno) for keyword in keywords
+            )
         case ast.Call(func=ast.Attribute(attr="alias", value=value), args=[ast.Constant(value=str(name))]):
             yield Assignment(name, True, value, file, node.lineno)
 

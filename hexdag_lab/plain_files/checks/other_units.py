@@ -38,7 +38,7 @@ def find_other_units(checked: CheckedRun) -> Iterator[Finding]:
         if finding is None:
             continue
         # Beside its true score, she may be testing how the model bears a broken feature.
-        if any(other.fit is sides.fit and found is None for other, found in compared):
+        if any(other.fit is sides.fit and its_finding is None for other, its_finding in compared):
             finding = caution(CHECK, finding.text, finding.advice).about(*finding.columns)
         yield sides.weigh(finding.at(checked.locate(sides.site)))
 
@@ -77,7 +77,8 @@ def _compare_column(sides: Sides, key: Any, train: Array, test: Array) -> Findin
     if division is None or division.kind != "call" or not division.options.get("shuffle", True):
         return None
     # The sides of a random split are alike in each column, unless her code has treated them differently.
-    train, test = train[np.isfinite(train)], test[np.isfinite(test)]
+    train = train[np.isfinite(train)]
+    test = test[np.isfinite(test)]
     if not _are_apart(train, test, MIN_DISTANCE if sides.is_split else MIN_RESAMPLED_DISTANCE):
         return None
     text = (
@@ -89,7 +90,8 @@ def _compare_column(sides: Sides, key: Any, train: Array, test: Array) -> Findin
 
 
 def _describe(values: Array) -> str:
-    return f"{round(values.mean(), 6) + 0:.3g} ± {values.std():.3g}"
+    mean = round(values.mean(), 6) + 0  # so that scaled values show as 0, and not as -0 or 1e-17
+    return f"{mean:.3g} ± {values.std():.3g}"
 
 
 def _is_standard(values: Array) -> bool:
@@ -120,8 +122,9 @@ def _have_other_codes(sides: Sides, key: Any) -> bool:
     """Whether some text of the table that she has split gets one number on one side, and another on the other."""
     if not sides.is_split or not isinstance(key, str):
         return False
-    ours, theirs = _codes_of(sides.train, key), _codes_of(sides.test, key)
-    return any(ours.get(text, code) != code for text, code in theirs.items())
+    train_codes = _codes_of(sides.train, key)
+    test_codes = _codes_of(sides.test, key)
+    return any(train_codes.get(text, code) != code for text, code in test_codes.items())
 
 
 def _codes_of(side: Side, name: str) -> dict[object, int]:

@@ -38,17 +38,17 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     copied: list[Finding] = []
     can_tell = True
     if not any(sides.is_main for sides in scores) and (drawn := _above_study(checked, checked.chosen)):
-        resampled[drawn.moment.site] = _resampled(checked, drawn)
+        resampled[drawn.moment.site] = _report_resampling(checked, drawn)
     for sides in scores:
         comparison = RowComparison(sides, are_recoded=_are_recoded(checked, sides))
         can_tell &= comparison.can_tell
         copies = comparison.copies(rows.sources)
         split = split_moment(checked.trace, sides)
         if split is not None and (drawn := _find_resampling(checked, sides, split, copies)):
-            resampled.setdefault(drawn.moment.site, _resampled_score(checked, sides, drawn, split, copies))
+            resampled.setdefault(drawn.moment.site, _report_resampled_score(checked, sides, drawn, split, copies))
         elif copies is not None and _is_worth_measuring(sides, copied):
             place = checked.locate(sides.fit_site if split is None else split.site)
-            copied.append(sides.weigh(_copied(sides, copies).at(place)))
+            copied.append(sides.weigh(_report_copies(sides, copies).at(place)))
     for call, finding in (*_resampled_test_rows(checked, scores), *_resampled_searches(checked, rows.held_out)):
         resampled.setdefault(call.moment.site, finding.at(checked.locate(call.moment.site)))
     yield from resampled.values()
@@ -118,13 +118,13 @@ def _above_study(checked: CheckedRun, candidate: ScoreCandidate | None) -> Resam
     return resampling_above(checked.run, splitter.moment, len(splitter.labels), has_copies=has_copies)
 
 
-def _resampled_score(
+def _report_resampled_score(
     checked: CheckedRun, sides: Sides, drawn: Resampling, split: RunMoment, copies: Copies | None
 ) -> Finding | FixHint:
     is_copy = RowComparison(sides).is_equal if copies is None else copies.is_copy
     # Interpolated rows are no copies, so leaving copies out would not make that score true.
     honest_value = _score_without(sides, is_copy) if is_copy.mean() > MIN_DRAWN_SHARE else None
-    finding = sides.weigh(replace(_resampled(checked, drawn), honest_value=honest_value))
+    finding = sides.weigh(replace(_report_resampling(checked, drawn), honest_value=honest_value))
     if drawn.method == "fit_resample" and sides.fit is not None:
         return FixHint(finding, "resample_below_split", (drawn.moment.site, split.site))
     return finding
@@ -138,13 +138,13 @@ def _find_resampling(checked: CheckedRun, sides: Sides, split: RunMoment, copies
     return resampling_above(checked.run, split, count, has_copies=copies is not None)
 
 
-def _resampled(checked: CheckedRun, drawn: Resampling) -> Finding:
+def _report_resampling(checked: CheckedRun, drawn: Resampling) -> Finding:
     site = drawn.moment.site
     text = f"`{masked_code(site.text)}` resamples above the split, so the test rows are not like new ones"
     return failed("overlap", text, FIX_ABOVE_SPLIT).at(checked.locate(site))
 
 
-def _copied(sides: Sides, copies: Copies) -> Finding:
+def _report_copies(sides: Sides, copies: Copies) -> Finding:
     rows = f"{copies.count_rows:,} of the {len(sides.test):,} test rows"
     honest_value = _score_without(sides, copies.is_copy)
     if copies.are_made:

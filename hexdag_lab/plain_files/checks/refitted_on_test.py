@@ -31,14 +31,21 @@ class Refit(NamedTuple):
 def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     """Fail if a model gets its test rows from another fit of a transformer than its training rows."""
     flow = TransformerFlow(checked.trace.flow)
+    # A refit takes two fits of the same kind of transformer.
     has_twins = len({type(fit.estimator) for fit in flow.fits}) < len(flow.fits)
     # The turns of a loop run the same lines, so its last one is enough.
-    followed = {one.score.sites: one for one in checked.evaluations if one.use is not None and one.fit is not None}
-    if has_twins and not followed and not any(one.score.validation for one in checked.evaluations):
+    followed = {
+        evaluation.score.sites: evaluation
+        for evaluation in checked.evaluations
+        if evaluation.use is not None and evaluation.fit is not None
+    }
+    if has_twins and not followed and not any(evaluation.score.validation for evaluation in checked.evaluations):
         yield not_run(CHECK, "Not checked whether a transformer is fitted on test rows, because those were not found")
         return
-    refits = {refit.fit.clock: refit for one in followed.values() if has_twins for refit in _refits(flow, one)}
-    harmful = [one for one in refits.values() if all(_changes_values(flow, one, first) for first in one.firsts)]
+    refits: dict[int, Refit] = {}
+    if has_twins:
+        refits = {refit.fit.clock: refit for evaluation in followed.values() for refit in _refits(flow, evaluation)}
+    harmful = [refit for refit in refits.values() if all(_changes_values(flow, refit, first) for first in refit.firsts)]
     by_site: dict[object, list[Refit]] = {}
     for refit in harmful:
         by_site.setdefault(refit.fit.site, []).append(refit)
@@ -114,8 +121,8 @@ def _failure(checked: CheckedRun, flow: TransformerFlow, refits: list[Refit]) ->
     )
     finding = failed(CHECK, text, ADVICE).at(checked.locate(refit.fit.site))
     if len(input_columns(refit.fit)) <= MAX_NAMED_COLUMNS:
-        finding = finding.about(*dict.fromkeys(column for one in refits for column in input_columns(one.fit)))
-    if not all(_first_is_at_hand(flow, one) for one in refits):
+        finding = finding.about(*dict.fromkeys(column for other in refits for column in input_columns(other.fit)))
+    if not all(_first_is_at_hand(flow, other) for other in refits):
         return finding
     uses = (call.site for call in refit.transforms if call is not refit.fit)
     return FixHint(finding, "transform", (refit.fit.site, refit.firsts[-1].site, *dict.fromkeys(uses)))

@@ -149,11 +149,13 @@ def _shuffled_series(sides: Sides) -> Iterator[Finding]:
     if codes_of(train.labels[:MAX_ROWS]).max() < MIN_IDS:
         return
     for name, times in _orders(sides):
-        train_times, test_times = times[: len(train)], times[len(train) :]
+        train_times = times[: len(train)]
+        test_times = times[len(train) :]
         is_between = (np.nanquantile(train_times, 0.1) < test_times) & (test_times < np.nanquantile(train_times, 0.9))
         if is_between.mean() < 0.5 or _is_one_block(train_times, test_times):
             continue
-        if _is_smooth(train_times, train.labels) if name else _has_lag(sides, train_times):
+        is_series = _is_smooth(train_times, train.labels) if name else _has_lag(sides, train_times)
+        if is_series:
             series = f"a series by `{safe_line(name)}`" if name else "a series with lags"
             text = f"The rows are {series}, and the test rows lie between training rows. Do you predict the future?"
             yield caution("related_rows", text, _IN_ORDER).about(*filter(None, [name]))
@@ -189,7 +191,8 @@ def _has_lag(sides: Sides, positions: Array) -> bool:
     order = np.argsort(positions)
     pairs = np.flatnonzero(np.diff(positions[order]) == 1)
     pairs = pairs[spread_rows(len(pairs), MAX_ROWS)]
-    earlier, later = sides.train.labels[order[pairs]], sides.train.labels[order[pairs + 1]]
+    earlier = sides.train.labels[order[pairs]]
+    later = sides.train.labels[order[pairs + 1]]
     if len(pairs) < MIN_IDS or (earlier == later).mean() > 0.5:
         return False
     columns = (column.take(order[pairs + 1]) for _, column in sides.train.columns.items() if column.dtype.kind in "iuf")

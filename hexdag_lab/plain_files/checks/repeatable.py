@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import linecache
-from bisect import bisect
 from collections.abc import Collection, Iterator
 from inspect import signature
 from typing import Any
@@ -34,16 +33,16 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint | Suspicion]:
     leading = leading_to([statement.node for statement in run.statements], main.score.moment.statement)
     splits = _unseeded_splits(checked, main, leading)
     explained = {split.moment.statement for split in splits}
-    explained |= {_fit_statement(checked, one) for one in checked.evaluations if _unseeded_parts(one)}
+    explained |= {_fit_statement(checked, other) for other in checked.evaluations if _unseeded_parts(other)}
     drawing = (index for index in sorted(leading - explained) if run.facts[index].draws_unseeded)
     others = [index for index in drawing if not isinstance(run.statements[index].node, ImportStatement)]
-    found = [
+    problems = [
         *_warn_of_splits(checked, splits, leading),
         *_suspect_model(checked, main),
         *_suspect_lines(checked, others),
     ]
-    if found:
-        yield from found
+    if problems:
+        yield from problems
     elif _is_surely_seeded(main) and (contradiction := contradicted_output(checked, main)):
         yield contradiction
     else:
@@ -123,7 +122,7 @@ def _site_of(call: ast.Call, file: str) -> CallSite:
 def _fit_statement(checked: CheckedRun, evaluation: SeenEvaluation) -> int:
     if evaluation.fit is None:
         return evaluation.score.moment.statement
-    return bisect(checked.trace.clocks, evaluation.fit.clock) - 1
+    return checked.statement_at(evaluation.fit.clock)
 
 
 def _unseeded_parts(evaluation: SeenEvaluation) -> list[Any]:
@@ -158,14 +157,13 @@ def _suspect_model(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Suspic
     parts = _parts_that_need_a_seed(main)
     if not parts or not facts[_fit_statement(checked, main)].draws_unseeded:
         return
-    rivals = (one for one in checked.evaluations if facts[_fit_statement(checked, one)].draws_unseeded)
-    # The fix seeds her other models too, or one of them would win her comparison in the next run.
+    rivals = (other for other in checked.evaluations if facts[_fit_statement(checked, other)].draws_unseeded)
     own = _sites_of(checked, parts)
-    sites = (
-        [*own, *(site for rival in rivals for site in _sites_of(checked, _parts_that_need_a_seed(rival)))]
-        if own
-        else []
-    )
+    sites = list(own)
+    if own:
+        # The fix seeds her other models too, or one of them would win her comparison in the next run.
+        for rival in rivals:
+            sites += _sites_of(checked, _parts_that_need_a_seed(rival))
     place = checked.locate(own[0] if own else (main.fit or main.score.moment).site)
     name = type(next((part for part in parts if _sites_of(checked, [part])), parts[0])).__name__
     yield Suspicion(

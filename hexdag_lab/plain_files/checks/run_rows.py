@@ -50,14 +50,14 @@ class RunRows(NamedTuple):
         return not_run(check, text, "score the test rows with a metric of scikit-learn")
 
 
-_found: WeakKeyDictionary[CheckedRun, RunRows] = WeakKeyDictionary()
+_ROWS_OF_RUNS: WeakKeyDictionary[CheckedRun, RunRows] = WeakKeyDictionary()
 
 
 def rows_of(checked: CheckedRun) -> RunRows:
     """Return the rows of a run's scores. The checks share them."""
-    if checked not in _found:
-        _found[checked] = _SideFinder(checked).find()
-    return _found[checked]
+    if checked not in _ROWS_OF_RUNS:
+        _ROWS_OF_RUNS[checked] = _SideFinder(checked).find()
+    return _ROWS_OF_RUNS[checked]
 
 
 class _SideFinder:
@@ -71,15 +71,15 @@ class _SideFinder:
 
     def find(self) -> RunRows:
         checked = self._checked
-        found: dict[object, Sides] = {}
+        by_use: dict[object, Sides] = {}
         unknown = []
         rows = 0
         main = [] if checked.main is None else [checked.main]
         # Of the turns of a loop, the last stands for all that have the same name.
-        latest = {(one.score.sites, one.score.route.names, len(one.labels)): one for one in checked.evaluations}
+        latest = {(turn.score.sites, turn.score.route.names, len(turn.labels)): turn for turn in checked.evaluations}
         for evaluation in [*main, *reversed(latest.values())]:
             key = evaluation.use.clock if evaluation.use else id(evaluation.score.validation)
-            if key in found or len(found) >= MAX_SIDES or rows > MAX_COMPARED_ROWS:
+            if key in by_use or len(by_use) >= MAX_SIDES or rows > MAX_COMPARED_ROWS:
                 continue
             sides = self._of_evaluation(evaluation)
             if sides is None:
@@ -88,13 +88,13 @@ class _SideFinder:
             if sides is None:
                 continue
             sides.is_main = evaluation is checked.main
-            found[key] = sides
+            by_use[key] = sides
             rows += len(sides.test)
         for use in reversed(self._trace.flow.uses[-MAX_SIDES:]):
-            if use.labels is not None and use.clock not in found and (own := self._of_use(use, use.labels, None)):
-                own.is_main = not main and not found
-                found[use.clock] = own
-        return RunRows(list(found.values()), unknown, self._sources)
+            if use.labels is not None and use.clock not in by_use and (own := self._of_use(use, use.labels, None)):
+                own.is_main = not main and not by_use
+                by_use[use.clock] = own
+        return RunRows(list(by_use.values()), unknown, self._sources)
 
     def _of_evaluation(self, evaluation: SeenEvaluation) -> Sides | None:
         score, use = evaluation.score, evaluation.use
@@ -111,7 +111,7 @@ class _SideFinder:
             return None if last is None or last.has_seen_test_rows else last
         if use.method != OUT_OF_FOLD:
             return self._of_use(use, evaluation.labels, evaluation)
-        division = next(one for one in reversed(self._trace.divisions) if one.moment.clock < use.clock)
+        division = next(split for split in reversed(self._trace.divisions) if split.moment.clock < use.clock)
         return self._of_folds(division, use.estimator, evaluation)
 
     def _of_last_window(self, evaluation: SeenEvaluation) -> Sides | None:
@@ -165,9 +165,9 @@ class _SideFinder:
     def _place(self, side: Side, position: int, clock: int) -> None:
         """Find the split of which some rows are the first or the second side."""
         for division in reversed(self._trace.divisions):
-            pairs = (
-                division.pairs[-MAX_SIDES:] if division.moment.clock < clock and division.kind != "validation" else ()
-            )
+            if division.moment.clock >= clock or division.kind == "validation":
+                continue
+            pairs = division.pairs[-MAX_SIDES:]
             for rows in (pair[position] for pair in reversed(pairs) if len(pair[position]) == len(side)):
                 tables = (*reversed(division.arrays), *division.nearby)
                 if any(_are_labels(table, rows, side.labels) for table in tables if length(table) == division.rows):
@@ -198,4 +198,5 @@ def split_moment(trace: Trace, sides: Sides) -> RunMoment | None:
     moments = [selection.moment for selection in trace.selections if len(selection.rows) == count]
     moments += [sample.moment for sample in trace.samples if sample.rows == count]
     moments += [sides.candidate.splitter.moment] if sides.candidate else []
-    return max((moment for moment in moments if moment.clock < sides.clock), key=lambda one: one.clock, default=None)
+    earlier = (moment for moment in moments if moment.clock < sides.clock)
+    return max(earlier, key=lambda moment: moment.clock, default=None)

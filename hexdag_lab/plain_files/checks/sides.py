@@ -68,12 +68,12 @@ class Side:
     @cached_property
     def columns(self) -> pd.DataFrame:
         """Her named columns for these rows, also those that the model does not get."""
-        found: dict[str, pd.Series] = {}
-        for table in self._aligned():
+        by_name: dict[str, pd.Series] = {}
+        for table in self._aligned_tables():
             for name, column in frame_of(table).items():
                 if isinstance(name, str):
-                    found.setdefault(name, column)
-        return pd.DataFrame(found, index=range(len(self)))
+                    by_name.setdefault(name, column)
+        return pd.DataFrame(by_name, index=range(len(self)))
 
     @cached_property
     def label_names(self) -> list[str]:
@@ -90,7 +90,7 @@ class Side:
 
     def has_column_of_labels(self, name: str) -> bool:
         """Return whether her column of some name has these labels, and has not only lent them its name."""
-        tables = (frame_of(table[name]) for table in self._aligned() if name in column_names(table))
+        tables = (frame_of(table[name]) for table in self._aligned_tables() if name in column_names(table))
         alike = [has_labels(table, self.labels) for table in tables]
         return bool(alike) and all(alike)
 
@@ -107,24 +107,24 @@ class Side:
             if length(table) <= len(self) or name not in column_names(table):
                 continue
             frame = frame_of(table)
-            for part in map(frame_of, chain(self._parts_of(table), self._found_in(frame))):
+            for part in map(frame_of, chain(self._parts_of(table), self._find_rows_in(frame))):
                 if name in part and are_alike(numbers_of(part[name]), numbers_of(self.columns[name])):
                     yield from ((frame, column or 0) for column in columns_like(part, self.labels))
                     break
 
-    def _found_in(self, frame: pd.DataFrame) -> Iterator[pd.DataFrame]:
+    def _find_rows_in(self, frame: pd.DataFrame) -> Iterator[pd.DataFrame]:
         """Rows that have lost their index are found by their numbers."""
         shared = [name for name in self.columns.select_dtypes("number") if name in frame]
         shared = [name for name in shared if name not in self.label_names]
         if shared:
             ours, theirs = (
-                combined(hash_rows(numbers_of(one[key])) for key in shared) for one in (self.columns, frame)
+                combined(hash_rows(numbers_of(table[key])) for key in shared) for table in (self.columns, frame)
             )
             known, first = np.unique(theirs, return_index=True)
             if are_among(ours, known).all():
                 yield frame.take(first[np.searchsorted(known, ours)])
 
-    def _aligned(self) -> Iterator[Any]:
+    def _aligned_tables(self) -> Iterator[Any]:
         """A frame has these rows in this order if it has their labels so."""
         for table in (self.features, self.given_labels):
             if hasattr(table, "columns") or isinstance(table, pd.Series):
@@ -253,11 +253,12 @@ def _is_rescaled_whole(train: Side, test: Side) -> bool:
         return False
     rows = spread_rows(len(test), MAX_MATCHED_ROWS)
     whole = train.features.tocsr() if hasattr(train.features, "tocsr") else train.features
-    ours, theirs = frame_of(take(whole, test.rows[rows])), frame_of(test.features, rows)
+    ours = frame_of(take(whole, test.rows[rows]))
+    theirs = frame_of(test.features, rows)
     if ours.shape != theirs.shape:
         return False
     pairs = zip(ours.items(), theirs.items(), strict=True)
-    return any(is_linear(numbers_of(one), numbers_of(other)) for (_, one), (_, other) in pairs)
+    return any(is_linear(numbers_of(first), numbers_of(second)) for (_, first), (_, second) in pairs)
 
 
 def _is_whole_table(whole: Side, part: Side) -> bool:

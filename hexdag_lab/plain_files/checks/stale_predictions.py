@@ -50,7 +50,7 @@ def find_stale_predictions(
         return None
     scoring = Scoring.of(evaluation)
     honest = None if own is None or scoring is None else scoring.value_of(own)
-    metric = "classification_report" if score.call.source == "report" else score.call.metric
+    metric = _name_metric(score)
     if own_scores:
         text = (
             f"{metric} gets the predictions of an earlier model, `{first.score.model.state.name}`, right after the "
@@ -65,6 +65,10 @@ def find_stale_predictions(
     return ArgumentMistake(text, "predict with the new model, and pass that result", honest, is_mismatch=True)
 
 
+def _name_metric(score: SeenScore) -> str:
+    return "classification_report" if score.call.source == "report" else score.call.metric
+
+
 def _newer_fit(checked: CheckedRun, first: SeenEvaluation, score: SeenScore) -> SeenFit | None:
     """The last model that was fitted between two scores, if it has learned the same labels."""
     assert first.fit is not None
@@ -73,7 +77,8 @@ def _newer_fit(checked: CheckedRun, first: SeenEvaluation, score: SeenScore) -> 
     if not models or first.fit.labels is None:
         return None
     newer = models[-1]
-    ours, theirs = as_array(newer.labels), as_array(first.fit.labels)
+    ours = as_array(newer.labels)
+    theirs = as_array(first.fit.labels)
     if are_alike(ours, theirs):
         return newer
     # Resampled rows have other labels of the same classes. A refit on all rows has too, but predicts no test rows.
@@ -90,9 +95,9 @@ def _is_of(fit: SeenFit, estimator: object) -> bool:
 def _stands_with(checked: CheckedRun, fit: SeenFit, score: SeenScore) -> bool:
     """Whether a reader takes a score for that of a model: it follows that model's calls, in their cell or closely."""
     clocks = [use.clock for use in checked.trace.flow.uses if _is_of(fit, use.estimator)]
-    clocks += [one.score.moment.clock for one in checked.evaluations if one.fit is fit]
+    clocks += [other.score.moment.clock for other in checked.evaluations if other.fit is fit]
     last = max(clock for clock in (fit.clock, *clocks) if clock < score.moment.clock)
-    statement = int(np.searchsorted(checked.trace.clocks, last, side="right")) - 1
+    statement = checked.statement_at(last)
     statements = checked.run.statements
     if is_notebook(checked.run.file.name) and statements[statement].cell == statements[score.moment.statement].cell:
         return True
@@ -110,7 +115,7 @@ def _come_later(checked: CheckedRun, fit: SeenFit, stale: SeenScore, own_scores:
 
 def _own_scores(checked: CheckedRun, fit: SeenFit, stale: SeenScore) -> list[SeenScore]:
     """The calls in which a model gets that metric with predictions of its own."""
-    found = []
+    own_scores = []
     scores = checked.trace.scores
     # A report counts as an accuracy, but the model's own accuracy does not make up for a copy of another's report.
     reports = [score for score in scores if score.call.source == "report"]
@@ -123,8 +128,8 @@ def _own_scores(checked: CheckedRun, fit: SeenFit, stale: SeenScore) -> list[See
             continue
         is_of_same_rows = len(score.call.arguments[0]) == len(stale.call.arguments[0])
         if is_of_same_rows and (score.model.is_direct or not is_repeat(score, stale)):
-            found.append(score)
-    return found
+            own_scores.append(score)
+    return own_scores
 
 
 def _predict_like(outputs: ModelOutputs, fit: SeenFit, first: SeenEvaluation, features: object) -> Array | None:
@@ -148,7 +153,7 @@ def find_stray_score(checked: CheckedRun, evaluation: SeenEvaluation) -> Argumen
     other = _model_of_cell(checked, evaluation) or _model_of_neighbour(checked, evaluation)
     if other is None:
         return None
-    metric = "classification_report" if score.call.source == "report" else score.call.metric
+    metric = _name_metric(score)
     text = (
         f"{metric} gets the predictions of `{model.state.name}`, but stands with another model, the "
         f"{type(predictor_of(other.estimator)).__name__}, which does not get this score. Did you mean that one?"
@@ -175,15 +180,17 @@ def _model_of_cell(checked: CheckedRun, evaluation: SeenEvaluation) -> SeenFit |
     uses = [use for use in uses if length(use.features) == len(evaluation.labels)]
     if not uses or any(is_output(evaluation.predictions, use.output) for use in uses if use.output is not None):
         return None
-    in_cell = (one for one in checked.evaluations if statements[one.score.moment.statement].cell == cell)
-    return None if any(one.fit is fit and _is_same_kind(one.score, score) for one in in_cell) else fit
+    in_cell = (other for other in checked.evaluations if statements[other.score.moment.statement].cell == cell)
+    return None if any(other.fit is fit and _is_same_kind(other.score, score) for other in in_cell) else fit
 
 
 def _model_of_neighbour(checked: CheckedRun, evaluation: SeenEvaluation) -> SeenFit | None:
     """The model of the score above, if this one is given twice and that model never gets it."""
     score = evaluation.score
     position = checked.trace.scores.index(score)
-    twins = (one for one in checked.trace.scores if one.moment.site != score.moment.site and is_repeat(one, score))
+    twins = (
+        other for other in checked.trace.scores if other.moment.site != score.moment.site and is_repeat(other, score)
+    )
     if not position or not any(_is_same_kind(twin, score) for twin in twins):
         return None
     above = checked.evaluations[position - 1]
@@ -191,8 +198,8 @@ def _model_of_neighbour(checked: CheckedRun, evaluation: SeenEvaluation) -> Seen
         return None
     if score.moment.statement - above.score.moment.statement > MAX_STATEMENTS_APART:
         return None
-    own = [one for one in checked.evaluations if one.fit is above.fit]
-    if any(_is_same_kind(one.score, score) or are_same(one.predictions, evaluation.predictions) for one in own):
+    own = [other for other in checked.evaluations if other.fit is above.fit]
+    if any(_is_same_kind(other.score, score) or are_same(other.predictions, evaluation.predictions) for other in own):
         return None
     # A copied block has its metrics in the same order as the original.
     pairs = zip(checked.evaluations, checked.evaluations[1:], strict=False)
@@ -203,18 +210,18 @@ def _model_of_neighbour(checked: CheckedRun, evaluation: SeenEvaluation) -> Seen
 def find_stale_validation(checked: CheckedRun, evaluation: SeenEvaluation) -> ArgumentMistake | None:
     """Find a cross-validation that repeats an earlier one, right after a new kind of model that never gets one."""
     score = evaluation.score
-    validations = [one for one in checked.trace.scores if one.validation is not None and one.model is not None]
+    validations = [other for other in checked.trace.scores if other.validation is not None and other.model is not None]
     if score.model is None or score.call.source == "search":
         return None
     estimator = score.model.state.model.estimator
-    repeats = (one for one in validations if one.model and one.model.state.model.estimator is estimator)
-    first = next(one for one in repeats if one is score or one.call.text == score.call.text)
+    repeats = (other for other in validations if other.model and other.model.state.model.estimator is estimator)
+    first = next(other for other in repeats if other is score or other.call.text == score.call.text)
     fits = [fit for fit in checked.trace.flow.fits if first.moment.clock < fit.clock < score.moment.clock]
     newer = next(filter(is_of_model, reversed(fits)), None)
     if newer is None or first.moment.site == score.moment.site or not _stands_with(checked, newer, score):
         return None
     kind = type(predictor_of(newer.estimator))
-    if any(one.model and type(predictor_of(one.model.state.model.estimator)) is kind for one in validations):
+    if any(other.model and type(predictor_of(other.model.state.model.estimator)) is kind for other in validations):
         return None
     text = (
         f"`{score.model.state.name}` is cross-validated again, and the {kind.__name__} that was just fitted never is. "

@@ -13,7 +13,7 @@ from ..values.tables import as_frame, hash_values
 
 MAX_ROWS = 2_000  #: that are compared
 TOLERANCE = 1e-6  #: of float32
-MAX_HASH = 1009
+MAX_HASH = 1009  #: keeps the hash of a text small enough for a sum of floats
 Transform = SeenFit | SeenUse
 
 
@@ -48,7 +48,7 @@ class TransformerFlow:
     def reaches(self, call: Transform, table: Any) -> bool:
         """Return whether a table has what a call has returned, in the same rows, perhaps after further transformers."""
         inputs = (later.features for later in self._sources_of(table) if later.clock > call.clock)
-        return any(self.has_columns_of(one, call.output) for one in (table, *inputs))
+        return any(self.has_columns_of(features, call.output) for features in (table, *inputs))
 
     def feeds(self, fit: SeenFit, table: Any) -> bool:
         """Return whether anything that a fit has transformed reaches a table."""
@@ -60,7 +60,7 @@ class TransformerFlow:
             sources: dict[object, Transform] = {}
             for call in self._latest_first:
                 inputs = [table, *(later.features for later in sources.values())]
-                if any(self.has_columns_of(one, call.output) for one in inputs):
+                if any(self.has_columns_of(features, call.output) for features in inputs):
                     sources.setdefault((call.site, self._fingerprints(call.features).tobytes()), call)
             self._sources[id(table)] = table, list(sources.values())
         return self._sources[id(table)][1]
@@ -71,14 +71,15 @@ class TransformerFlow:
             return False
         present = np.sort(self._fingerprints(table))
         margin = TOLERANCE * (1 + np.abs(wanted))
-        found = np.searchsorted(present, wanted - margin) < np.searchsorted(present, wanted + margin)
-        return bool(found.mean() >= 0.5)
+        is_present = np.searchsorted(present, wanted - margin) < np.searchsorted(present, wanted + margin)
+        return bool(is_present.mean() >= 0.5)
 
     def have_same_values(self, one: Any, other: Any) -> bool:
         """Return whether two tables have the same columns in the same order."""
         if length(one) != length(other):
             return False
-        first, second = self._fingerprints(one), self._fingerprints(other)
+        first = self._fingerprints(one)
+        second = self._fingerprints(other)
         return first.shape == second.shape and bool(np.allclose(first, second, rtol=TOLERANCE, atol=TOLERANCE))
 
     def _fingerprints(self, table: Any) -> Array:

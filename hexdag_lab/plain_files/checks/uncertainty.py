@@ -45,7 +45,7 @@ def fold_values(evaluation: SeenEvaluation) -> Array | None:
     if seen.fold_values is not None:
         return np.array(list(map(seen.call.units.convert, seen.fold_values)))
     if evaluation.candidate is not None and len(evaluation.candidate.calls) > 1:
-        return np.array([one.call.score for one in evaluation.candidate.calls])
+        return np.array([fold.call.score for fold in evaluation.candidate.calls])
     return None
 
 
@@ -63,7 +63,7 @@ def _count_scorings(evaluation: SeenEvaluation) -> int:
     if (validation := evaluation.score.validation) is not None:
         return sum(len(test) for _, test in validation.pairs)
     assert evaluation.candidate is not None
-    return sum(len(one.call.arguments[0]) for one in evaluation.candidate.calls)
+    return sum(len(fold.call.arguments[0]) for fold in evaluation.candidate.calls)
 
 
 def estimate_uncertainty(evaluation: SeenEvaluation, scoring: Scoring, value: float) -> Uncertainty | None:
@@ -112,8 +112,10 @@ def _of_jackknife(evaluation: SeenEvaluation, scoring: Scoring, value: float) ->
         return None
     rows = len(scoring.labels)
     margin = margin_of_score(measured, CONFIDENCE) * sqrt(measured.rows / rows)
-    found = _around(scoring, value, margin)
-    return found and found._replace(sampled_rows=measured.rows if measured.rows < rows else 0)
+    uncertainty = _around(scoring, value, margin)
+    if uncertainty is None or measured.rows >= rows:
+        return uncertainty
+    return uncertainty._replace(sampled_rows=measured.rows)
 
 
 def _around(scoring: Scoring, value: float, margin: float) -> Uncertainty | None:

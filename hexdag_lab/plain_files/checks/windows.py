@@ -22,7 +22,8 @@ MAX_SERIES = 3
 
 def has_own_label(frame: pd.DataFrame, name: str, label: int, groupings: Sequence[list[str]]) -> bool:
     """Return whether a column is such a window, of the whole table or within one of her groupings."""
-    values, labels = numbers_of(frame[name]), numbers_of(frame.iloc[:, label])
+    values = numbers_of(frame[name])
+    labels = numbers_of(frame.iloc[:, label])
     if _is_window(values[-MAX_ROWS:], labels[-MAX_ROWS:]):
         return True
     for keys in groupings:
@@ -38,11 +39,11 @@ def has_own_label(frame: pd.DataFrame, name: str, label: int, groupings: Sequenc
 def _is_window(values: Array, labels: Array) -> bool:
     if len(labels) < MIN_ROWS or not np.isfinite(values[-1]):
         return False
-    for made in _windows(pd.Series(labels), values):
-        is_known = np.isfinite(made)
+    for window in _windows(pd.Series(labels), values):
+        is_known = np.isfinite(window)
         if is_known.sum() < max(MIN_ROWS, len(labels) // 2) or len(np.unique(values[is_known])) < MIN_VALUES:
             continue
-        if np.allclose(made[is_known], values[is_known], rtol=1e-6, atol=1e-9 * np.nanstd(labels)):
+        if np.allclose(window[is_known], values[is_known], rtol=1e-6, atol=1e-9 * np.nanstd(labels)):
             return True
     return False
 
@@ -64,9 +65,9 @@ def _windows(labels: pd.Series, values: Array) -> Iterator[Array]:
     with np.errstate(all="ignore"):
         share = (values[-1] - values[-2]) / (last - values[-2])
     if 0 < share < 0.99:
-        made = np.append(np.nan, values[:-1] + share * (labels.to_numpy()[1:] - values[:-1]))
-        made[: len(made) // 2] = np.nan
-        yield made
+        smoothed = np.append(np.nan, values[:-1] + share * (labels.to_numpy()[1:] - values[:-1]))
+        smoothed[: len(smoothed) // 2] = np.nan
+        yield smoothed
 
 
 def _positions(candidates: Array, value: float) -> list[int]:

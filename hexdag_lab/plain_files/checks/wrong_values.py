@@ -30,7 +30,8 @@ def find_self_comparison(
         return None
     advice = "pass the true labels, and the model's predictions for the same rows"
     if _repeats_argument(evaluation.score.moment.site.text):
-        return ArgumentMistake(f"{call.metric} gets the same values twice, so it is always perfect", advice, None, True)
+        text = f"{call.metric} gets the same values twice, so it is always perfect"
+        return ArgumentMistake(text, advice, is_mismatch=True)
     if outputs.source_of(values, evaluation.score.moment.clock) is None:
         return None
     truths = list(_true_labels(checked, evaluation))
@@ -55,8 +56,8 @@ def find_predicted_labels(
         return None
     if evaluation.fit is not None and outputs.source_of(as_array(evaluation.fit.labels), evaluation.fit.clock):
         return None  # it is meant to imitate another model
-    made = Origins(checked).of_argument(use.site, 1)
-    if made is None or not ends_at(made.value, source.site):
+    origin = Origins(checked).of_argument(use.site, 1)
+    if origin is None or not ends_at(origin.value, source.site):
         return None
     advice = "pass the true labels of these rows"
     if are_same(*call.arguments):
@@ -164,4 +165,5 @@ def find_wrong_pairs(evaluation: SeenEvaluation) -> ArgumentMistake | None:
     text = (
         f"The formula pairs the labels with the predictions of other rows, and gives {rounded_as_printed(call.score)}"
     )
-    return ArgumentMistake(text, "pass both through np.ravel, which drops the index and a second axis", honest, True)
+    advice = "pass both through np.ravel, which drops the index and a second axis"
+    return ArgumentMistake(text, advice, honest, is_mismatch=True)

@@ -55,7 +55,8 @@ class CodeText:
         try:
             self._python, self.tree = translate_cell(text)
         except SyntaxError:  # a broken cell below the score
-            self._python, self.tree = [], ast.Module([], [])
+            self._python = []
+            self.tree = ast.Module([], [])
 
     @cached_property
     def parents(self) -> dict[ast.AST, ast.AST]:
@@ -118,13 +119,16 @@ class CodeText:
         """Return the edit that adds lines below a statement."""
         start, end = self._span_of_lines(statement)
         end = start + len(self.text[start:end].rstrip("\r\n"))
-        return self.insert(end, "".join(self._newline + (line and self._indent(statement) + line) for line in lines))
+        indent = self._indent(statement)
+        indented = (indent + line if line else "" for line in lines)
+        return self.insert(end, "".join(self._newline + line for line in indented))
 
     def lines_with_comments(self, first: ast.stmt, last: ast.stmt, is_theirs: Callable[[str], bool]) -> tuple[int, int]:
         """Return the span of some statements and their comments. If further code follows, `is_theirs` reads those."""
         start, _ = self._span_of_lines(first)
         _, end = self._span_of_lines(last)
         line = first.lineno - 1
+        # The mark of a cell, as in `# %%` or `# In[3]`, and a shebang are no statement's comment.
         while line and re.match(r"\s*#(?!\s*(%%|In ?\[|!))", self._lines[line - 1]):
             line -= 1
         has_more_code = self.text[end:].partition("\n")[0].strip()[:1] not in ("", "#")
@@ -186,10 +190,14 @@ class WrittenCall(NamedTuple):
     def values(self, number: int) -> list[ast.expr]:
         """Return the values of its first arguments. Raises `CannotFix` if they are unpacked from others."""
         first = self.arguments[:number]
-        is_unpacked = any(isinstance(one, ast.Starred) or getattr(one, "arg", "") is None for one in first)
-        if len(first) < number or is_unpacked:
+        if len(first) < number or any(map(_is_unpacked, first)):
             raise CannotFix
-        return [one.value if isinstance(one, ast.keyword) else one for one in first]
+        return [argument.value if isinstance(argument, ast.keyword) else argument for argument in first]
+
+
+def _is_unpacked(argument: ast.expr | ast.keyword) -> bool:
+    """`*args` or `**keywords`."""
+    return isinstance(argument, ast.Starred) or (isinstance(argument, ast.keyword) and argument.arg is None)
 
 
 class HerCode:

@@ -49,7 +49,7 @@ def write_fixes(file: PlainFile, modules: Mapping[str, str], hints: Iterable[Fix
             new = list(FIXES[hint.kind].write(code, [code.call_at(site) for site in hint.sites]))
         except CannotFix:
             continue
-        if new and not any(one.overlaps(other) for one in new for other in (*edits, *new)):
+        if new and not any(edit.overlaps(other) for edit in new for other in (*edits, *new)):
             edits += new
             written.append(hint)
     if not written:

@@ -31,7 +31,7 @@ def _write(code: HerCode, metric: WrittenCall, predict: WrittenCall, column: str
             pass
         case _:
             raise CannotFix
-    argument = next((one for one in arguments if isinstance(one, ast.Name) and one.id == classes), None)
+    argument = next((node for node in arguments if isinstance(node, ast.Name) and node.id == classes), None)
     if argument is None or metric.scope != predict.scope:
         raise CannotFix
     if set(code.mentions(classes, text)) == {target, argument}:

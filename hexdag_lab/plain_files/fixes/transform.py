@@ -71,9 +71,9 @@ def _drop_second_object(
     replaced = {second, *(use.method.value for use in uses)}
     mentions = set(code.mentions(second.id, refit.text)) - replaced
     for text, statement in reversed(above):
-        if found := mentions.intersection(ast.walk(statement)):
-            is_creation = isinstance(statement, ast.Assign) and found == set(statement.targets)
+        if in_statement := mentions.intersection(ast.walk(statement)):
+            is_creation = isinstance(statement, ast.Assign) and in_statement == set(statement.targets)
             is_fitted = any(isinstance(node, ast.Attribute) and node.attr == "fit" for node in ast.walk(statement))
-            if is_creation and not is_fitted and (second.id == name or found == mentions):
+            if is_creation and not is_fitted and (second.id == name or in_statement == mentions):
                 yield text.remove(statement)
             return
