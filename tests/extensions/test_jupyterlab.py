@@ -255,6 +255,26 @@ def test_an_agent_of_the_chat_is_invited_by_the_owner_who_has_seen_what_that_cha
         assert "claude" in invited(lab)
 
 
+def test_an_invitation_that_hangs_is_ended_and_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    start = asyncio.create_subprocess_exec
+    started: list[asyncio.subprocess.Process] = []
+
+    async def start_sleeper(*_: str, **options: Any) -> asyncio.subprocess.Process:
+        started.append(await start("sleep", "30", **options))
+        return started[-1]
+
+    monkeypatch.setattr(asyncio, "create_subprocess_exec", start_sleeper)
+    monkeypatch.setattr("hexdag_jupyterlab.client.START_TIMEOUT", 0.05)
+    lab = LiveLab("memory://", "memory://", "dana", os.getpid(), sys.executable, str(tmp_path))
+
+    async def scenario() -> None:
+        with pytest.raises(ClientError, match="did not end"):
+            await Client(lab, "dana").invite("claude", str(tmp_path), True)
+
+    asyncio.run(scenario())
+    assert [process.returncode for process in started] == [-signal.SIGKILL]
+
+
 @pytest.mark.slow
 @pytest.mark.server
 def test_the_password_of_a_store_reaches_neither_the_browser_nor_a_command_line(

@@ -135,7 +135,16 @@ class Client:
             stdout=pipe,
             stderr=pipe,
         )
-        change, error = await asyncio.wait_for(process.communicate(), START_TIMEOUT)
+        try:
+            async with asyncio.timeout(START_TIMEOUT):
+                change, error = await process.communicate()
+        except TimeoutError:
+            raise ClientError(504, f"hexdag-lab mcp did not end within {START_TIMEOUT:g} s", "try again") from None
+        finally:
+            if process.returncode is None:  # after a timeout or a cancellation, it must not go on to write her settings
+                with suppress(ProcessLookupError):
+                    process.kill()
+                await process.wait()
         if process.returncode and (write or not change):
             words = error.decode("utf-8", "replace").strip().splitlines()
             raise ClientError(409, words[-1] if words else f"hexdag-lab mcp ended with {process.returncode}")
