@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ...core.dag.cells import statements_of
 from ...core.dag.code.own_code import THIS, package_of
 from ...core.dag.code.slicing import bound_by
-from ...core.dag.code.syntax import attribute_chain, first_line, has_no_effect, run_at_once, string_of
+from ...core.dag.code.syntax import attribute_chain, first_line, has_no_effect, name_nodes, run_at_once, string_of
 
 ENTRY_POINTS = frozenset({"Lab", "check", "history", "improve"})  #: calls that are skipped while a file runs
 _OUR_MAGIC = re.compile(
@@ -90,11 +90,19 @@ class _Sorter:
             return False
         chains = [attribute_chain(part.func) for part in run_at_once(node) if isinstance(part, ast.Call)]
         calls_us = any(chain and chain[0] in self._imported and chain[-1] in ENTRY_POINTS for chain in chains)
-        read = {part.id for part in run_at_once(node) if isinstance(part, ast.Name)} & self._results
+        read = _global_names(node) & self._results
         if calls_us or (read and read - bound_by(node)):  # she may use the name `report` for something else
             self._results |= bound_by(node)
             return True
         return ("get_ipython",) in chains and _OUR_MAGIC.fullmatch(ast.unparse(node)) is not None
+
+
+def _global_names(node: ast.stmt) -> set[str]:
+    """Return the names that a statement uses at once. In `[lab for lab in labels]`, `lab` is a local one."""
+    parts = list(run_at_once(node))
+    targets = [part.target for part in parts if isinstance(part, ast.comprehension)]
+    local = {name.id for name in name_nodes(*targets)}
+    return {part.id for part in parts if isinstance(part, ast.Name)} - local
 
 
 def _lines(node: ast.stmt) -> range:

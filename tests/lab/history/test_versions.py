@@ -48,6 +48,7 @@ def test_prose_layout_and_our_own_calls_make_no_version(cells):
         [FIT, LOAD, SCORE],
         [LOAD, FIT],
         [*CELLS, "report = hx.check()", "report = classification_report(y, p)"],
+        [*CELLS, "lab = hx.Lab()", "y = [lab.lower() for lab in labels]"],
         [*CELLS, "model.history()"],
         [*CELLS, "import os, hexdag_lab"],
         [*CELLS, "%pip install hexdag-lab xgboost"],
