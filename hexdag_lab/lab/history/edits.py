@@ -91,19 +91,27 @@ def _notebook_edit(document: Document, present: Mapping[int, str], cells: list[R
 
 def _with_secrets(cells: Mapping[int, str], present: Iterable[str], number: int) -> dict[int, str]:
     """Take each line whose secret was not kept from her present code."""
-    secrets = {}
+    originals: dict[str, set[str]] = {}
     for text in present:
         for masked, line in zip(lines_of(masked_code(text, keep_lines=True)), lines_of(text), strict=False):
-            secrets[masked.strip()] = line.strip()
+            originals.setdefault(masked.strip(), set()).add(line.strip())
     restored = {}
     for position, text in cells.items():
-        lines = lines_of(text)
-        if any(HIDDEN in line and line.strip() not in secrets for line in lines):
-            why = f"v{number} has a secret that this lab cannot read, in a line that you have changed since"
-            raise Refused(why, rule="restore", fix="copy the code from its diff by hand")
-        known = (line.replace(line.strip(), secrets[line.strip()]) if HIDDEN in line else line for line in lines)
-        restored[position] = "".join(known)
+        restored[position] = "".join(_unmask(line, originals, number) for line in lines_of(text))
     return restored
+
+
+def _unmask(line: str, originals: Mapping[str, set[str]], number: int) -> str:
+    """Return a line with its secret. `originals` has her present lines, by their masked text."""
+    if HIDDEN not in line:
+        return line
+    candidates = originals.get(line.strip(), set())
+    if len(candidates) == 1:
+        return line.replace(line.strip(), next(iter(candidates)))
+    # A guess could give one connection the password of another.
+    where = "that differs from another only in its secret" if candidates else "that you have changed since"
+    why = f"v{number} has a secret that this lab cannot read, in a line {where}"
+    raise Refused(why, rule="restore", fix="copy the code from its diff by hand")
 
 
 def _complete(partial: FileCode, present: FileCode, number: int) -> FileCode:

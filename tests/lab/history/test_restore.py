@@ -11,6 +11,8 @@ from hypothesis import strategies as st
 import hexdag_lab as hx
 from hexdag_lab.lab.history import unsaved
 from hexdag_lab.lab.history.code import statement_keys
+from hexdag_lab.lab.history.edits import edits_to
+from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.lab.history.splice import splice_cells, splice_script
 from tests.lab.history.files import cells_of, check_of, record, texts_of, write
 
@@ -212,3 +214,17 @@ def test_a_cell_that_has_run_but_is_not_saved_is_refused_until_she_saves(lab, bo
     write(book, [*OLD[:2], ran[1], OLD[3]])
     assert history.restore(1).previous == 3
     assert history.restore(2).files
+
+
+def test_a_secret_that_was_not_kept_is_taken_from_her_file_but_never_guessed(job):
+    first = 'a = connect(\n    password="S3cretPw1x",\n)\n'
+    second = 'b = connect(\n    password="0therPw22y",\n)\n'
+    wanted = read_code(write(job, first + JOB)).masked()
+
+    write(job, first + DEEPER)
+    (edit,), _ = edits_to(wanted, 1, has_secrets=False)
+    assert edit.data.decode() == first + JOB
+
+    write(job, first + second + DEEPER)
+    with pytest.raises(hx.Refused, match="only in its secret"):
+        edits_to(wanted, 1, has_secrets=False)
