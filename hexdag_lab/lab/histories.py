@@ -34,16 +34,16 @@ def open_history(lab: Lab, path: str | PathLike[str]) -> FileHistory:
 
 
 def history_in_store(store: str, path: str | PathLike[str]) -> FileHistory:
-    """Return the history of a file, to read or restore it. A store that does not exist yet is not created."""
+    """Return the history of a file. A store that does not exist yet is only created to record something."""
     address = address_of(store) or store  # she may change the directory later
 
     @contextmanager
-    def connect() -> Iterator[Connection]:
+    def connect(*, creates_store: bool = False) -> Iterator[Connection]:
         file = sqlite_path(address)
-        with history_lab(address if file is None or file.exists() else "memory://") as lab:
+        with history_lab(address if creates_store or file is None or file.exists() else "memory://") as lab:
             yield connection_of(lab)
 
-    return FileHistory(HistoryLog(connect, Path(path).resolve()))
+    return FileHistory(HistoryLog(connect, Path(path).resolve(), connect_to_write=partial(connect, creates_store=True)))
 
 
 def store_of_history(store: str, path: str | PathLike[str]) -> str:

@@ -56,8 +56,16 @@ class HistoryLog:
     home: Path
     owner: str
 
-    def __init__(self, connect: Connect, path: Path, entry: HistoryEntry | None = None) -> None:
+    def __init__(
+        self,
+        connect: Connect,
+        path: Path,
+        entry: HistoryEntry | None = None,
+        *,
+        connect_to_write: Connect | None = None,
+    ) -> None:
         self.connect = connect
+        self._connect_to_write = connect_to_write or connect
         self.path = path
         self.entry = entry
         self.versions: dict[int, FileVersion] = {}
@@ -87,7 +95,8 @@ class HistoryLog:
 
     def append(self, decide: Callable[[], Sequence[HistoryEvent]]) -> None:
         """Record the events that a function makes of the history as it is now. It is called again after a race."""
-        with self._lock, self.connect() as connection:
+        with self._lock, self._connect_to_write() as connection:
+            self._use_lab_of(connection)
             if not connection.leads:  # a leader has done so; gc deletes nothing until a lab claims its blobs
                 connection.run(connection.place.claim_for_command())
             id_ = self._enter_in_index(connection)
@@ -119,10 +128,14 @@ class HistoryLog:
         latest = HistoryLog(self.connect, self.path, entry).latest
         return None if latest is None else latest.stored_code
 
-    def _read(self, connection: Connection) -> HistoryHead | None:
+    def _use_lab_of(self, connection: Connection) -> None:
+        """A store that was missing at the last read may exist now, with another folder and key."""
         self.shelf = Shelf(connection.shipping.blobs, connection.shipping.key)
         self.home = connection.place.home.resolve()
         self.owner = connection.owner.id
+
+    def _read(self, connection: Connection) -> HistoryHead | None:
+        self._use_lab_of(connection)
         self.entry = self.entry or self._find(connection.run(read_index(connection.store)).entries)
         head, rows = None, list[Row]()
         if self.entry is not None:

@@ -181,3 +181,13 @@ def test_a_kernel_and_a_command_in_the_projects_root_find_the_same_history(tmp_p
         with history_lab(store_of_history(DEFAULT_STORE, file)) as lab:
             open_history(lab, file).record(read_code(file))
         assert len(hx.history(file)) == number
+
+
+def test_an_answer_before_the_first_check_is_kept(tmp_path):
+    file = write(tmp_path / "project" / "job.py", JOB)
+    history = hx.history(file)
+    assert not (file.parent / ".hexdag").exists()
+
+    history.answer("paid", False)
+
+    assert hx.history(file).answers == history.answers == {"paid": False}
