@@ -156,7 +156,7 @@ def _next_trial(study: Study, search: Experiment) -> dict[str, Any] | None:
     if len(trials) >= MAX_TRIALS or _count_adopted(study, search):
         return None
     for whole, base in _options(study, search, trials):
-        recipe = _shortened_to(whole, _regions(base), _lines_left(study, base))
+        recipe = _shorten_to(whole, _regions(base), _lines_left(study, base))
         regions = write_recipe(_regions(base), recipe)
         if recipe.features and regions and regions not in map(_regions, _own_experiments(study)):
             cells = {key: text for key, text in regions.items() if isinstance(key, int)}
@@ -167,9 +167,13 @@ def _next_trial(study: Study, search: Experiment) -> dict[str, Any] | None:
 
 
 def _lines_left(study: Study, base: Experiment) -> int:
-    lineage = map(study.experiment, (record.id for record in study_of(study.feed.state).lineage(base.id)))
-    own = (experiment for experiment in lineage if experiment.by == study.agent and experiment.parent is not None)
-    return MAX_LINES - sum(_count_new_lines(_regions(one.parent), _regions(one)) for one in own if one.parent)
+    """How many lines the finder may still add to the code of `base`."""
+    left = MAX_LINES
+    for record in study_of(study.feed.state).lineage(base.id):
+        experiment = study.experiment(record.id)
+        if experiment.by == study.agent and (parent := experiment.parent):
+            left -= _count_new_lines(_regions(parent), _regions(experiment))
+    return left
 
 
 def _count_new_lines(old: Regions, new: Regions) -> int:
@@ -177,7 +181,7 @@ def _count_new_lines(old: Regions, new: Regions) -> int:
     return sum(line.startswith("+") and bool(line[1:].strip()) for lines in differences for line in lines)
 
 
-def _shortened_to(recipe: FeatureRecipe, regions: Regions, lines: int) -> FeatureRecipe:
+def _shorten_to(recipe: FeatureRecipe, regions: Regions, lines: int) -> FeatureRecipe:
     """Leave out the last choices, until the others fit into some lines."""
     while recipe.features and _count_new_lines(regions, write_recipe(regions, recipe) or regions) > lines:
         recipe = recipe._replace(features=recipe.features[:-1])
@@ -189,7 +193,8 @@ def _options(
 ) -> Iterator[tuple[FeatureRecipe, Experiment]]:
     recipe = _recipe_of(search)
     screened = search.parent or study.baseline
-    have_trees_taken_over = False in _model_kinds(study.best) - _model_kinds(screened)
+    new_kinds = _model_kinds(study.best) - _model_kinds(screened)
+    have_trees_taken_over = any(not is_linear for is_linear in new_kinds)
     for_best = recipe.without_curves() if have_trees_taken_over else recipe
     if not trials or (trials[-1].gain or 0.0) > 0:  # it has helped, but another model has taken the lead meanwhile
         yield for_best, study.best

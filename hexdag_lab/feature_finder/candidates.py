@@ -53,8 +53,8 @@ def make_candidates(rows: pd.DataFrame, unused: Sequence[str], dialect: Dialect)
             yield Feature(f"{name}_missing", f"{column}.isna().astype(int)", (name,))
         if values.dtype.kind in "biuf":
             yield from _of_number(values, dialect, is_unused=name in unused)
-            is_position = _CALENDAR_NAME.search(str(name)) and "per" not in str(name) and is_whole(values)
-            if values.nunique() > 2 and not is_code(values) and not is_position:  # no month per adult
+            is_calendar = _CALENDAR_NAME.search(str(name)) and "per" not in str(name) and is_whole(values)
+            if values.nunique() > 2 and not is_code(values) and not is_calendar:  # "month per adult" means nothing
                 numbers.append(name)
         elif values.dtype.kind == "m":
             yield Feature(f"{name}_seconds", f"{column}.dt.total_seconds()", (name,))
@@ -128,7 +128,8 @@ def _of_pairs(rows: pd.DataFrame, dialect: Dialect) -> Iterator[Feature]:
 def _ratio_name(left: str, right: str, taken: Container[str]) -> str:
     """Words that both have cancel: `total_bedrooms` by `total_rooms` is `bedrooms_per_rooms`."""
     separator = " " if " " in left + right else "_"
-    above, below = left.split(separator), right.split(separator)
+    above = left.split(separator)
+    below = right.split(separator)
     for end in (0, -1):
         while min(len(above), len(below)) > 1 and above[end] == below[end]:
             del above[end], below[end]

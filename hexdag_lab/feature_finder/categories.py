@@ -59,14 +59,14 @@ def spellings(values: pd.Series, everywhere: pd.Series, dialect: Dialect) -> Ite
     # In a forecast, a category that only later rows have must not change the earlier forecasts.
     knows_no_future = are_all_common and everywhere.nunique() == len(counts)
     if dialect.fitted and (dialect.counted or knows_no_future):
-        yield _encoded(name, dialect, has_many=everywhere.nunique() > MAX_CATEGORIES)
+        yield _one_hot_feature(name, dialect, has_many=everywhere.nunique() > MAX_CATEGORIES)
 
 
 def _count_values(values: pd.Series) -> pd.Series:
     return values.astype(object).value_counts()
 
 
-def _encoded(name: str, dialect: Dialect, *, has_many: bool) -> Feature:
+def _one_hot_feature(name: str, dialect: Dialect, *, has_many: bool) -> Feature:
     encoder = _free_variable(name, "encoder", dialect)
     columns = _free_variable(name, "columns", dialect)
     selection = f"[[{quote(name, dialect.mark)}]]"

@@ -14,8 +14,8 @@ from .screening import Matrix, Screening, TrainingSample, association
 from .sites import SeenSite
 from .wiring import Wiring
 
-MIN_UNSCREENED_ROWS = 3_000
-MAX_UNSCREENED = 2
+MIN_UNSCREENED_ROWS = 3_000  #: from which some features are added without passing the screening
+MAX_UNSCREENED = 2  #: further counts of days
 MIN_STEP_ASSOCIATION = 4.0  #: standard deviations above chance, for a step that is not screened
 MAX_ENCODERS = 2  #: of one search, since each takes three lines
 MAX_VECTORIZERS = 3
@@ -62,7 +62,10 @@ class FeatureChoice:
             # The last are left out if the lines do not fit, and a count says less than a step does.
             chosen = [*(feature for feature in chosen if feature not in counts), *further, *counts]
         chosen += [clock for clock in self._clocks() if clock not in chosen]
-        finished = [done._replace(weight=weights.get(one)) for one in chosen[:limit] if (done := self._finish(one))]
+        finished = []
+        for feature in chosen[:limit]:
+            if writable := self._finish(feature):
+                finished.append(writable._replace(weight=weights.get(feature)))
         stepped = {feature.sources for feature in finished if feature.step}
         too_many = [
             *[feature for feature in finished if feature.group][MAX_ENCODERS:],

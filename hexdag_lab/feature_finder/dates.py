@@ -13,7 +13,8 @@ except ImportError:  # it is public from pandas 2.2
     from pandas._libs.tslibs.parsing import guess_datetime_format
 
 MIN_PARSED = 0.98  #: the share of a column's texts that must be dates
-MIN_SPAN_RATIO = 3  #: by which a wrong place of the year stretches the dates; days go up to 31, and years are few
+#: Days that are misread as years spread the dates over three decades. A reading that spans this much more is wrong.
+MIN_SPAN_RATIO = 3
 #: pandas does not guess a year of two digits.
 _SHORT_YEAR = re.compile(r"\d{1,2}(?P<mark>[./-])\d{1,2}(?P=mark)\d{2}(?P<time> \d{1,2}:\d{2}(?P<seconds>:\d{2})?)?")
 
@@ -36,10 +37,11 @@ def date_format(values: pd.Series) -> str | None:
         year_first = [pattern for pattern in readings if pattern.startswith("%y")]
         year_last = [pattern for pattern in readings if pattern not in year_first]
         if year_first and year_last:
-            first, last = spans[year_first[0]], spans[year_last[0]]
-            if last * MIN_SPAN_RATIO < first:
+            span_if_first = spans[year_first[0]]
+            span_if_last = spans[year_last[0]]
+            if span_if_last * MIN_SPAN_RATIO < span_if_first:
                 del readings[year_first[0]]
-            elif first * MIN_SPAN_RATIO < last:
+            elif span_if_first * MIN_SPAN_RATIO < span_if_last:
                 return year_first[0]
             else:
                 return None
@@ -63,10 +65,11 @@ def _readings(values: pd.Series) -> dict[str, pd.Series]:
 
 def _patterns(text: str) -> list[str]:
     if short := _SHORT_YEAR.fullmatch(text):
-        time = " %H:%M" * bool(short["time"]) + ":%S" * bool(short["seconds"])
-        return [
-            short["mark"].join(order) + time for order in (("%d", "%m", "%y"), ("%m", "%d", "%y"), ("%y", "%m", "%d"))
-        ]
+        time = " %H:%M" if short["time"] else ""
+        if short["seconds"]:
+            time += ":%S"
+        orders = ("%d", "%m", "%y"), ("%m", "%d", "%y"), ("%y", "%m", "%d")
+        return [short["mark"].join(order) + time for order in orders]
     with warnings.catch_warnings(action="ignore"):  # pandas warns of a day that comes first
         pattern = guess_datetime_format(text)
     if pattern is None:

@@ -25,7 +25,7 @@ class Feature(NamedTuple):
         group: If it makes several columns, as an encoder does, the variable that has their names; else "".
         weight: By how much it has lowered the loss of the screening; None if it was not screened.
         step: What a fitted step of her model makes of its source; "" for a line of pandas.
-        has_many_terms: Whether its texts have so many different words that a dense matrix needs them compressed.
+        has_many_terms: Whether its vocabulary is large. For a dense matrix, its TF-IDF then goes through TruncatedSVD.
         is_curve: Whether it only bends one column, as a square does. That helps a linear model, and no tree.
     """
 
@@ -78,10 +78,10 @@ class StepRoute(NamedTuple):
         source: The site whose frame has them.
         target: Where they are joined to her frames; None if they stay in her table, and join some `lists`.
         encoded: Where her training and test frames get them encoded, if her model cannot become a pipeline.
-        labels: Those of the frames there. Without `encoded`, of the matrices at `target`, which get further columns.
-        suffix: For their names, if she has encoded columns under these.
+        labels: The label variable of each frame at `encoded`, or else of each matrix at `target` that gets columns.
+        suffix: Added to the raw columns' names, if her frame has encoded columns with the same names.
         imports: The libraries' names above the code that may change.
-        taken: Her variables whose names the new ones might have.
+        taken: The names of her variables that a new variable must avoid.
         cleaning: The calls that make plain texts of the columns.
         target_encoder: Its code, for her labels and her scikit-learn.
         other_steps: What her other columns need beside a sparse matrix.
@@ -125,7 +125,8 @@ class FeatureRecipe(NamedTuple):
 
     def summary(self) -> FeatureChange:
         """Return what its experiment changes."""
-        return FeatureChange(tuple(AddedFeature(one.name, one.sources, one.weight) for one in self.features))
+        added = (AddedFeature(feature.name, feature.sources, feature.weight) for feature in self.features)
+        return FeatureChange(tuple(added))
 
     def to_json(self) -> str:
         """Return it as one line."""
@@ -134,7 +135,7 @@ class FeatureRecipe(NamedTuple):
     @classmethod
     def from_json(cls, text: str) -> FeatureRecipe:
         """Read what `to_json` has written. Raises `ValueError` or `TypeError`."""
-        site, rows, obstacle, *later = _with_tuples(json.loads(text))
+        site, rows, obstacle, *later = _with_tuples(json.loads(text))  # release 0.4 stored no route
         route = None
         if later and later[0]:
             source, target, encoded, model, *more = later[0]

@@ -126,7 +126,8 @@ class _Search:
         rows = seen.frames[0].iloc[positions[taken]]
         sample = self._sample(taken)
         source = self._source_of_steps(seen)
-        steps = self._evaluate_steps(source, rows if source is seen else source.frames[0].reindex(rows.index), sample)
+        source_rows = rows if source is seen else source.frames[0].reindex(rows.index)
+        steps = self._evaluate_steps(source, source_rows, sample)
 
         offered = [] if wiring is None else self._features(seen, rows, sample.targets)
         candidates = {**steps, **self._evaluate(offered, seen, rows, sample.targets)}
@@ -185,7 +186,8 @@ class _Search:
         seen = max(reversed(sites), key=self._merit, default=None)
         if seen is None or any(predictions_of_new_rows(self._pipeline.later)):
             return None
-        frame, index = seen.frames[0], self._unchanged.index
+        frame = seen.frames[0]
+        index = self._unchanged.index
         if index is None or not frame.index.is_unique or not index.isin(frame.index).all():
             return None
         recipe = self._search_at(seen, None, frame.index.get_indexer(index), limit)
@@ -294,7 +296,7 @@ class _Search:
 def _sources_of_label(
     candidates: Mapping[Feature, pd.Series], rows: pd.DataFrame, unused: Sequence[str], targets: Matrix
 ) -> set[str]:
-    """A price per square meter does not tell the price alone, so it is not hidden. With the area, it does."""
+    """Return the unused columns that give the label away together with another, as price per area does with area."""
     sources: set[str] = set()
     for feature, values in candidates.items():
         new = set(feature.sources).intersection(unused)

@@ -6,7 +6,7 @@ import ast
 import builtins
 import sys
 import traceback
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -130,17 +130,15 @@ class SiteWatcher:
             is_alike = type(value) is type(given) and value.shape[1:] == given.shape[1:]
             if not is_alike or value.shape[0] == len(first) or not self._is_scored(name, statement):
                 continue
-            own = [other for other, one in series.items() if (one.name, len(one)) == (first.name, value.shape[0])]
+            name_and_rows = first.name, value.shape[0]
+            own = [other for other, column in series.items() if (column.name, len(column)) == name_and_rows]
             if len(own) != 1:  # a validation set may be as large as the test set
                 return None
             pairs[name] = own[0]
         return StackSite(FeatureSite(region, key, tuple(pairs)), tuple(pairs.values()), first.index, has_numpy)
 
     def _is_scored(self, variable: str, start: ast.stmt) -> bool:
-        dumps = list(map(ast.dump, self._pipeline.statements))
-        if ast.dump(start) not in dumps:
-            return True
-        return variable in read_by(self._pipeline.statements[dumps.index(ast.dump(start)) :])
+        return _is_read_from(start, variable, self._pipeline.statements)
 
     def _note(self, region: RegionKey, key: str) -> None:
         stack = [frame for frame, _ in traceback.walk_stack(sys._getframe(1))]
@@ -189,11 +187,15 @@ class SiteWatcher:
                 yield other_name, other
 
     def _is_used(self, variable: str, start: ast.stmt) -> bool:
-        statements = [*self._pipeline.statements, *self._pipeline.later]
-        dumps = list(map(ast.dump, statements))
-        if ast.dump(start) not in dumps:  # it is in a function, which has few variables
-            return True
-        return variable in read_by(statements[dumps.index(ast.dump(start)) :])
+        return _is_read_from(start, variable, [*self._pipeline.statements, *self._pipeline.later])
+
+
+def _is_read_from(start: ast.stmt, variable: str, statements: Sequence[ast.stmt]) -> bool:
+    """Whether one of some statements reads a variable, counting from `start`."""
+    dumps = list(map(ast.dump, statements))
+    if ast.dump(start) not in dumps:  # it is in a function, which has few variables
+        return True
+    return variable in read_by(statements[dumps.index(ast.dump(start)) :])
 
 
 def _is_frame(value: object) -> bool:

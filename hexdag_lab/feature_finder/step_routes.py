@@ -22,8 +22,8 @@ from .writing import write_recipe
 
 MAX_TARGETS = 2  #: places at which the columns are joined
 MAX_KEPT_ROUTES = 3
-MAX_UNSCALED = 10  #: beside a larger number, logistic regression does not converge for the words
-MAX_DUMMY_CELLS = 20_000_000
+MAX_UNSCALED = 10  #: with a larger value in another column, logistic regression does not converge on words
+MAX_DUMMY_CELLS = 20_000_000  #: rows times columns that her `get_dummies` may make of the raw columns
 MIN_FRACTIONAL_SHARE = 0.5  #: of the labels, so that no part of the rows has only whole numbers
 ROUTING_SECONDS = 20.0
 _LIBRARIES = ("sklearn", "lightgbm", "xgboost", "catboost", "scipy")
@@ -64,8 +64,12 @@ class StepRouter:
         """Return a recipe with the steps and their route, or only with the target encoding; else None."""
         deadline = time.monotonic() + ROUTING_SECONDS
         categories = [step for step in steps if not step.has_words]
-        choices = [(steps, False), (steps, True)] if len(categories) < len(steps) else []
-        for some, needs_dense in [*choices, (categories, False)] if categories else choices:
+        choices: list[tuple[Sequence[Feature], bool]] = []
+        if len(categories) < len(steps):  # words are tried as a sparse matrix first
+            choices += [(steps, False), (steps, True)]
+        if categories:
+            choices.append((categories, False))
+        for some, needs_dense in choices:
             for route in self._routes(some, recipe):
                 routed = recipe._replace(
                     features=(*some, *recipe.features), route=route._replace(needs_dense=needs_dense)
@@ -91,9 +95,10 @@ class StepRouter:
         stacks = self._stacks
         if isinstance(self._unchanged.given, pd.DataFrame):
             for model in models:
-                yield from self._carried(route._replace(model=model), columns, recipe)
+                yield from self._carrying_routes(route._replace(model=model), columns, recipe)
         if stacks and self._gives_one_column_each(steps) and (divided := self._first_divided(stacks[0])):
-            yield from self._carried(route._replace(encoded=divided, labels=stacks[0].labels), columns, recipe)
+            in_frames = route._replace(encoded=divided, labels=stacks[0].labels)
+            yield from self._carrying_routes(in_frames, columns, recipe)
         for stack in (stack for stack in stacks if self._is_aligned(stack.index)):
             yield route._replace(
                 model=models[0] if models else None,
@@ -116,9 +121,9 @@ class StepRouter:
         below = dropwhile(lambda seen: seen is not self._source, self._sites)
         return [seen for seen in below if seen.callers == self._source.callers]
 
-    def _carried(self, route: StepRoute, columns: Sequence[str], recipe: FeatureRecipe) -> Iterator[StepRoute]:
-        yield from self._kept(route, columns, recipe)
-        yield from self._joined(route, columns)
+    def _carrying_routes(self, route: StepRoute, columns: Sequence[str], recipe: FeatureRecipe) -> Iterator[StepRoute]:
+        yield from self._keeping_routes(route, columns, recipe)
+        yield from self._joining_routes(route, columns)
 
     def _plain_route(self, columns: Sequence[str]) -> StepRoute:
         names = {name.id for name in name_nodes(*self._pipeline.statements, *self._pipeline.later)}
@@ -139,7 +144,7 @@ class StepRouter:
                 alike = [other for other in calls if (other.place, other.label) == (call.place, call.label)]
                 yield ModelPlace(call.place, call.label, alike.index(call))
 
-    def _kept(self, route: StepRoute, columns: Sequence[str], recipe: FeatureRecipe) -> Iterator[StepRoute]:
+    def _keeping_routes(self, route: StepRoute, columns: Sequence[str], recipe: FeatureRecipe) -> Iterator[StepRoute]:
         """The columns stay in her frame, and join her lists. `get_dummies` would make a column of each text."""
         if recipe.site != self._source.site or not all(set(columns) <= set(frame) for frame in self._source.frames):
             return
@@ -150,7 +155,7 @@ class StepRouter:
         for lists in wiring.routes_for_texts(MAX_KEPT_ROUTES):
             yield route._replace(lists=lists)
 
-    def _joined(self, route: StepRoute, columns: Sequence[str]) -> Iterator[StepRoute]:
+    def _joining_routes(self, route: StepRoute, columns: Sequence[str]) -> Iterator[StepRoute]:
         """The columns are set aside, and joined to the frame that she splits, or else to its parts."""
         given = self._unchanged.given
         is_frame = isinstance(given, pd.DataFrame)
@@ -159,7 +164,8 @@ class StepRouter:
         targets = [seen for seen in self._sites_below() if not is_frame or set(given) <= set(seen.frames[0])]
         undivided = [seen for seen in targets if len(seen.frames[0]) >= self._pipeline.rows]
         divided = [seen for seen in targets if len(seen.frames[0]) == len(self._rows)]
-        for seen in [*undivided[-1:], *divided[:1], *undivided[-2::-1]][:MAX_TARGETS]:
+        nearest_to_split_first = [*undivided[-1:], *divided[:1], *reversed(undivided[:-1])]
+        for seen in nearest_to_split_first[:MAX_TARGETS]:
             is_whole = len(seen.frames[0]) >= self._pipeline.rows
             frames = seen.site.frames[:1] if is_whole else seen.site.frames
             suffix = "" if seen.frames[0].columns.intersection(columns).empty else "_raw"

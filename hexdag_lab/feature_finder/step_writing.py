@@ -92,7 +92,7 @@ class _StepWriter:
             region, line = self._wrap()
         edits = self._edits[region]
         written = {key: edited(text, self._edits[key]) for key, text in self._regions.items()}
-        code = "".join(edit.text for edit in edits).replace("np.hstack(", "")
+        code = "".join(edit.text for edit in edits).replace("np.hstack(", "")  # only SciPy's needs an import
         modules = {name: module for name, module in _MODULES.items() if f"{name}(" in code}
         written[region] = with_imports(written, region, line, modules, self._route.imports)
         return written
@@ -120,7 +120,8 @@ class _StepWriter:
     def _selection(self) -> str:
         route = self._route
         names = ", ".join(quote(name, self._mark) for name in self._columns)
-        code = f"{route.source.frames[0]}[[{names}]]{route.cleaning.replace(chr(34), self._mark)}"
+        cleaning = route.cleaning.replace('"', self._mark)
+        code = f"{route.source.frames[0]}[[{names}]]{cleaning}"
         return f"{code}.add_suffix({quote(route.suffix, self._mark)})" if route.suffix else code
 
     # -- the transformer
@@ -158,7 +159,8 @@ class _StepWriter:
             options = [*options, "sparse_threshold=0"]
         entries = list(self._entries())
         shared = [entry for entry in entries if sum(entry.transformer == other.transformer for other in entries) > 1]
-        above, items = [], []
+        above: list[str] = []
+        items: list[str] = []
         if len({entry.transformer for entry in shared}) == 1:  # each column gets a copy of it
             name = self._free_name("vectorizer")
             above = [f"{name} = {shared[0].transformer}"]
@@ -235,7 +237,7 @@ class _StepWriter:
         start, end = span(text, items[-1])
         margin = text[text.rfind("\n", 0, start) + 1 : start]
         if margin.strip():
-            margin = margin_at(text, start) + "    "
+            margin = margin_at(text, start) + INDENT
         new_items = list(self._item_lines(self._entries(), margin, with_names=isinstance(first, ast.List)))
         lacks_threshold = self._needs_threshold and "sparse_threshold" not in keywords
         ends_with_steps = not keywords and not isinstance(first, ast.List)
@@ -313,6 +315,7 @@ class _StepWriter:
         return above, first_line(earlier[-1])
 
     def _free_name(self, name: str) -> str:
+        """Raises `IndexError` if all are taken, which `write_steps` catches."""
         taken = {node.id for text in self._regions.values() for node in name_nodes(*statements_in(text))}
         names = (name, f"extra_{name}", f"further_{name}")
         return [free for free in names if free not in taken and free not in self._route.taken][0]  # noqa: RUF015

@@ -113,11 +113,11 @@ class Tuning(BuiltInExperiments):
             return None
         candidate, reason = chosen
         question = space.open_question(candidate)
-        of_base, _ = read(base.dag)
-        made_sparse = {place: text for place, text in space.texts.items() if text != of_base[place]}
-        if question and look_for_rounds(study, base, question, allowed, made_sparse):
-            return self(study) if study.open else None
-        texts = made_sparse | space.texts_for(candidate)
+        base_texts, _ = read(base.dag)
+        sparse_texts = {place: text for place, text in space.texts.items() if text != base_texts[place]}
+        if question and look_for_rounds(study, base, question, allowed, sparse_texts):
+            return self(study) if study.open else None  # choose again, now with the number of trees
+        texts = sparse_texts | space.texts_for(candidate)
         about = {"base": base.id, "reason": reason, "summary": space.summary_of(candidate)}
         if terms.plan is None:
             return {"code": texts, "params": space.params_for(candidate), **about}
@@ -141,11 +141,14 @@ def _space_of(study: Study, base: Experiment, own: Sequence[Experiment]) -> tupl
     sparse = SearchSpace(sparse_code, sparse_data, facts._replace(was_made_sparse=True))
     if not sparse.models():
         return space, own
-    tries = {one.id: _as_try(study, one) for one in own if one.record.parent == base.id}
+    on_base = [experiment for experiment in own if experiment.record.parent == base.id]
+    tries = {experiment.id: _as_try(study, experiment) for experiment in on_base}
+    on_dense = [experiment for experiment in on_base if not tries[experiment.id].is_sparse]
+    dense_ids = {experiment.id for experiment in on_dense}
     if is_turn_of_sparse(list(tries.values()), len(sparse.quick_models())):
-        return sparse, [one for one in own if one.id not in tries or tries[one.id].is_sparse]
+        return sparse, [experiment for experiment in own if experiment.id not in dense_ids]
     dense = SearchSpace(code, data, facts._replace(was_kept_dense=True))
-    return dense, [one for one in own if one.id in tries and not tries[one.id].is_sparse]
+    return dense, on_dense
 
 
 def _as_try(study: Study, experiment: Experiment) -> MatrixTry:
@@ -329,7 +332,8 @@ def _cells_around(plan: FilePlan, texts: Mapping[TextKey, str]) -> tuple[tuple[s
     last = plan.may_change[1]
     if is_notebook(plan.file):
         return above, tuple(text for number, text in cells.items() if number > last)
-    first, lines = plan.may_change[0], cells[1].splitlines(keepends=True)
+    first = plan.may_change[0]
+    lines = cells[1].splitlines(keepends=True)
     # A function that does not lead to the score is in no block, although it may get the model.
     functions = (
         part for part in statements_in(cells[1]) if isinstance(part, Function) and first <= part.lineno <= last

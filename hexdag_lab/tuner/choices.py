@@ -55,17 +55,17 @@ class OwnerChoices(NamedTuple):
 
     def obstacles(self, family: Family) -> list[str]:
         """Return the arguments that a family cannot take over."""
-        return [*self.hidden, *(name for name in self.stated if self._spelled(name, family) is None)]
+        return [*self.hidden, *(name for name in self.stated if self._translate(name, family) is None)]
 
     def carried_to(self, family: Family) -> dict[str, str]:
         """Return the code of the arguments by which a family without `obstacles` obeys the same."""
         carried: dict[str, str] = {}
         for name in self.stated:
-            carried |= self._spelled(name, family) or {}
+            carried |= self._translate(name, family) or {}
         return carried
 
-    def _spelled(self, name: str, family: Family) -> dict[str, str] | None:
-        """Return None if a family has no such argument."""
+    def _translate(self, name: str, family: Family) -> dict[str, str] | None:
+        """Return the arguments by which a family states one of her requirements; None if it cannot."""
         code = self.text[slice(*writing.span(self.text, self.call.arguments[name]))]
         requirement = self.stated[name]
         if family is self.call.family:
@@ -87,8 +87,8 @@ class OwnerChoices(NamedTuple):
 
     def _class_weights(self, name: str, code: str, family: Family) -> dict[str, str] | None:
         weights = self.stated[name].value
-        is_only_one = [one.kind for one in self.stated.values()].count("class weights") == 1
-        if not (is_only_one and family.has("class_weight")):
+        kinds = [requirement.kind for requirement in self.stated.values()]
+        if kinds.count("class weights") != 1 or not family.has("class_weight"):
             return None
         if weights == "balanced_subsample" and family not in (families.FOREST, families.EXTRA_TREES):
             return None
@@ -100,7 +100,7 @@ class OwnerChoices(NamedTuple):
             return {"class_weight": '"balanced"'}
         if name == "scale_pos_weight" and family is families.LIGHTGBM:
             return {name: code}
-        if name == "scale_pos_weight" and self.call.family is families.XGBOOST:  # it takes no other labels than these
+        if name == "scale_pos_weight" and self.call.family is families.XGBOOST:  # its labels are always 0 and 1
             return {"class_weight": f"{{0: 1, 1: {code}}}"}
         return None
 
@@ -115,7 +115,8 @@ class OwnerChoices(NamedTuple):
         return None
 
     def _monotonic(self, directions: object, code: str, family: Family) -> dict[str, str] | None:
-        if any(one.kind == "loss" and one.value != USUAL_LOSS for one in self.stated.values()):
+        losses = [requirement.value for requirement in self.stated.values() if requirement.kind == "loss"]
+        if any(loss != USUAL_LOSS for loss in losses):  # those refit the leaves, which ignores the constraint
             return None
         if isinstance(directions, dict) and family is families.BOOSTING:
             is_by_name = all(isinstance(column, str) for column in directions)
@@ -131,7 +132,8 @@ def choices_of(call: EstimatorCall, text: str, hers: Collection[str] | None = No
     """Return the choices in a call. `hers` are the kinds that her unchanged code has, if that is known."""
     stated = requirements_in({name: literal(value) for name, value in call.arguments.items()})
     if hers is not None:
-        stated = {name: one for name, one in stated.items() if one.kind in hers or one.kind not in _TUNED_KINDS}
+        tuners_kinds = set(_TUNED_KINDS).difference(hers)
+        stated = {name: requirement for name, requirement in stated.items() if requirement.kind not in tuners_kinds}
     hidden = [] if call.unpacked is None else [f"**{ast.unparse(call.unpacked)}"]
     # A number in the first place is a size or a penalty, as in KNeighborsClassifier(5).
     hidden += [ast.unparse(value) for value in call.node.args if not _is_size(value, call)]

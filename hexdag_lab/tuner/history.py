@@ -60,7 +60,7 @@ def history_of(
             continue
         gain = gains.get(experiment.id)
         if gain is not None and experiment.record.libraries and not base.record.libraries:
-            gain -= experiment.noise or 0.0  # it has to win by that much, so its rivals get their turns
+            gain -= experiment.noise or 0.0  # a new library has to win by a standard error
         is_earlier = experiment.record.parent != base.id
         if is_earlier:
             candidate = space.completed(*candidate)
@@ -120,7 +120,7 @@ def _answer_of(look: Experiment) -> tuple[RoundsQuestion, int] | None:
 def look_for_rounds(
     study: Study, base: Experiment, question: RoundsQuestion, allowed: float, texts: Mapping[TextKey, str]
 ) -> bool:
-    """Let the sandbox find a number of trees, and return whether it was asked. After one failure, guesses serve.
+    """Ask the sandbox for a number of trees, and return whether it was asked. A failure ends the asking.
 
     `texts` replace those of `base`, if the trees get another matrix than its model does."""
     plan = study.terms.plan

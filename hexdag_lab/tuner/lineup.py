@@ -16,7 +16,7 @@ MAX_KERNEL_ROWS = 10_000  #: beyond which a support vector machine takes too lon
 MIN_LIGHTGBM_ROWS = 1_000  #: below which its speed is not worth a new import
 MIN_STOPPING_ROWS = 500  #: below which too few are left to find the number of trees
 MIN_LARGE_ROWS = 3_000  #: from which many deep trees pay, and a fit's time counts
-#: Beyond these, scikit-learn's boosting holds out a tenth of the rows, and stops before the trees that were chosen.
+#: With more rows, scikit-learn's boosting stops early by default: it holds out a tenth, and may grow fewer trees.
 MAX_UNSTOPPED_ROWS = 10_000
 MAX_SINGLE_THREAD_ROWS = 50_000  #: up to which LightGBM gains little from further threads
 
@@ -36,8 +36,8 @@ class SearchFacts(NamedTuple):
         failed: The classes that have only failed.
         too_slow: Those that have only run out of time.
         rounds: The numbers of trees that were found for this code.
-        was_made_sparse: Whether the code has lost a step that its present model needs.
-        was_kept_dense: Whether it keeps that step, and the other models get their turns without it.
+        was_made_sparse: Whether the step that makes the words dense was removed. The present model needs that step.
+        was_kept_dense: Whether that step was kept. Only the present model is then tried; the others do not need it.
     """
 
     is_hers_fast: bool = False
@@ -78,7 +78,7 @@ class Lineup(NamedTuple):
             return self.quick_models()
         # Deep trees are slow on words, and boosting or a linear model does better.
         slow = [] if self.data.is_sparse else [families.FOREST, families.EXTRA_TREES]
-        if self.facts.too_slow.intersection(self._names(slow)):  # the one costs about as much as the other
+        if self.facts.too_slow.intersection(self._names(slow)):  # if one was too slow, the other would be too
             slow = [family for family in slow if family.class_for(self.task) in self.facts.too_slow]
         is_small = self.rows <= MAX_KERNEL_ROWS and not self.data.is_sparse
         if self.task == "classifier" and is_small and (self.is_scaled or self._allows_pipeline):
@@ -101,8 +101,10 @@ class Lineup(NamedTuple):
             return self._names([*linear, *hers, *boosting])
         return self._names([*boosting, *hers, *linear])
 
-    def _names(self, some: list[Family]) -> list[str]:
-        return list(dict.fromkeys(filter(None, (family.class_for(self.task) for family in some))))
+    def _names(self, kinds: list[Family]) -> list[str]:
+        """Their classes for this task, each once. A family may have none."""
+        names = [family.class_for(self.task) for family in kinds]
+        return list(dict.fromkeys(filter(None, names)))
 
     def _boosting(self) -> list[Family]:
         """A family that has failed stays in the list, and its nearest relative joins it."""
@@ -113,7 +115,8 @@ class Lineup(NamedTuple):
             return own
         if "lightgbm" not in self.unlisted and not self._has_failed(families.LIGHTGBM):
             return [families.LIGHTGBM]
-        # It has to beat what she can have without it. The classic boosting is too slow to go first.
+        # LightGBM is unlisted or has failed, so scikit-learn's boosting is tried too.
+        # The classic boosting is too slow to go first.
         return [*own, families.LIGHTGBM] if own[0] is families.BOOSTING else [families.LIGHTGBM, *own]
 
     def _has_failed(self, family: Family) -> bool:
@@ -125,7 +128,10 @@ class Lineup(NamedTuple):
             return []
         free = self._replace(choices=self.choices._replace(stated={}, hidden=()))
         rivals = [families.BY_CLASS[name][0] for name in free.models()]
-        return min(filter(None, map(self.choices.obstacles, rivals)), key=len, default=[]) if len(rivals) > 1 else []
+        if len(rivals) <= 1:  # her arguments are not the cause
+            return []
+        by_rival = filter(None, map(self.choices.obstacles, rivals))
+        return min(by_rival, key=len, default=[])
 
     def starts(self, family: Family) -> tuple[StartingPoint, ...]:
         """Return the arguments to try first with a family."""
@@ -151,8 +157,8 @@ class Lineup(NamedTuple):
         return family.starts
 
     def _with_rounds(self, family: Family, start: StartingPoint) -> StartingPoint:
-        found = self.facts.rounds.get(self._question(family, start))
-        return start if found is None else {**start, family.rounds: found}
+        trees = self.facts.rounds.get(self._question(family, start))
+        return start if trees is None else {**start, family.rounds: trees}
 
     def _question(self, family: Family, start: StartingPoint) -> RoundsQuestion:
         arguments = tuple((name, value) for name, value in start.items() if name != family.rounds)
@@ -167,7 +173,7 @@ class Lineup(NamedTuple):
         if not self.finds_rounds(family):
             return None
         starts = self._usual_starts(family)
-        # A cautious regressor wants so many trees that to find their number takes longer than to try it.
+        # A regressor's later starts need so many trees that finding their number takes longer than the experiment.
         for start in starts if self.task == "classifier" else starts[:1]:
             question = self._question(family, start)
             if family.rounds in start and start.items() <= values.items() and question not in self.facts.rounds:

@@ -44,15 +44,15 @@ def column_transformer_of(
     step: ast.expr, texts: Mapping[TextKey, str], place: TextKey
 ) -> tuple[TextKey, ast.Call] | None:
     """Return where a step of the text at `place` is constructed, if it is a column transformer that is written out."""
-    made = [(place, step)]
+    definitions = [(place, step)]
     if isinstance(step, ast.Name):
         assignments = ((key, node) for key, text in texts.items() for node in nodes_in(text))
-        made = [
+        definitions = [
             (key, node.value)
             for key, node in assignments
             if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == step.id
         ]
-    match made:
+    match definitions:
         case [(key, ast.Call() as call)] if _lists_its_steps(call):
             return key, call
     return None
@@ -61,5 +61,7 @@ def column_transformer_of(
 def _lists_its_steps(call: ast.Call) -> bool:
     if called_name(call) == "make_column_transformer":
         return bool(call.args)
-    lists = [*call.args[:1], *(keyword.value for keyword in call.keywords if keyword.arg == "transformers")]
-    return called_name(call) == "ColumnTransformer" and any(isinstance(one, ast.List) and one.elts for one in lists)
+    if called_name(call) != "ColumnTransformer":
+        return False
+    arguments = [*call.args[:1], *(keyword.value for keyword in call.keywords if keyword.arg == "transformers")]
+    return any(isinstance(argument, ast.List) and argument.elts for argument in arguments)

@@ -23,6 +23,7 @@ FIRST_ROUNDS = 100
 MIN_PATIENCE = 50  #: trees without a gain, and at least a third of those so far
 VALIDATION_PARTS = 5
 MIN_VALIDATION_ROWS = 600  #: with fewer in one part, further parts are scored too
+MAX_SCORED_PARTS = 3
 MIN_GAIN = 0.001  #: of the loss, for which more trees are worth their time
 MORE_ROWS = 1.2  #: her model is fitted on more rows than these, and can then use more trees
 
@@ -52,7 +53,9 @@ def find_rounds(
             _LossCurve(model, arguments, fit.features, np.ravel(fit.labels), is_scored)
             for is_scored in _validation_parts(fit.groups, is_ordered=pipeline.is_ordered)
         ]
-        return _best_rounds(curves, int(BY_CLASS[model][0].knobs[BY_CLASS[model][0].rounds].high), seconds)
+        family, _ = BY_CLASS[model]
+        most = int(family.knobs[family.rounds].high)
+        return _best_rounds(curves, most, seconds)
 
 
 def _validation_parts(groups: NDArray[Any], *, is_ordered: bool) -> list[NDArray[np.bool_]]:
@@ -62,19 +65,22 @@ def _validation_parts(groups: NDArray[Any], *, is_ordered: bool) -> list[NDArray
     if is_ordered:
         return [ranks >= count * (VALIDATION_PARTS - 1) // VALIDATION_PARTS]
     part = np.random.default_rng(0).permutation(count)[ranks] % VALIDATION_PARTS
-    needed = int(np.clip(MIN_VALIDATION_ROWS * VALIDATION_PARTS // len(ranks) + 1, 1, 3))
+    needed = int(np.clip(MIN_VALIDATION_ROWS * VALIDATION_PARTS // len(ranks) + 1, 1, MAX_SCORED_PARTS))
     return [part == number for number in range(min(needed, count))]
 
 
 def _best_rounds(curves: list[_LossCurve], most: int, seconds: float) -> int:
+    """Double the trees until the loss has stopped falling, or a fit would take over `seconds`."""
     rounds = FIRST_ROUNDS
     while True:
         losses = np.mean([curve.up_to(rounds) for curve in curves], axis=0)
-        best = STEP * (1 + int(np.argmax(losses <= losses.min() * (1 + MIN_GAIN))))
+        is_near_best = losses <= losses.min() * (1 + MIN_GAIN)
+        best = STEP * (1 + int(np.argmax(is_near_best)))  # the fewest such trees
         affordable = int(seconds * rounds / (MORE_ROWS * max(curve.seconds for curve in curves)))
         limit = min(most, max(affordable, FIRST_ROUNDS) / MORE_ROWS)
         if rounds - best >= max(MIN_PATIENCE, best / 3) or rounds >= limit:
-            return int(min(most, float(f"{MORE_ROWS * min(best, limit):.2g}")))
+            trees = MORE_ROWS * min(best, limit)
+            return int(min(most, float(f"{trees:.2g}")))  # two digits, as a person would write it
         rounds = min(2 * rounds, STEP * int(np.ceil(limit / STEP)))
 
 
@@ -104,7 +110,8 @@ class _LossCurve:
         """Grow the model, and return its loss after each `STEP` trees."""
         start = time.monotonic()
         self._model.set_params(**{self._family.rounds: rounds}).fit(*self._train)
-        self.seconds = time.monotonic() - start + (0.0 if self._family is LIGHTGBM else self.seconds)
+        earlier = 0.0 if self._family is LIGHTGBM else self.seconds  # LightGBM has no warm start
+        self.seconds = time.monotonic() - start + earlier
         return [self._loss(predicted) for predicted in self._stages(rounds)]
 
     def _stages(self, rounds: int) -> Iterator[NDArray[Any]]:

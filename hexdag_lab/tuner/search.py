@@ -21,7 +21,7 @@ RANDOM_TRIALS = 4  #: scores of a model that Optuna needs before it learns from 
 MOST_FAILURES = 6  #: by which a model's failures may outnumber its scores, before it is given up
 MOST_DRAWS = 20  #: that give only what was tried already, after which a model has nothing left
 MAX_LAG = 2.0  #: standard errors behind the best, beyond which a model waits until the others are tuned
-RETRY_MARGIN = 2.0  #: the time of a stopped candidate may be only a lower bound
+RETRY_MARGIN = 2.0  #: on the time of a stopped candidate, which may be only a lower bound
 MAX_SLOWDOWN = 2.0
 MIN_COMPARED_SECONDS = 10.0  #: shorter times say more about the machine's load than about the settings
 _PENALTY_FACTORS = (0.3, 3.0)
@@ -45,7 +45,7 @@ def next_candidate(
 
     `noise` is the standard error of a difference between two kinds of model, and `allowed` the seconds that it has.
     `keeps_hers` tells whether a new model would join her comparison of models, and so replace none."""
-    # A quicker best leaves more time, since its verdict needs less. What was too slow then gets another try.
+    # A faster leader needs less time for its verdict, so `allowed` may grow. What was too slow then gets another try.
     history = [past for past in history if not (past.is_too_slow and RETRY_MARGIN * past.seconds < allowed)]
     by_model = {model: [past for past in history if past.candidate.model == model] for model in space.models()}
     lagging = _lagging(by_model, noise)
@@ -58,7 +58,7 @@ def next_candidate(
         attempts = by_model[model]
         knobs = space.knobs(model)
         candidate = _refine(knobs, attempts, noise or 0.0, allowed)
-        candidate = candidate or _suggested(model, knobs, attempts, f"{seed} {len(history)}", allowed)
+        candidate = candidate or _ask_optuna(model, knobs, attempts, f"{seed} {len(history)}", allowed)
         if candidate is not None:
             reason = _tuning_reason(space, candidate, attempts, keeps_hers=keeps_hers(candidate))
             return candidate, reason + _of_words(space, candidate)
@@ -100,11 +100,11 @@ def _is_retry(attempts: Sequence[Attempted]) -> bool:
 
 
 def _expected_seconds(candidate: Candidate, attempts: Sequence[Attempted]) -> float:
-    """Estimate from the tries of its model on this code, and the number of trees. 0 without one."""
+    """Estimate a candidate's time from its model's tries on this code, scaled by the trees; 0 if there are none."""
     rounds = BY_CLASS[candidate.model][0].rounds if candidate.model else ""
 
-    def count_trees(one: Candidate) -> float:
-        numbers = [value for (_, name), value in one.values.items() if name == rounds and isinstance(value, int)]
+    def count_trees(model: Candidate) -> float:
+        numbers = [value for (_, name), value in model.values.items() if name == rounds and isinstance(value, int)]
         return numbers[-1] if numbers else 1
 
     measured = (past for past in attempts if past.seconds and not past.is_earlier and not past.has_failed)
@@ -240,7 +240,7 @@ def _direction(start: Candidate, end: Candidate) -> set[tuple[KnobKey, KnobValue
     return direction
 
 
-def _suggested(
+def _ask_optuna(
     model: str, knobs: Mapping[KnobKey, Knob], attempts: Sequence[Attempted], seed: str, allowed: float
 ) -> Candidate | None:
     """Ask Optuna for values that were not tried yet. A failure counts as the worst score."""
@@ -273,7 +273,8 @@ def _with_enough_trees(candidate: Candidate, knobs: Mapping[KnobKey, Knob], atte
     keys = {name: (where, name) for where, name in knobs}
     if not scored or rounds not in keys or "learning_rate" not in keys:
         return candidate
-    trees, rate = keys[rounds], keys["learning_rate"]
+    trees = keys[rounds]
+    rate = keys["learning_rate"]
     best = max(scored, key=lambda past: past.gain or 0.0).candidate
     match best.values[trees], best.values[rate], candidate.values[rate]:
         case int(best_trees), float(best_rate), float(new_rate):

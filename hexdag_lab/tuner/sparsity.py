@@ -35,15 +35,15 @@ def is_turn_of_sparse(tries: Sequence[MatrixTry], quick_models: int) -> bool:
     """Return whether the next experiment gets the sparse matrix.
 
     Each quick model tries that first. Then the dense matrix has one try, and the better of the two gets the rest."""
-    sparse = [one for one in tries if one.is_sparse]
-    dense = [one for one in tries if not one.is_sparse]
+    sparse = [attempt for attempt in tries if attempt.is_sparse]
+    dense = [attempt for attempt in tries if not attempt.is_sparse]
     if not sparse or len(sparse) < quick_models:
         return True
-    best = max(sparse, key=lambda one: one.gain or 0.0)
+    best = max(sparse, key=lambda attempt: attempt.gain or 0.0)
     gain = best.gain or 0.0
     if not dense:
         return best.noise is not None and gain > MAX_DENSE_LAG * best.noise
-    return gain > max(0.0, *(one.gain or 0.0 for one in dense))
+    return gain > max(0.0, *(attempt.gain or 0.0 for attempt in dense))
 
 
 def made_sparse(texts: Mapping[TextKey, str], model: EstimatorCall) -> dict[TextKey, str] | None:
@@ -54,7 +54,7 @@ def made_sparse(texts: Mapping[TextKey, str], model: EstimatorCall) -> dict[Text
         return None
     [step] = pipeline.steps
     place, transformer = column_transformer_of(step, texts, model.place) or (None, None)
-    is_shared = _names_in(texts).count(ast.unparse(step)) > 2
+    is_shared = _names_in(texts).count(ast.unparse(step)) > 2  # more than its assignment and this pipeline
     if transformer is None or place != model.place or is_shared:
         return None
     parts = _parts_of(transformer, text)

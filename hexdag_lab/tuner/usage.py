@@ -97,7 +97,7 @@ def _varied_arguments(model: EstimatorCall, nodes: Sequence[ast.AST]) -> set[str
     """As in `for k in ks: KNeighborsClassifier(n_neighbors=k)`. Another model would be the same in each turn."""
     loops = (node for node in nodes if isinstance(node, ast.For) and model.node in ast.walk(node))
     counters = {name.id for loop in loops for name in name_nodes(loop.target)}
-    varied = {name for name, value in model.arguments.items() if counters & {one.id for one in name_nodes(value)}}
+    varied = {name for name, value in model.arguments.items() if counters & {used.id for used in name_nodes(value)}}
     return varied - {"random_state", "seed", "random_seed"}
 
 
@@ -107,11 +107,11 @@ def _draws_a_line(nodes: Sequence[ast.AST]) -> bool:
     for node in nodes:
         if not (isinstance(node, ast.Call) and called_name(node) == "plot" and len(node.args) >= 2):
             continue
-        across, up = node.args[:2]
-        calls = (call for call in ast.walk(values.get(ast.unparse(up), up)) if isinstance(call, ast.Call))
+        x, y = node.args[:2]
+        calls = (call for call in ast.walk(values.get(ast.unparse(y), y)) if isinstance(call, ast.Call))
         rows = {name.id for call in calls if called_name(call) == "predict" for name in name_nodes(*call.args)}
-        is_sorted = _SORTS.search(ast.unparse(values.get(root_of(across), across)))
-        if root_of(across) in rows and not is_sorted:
+        is_sorted = _SORTS.search(ast.unparse(values.get(root_of(x), x)))
+        if root_of(x) in rows and not is_sorted:
             return True
     return False
 

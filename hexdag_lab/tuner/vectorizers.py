@@ -65,17 +65,17 @@ class VectorizerCall(NamedTuple):
 
 
 class Vectorizers:
-    """Those in some texts that lead to the score."""
+    """The vectorizers in some texts that lead to the score."""
 
     def __init__(self, texts: Mapping[TextKey, str], score: str) -> None:
         self._texts = texts
-        found = [
+        calls = [
             VectorizerCall(place, node)
             for place, text in texts.items()
             for node in nodes_in(text)
             if isinstance(node, ast.Call) and called_name(node) in (COUNTS, TFIDF)
         ]
-        self.calls = reaching_score(found, texts, score) if found else []
+        self.calls = reaching_score(calls, texts, score) if calls else []
 
     def knobs(self, *, stays_sparse: bool) -> dict[str, Knob]:
         """Return the settings that can change. In a dense matrix, more terms would not fit into memory."""
@@ -109,23 +109,24 @@ class Vectorizers:
 
     def edits(self, place: TextKey, values: Mapping[str, KnobValue]) -> list[writing.TextEdit]:
         """Return the edits that give the calls in one text some settings."""
-        changed = self._changed(values)
-        return [self._rewritten(call, changed) for call in self.calls if call.place == place and changed]
+        changed = self._new_settings(values)
+        return [self._rewrite(call, changed) for call in self.calls if call.place == place and changed]
 
     def describe(self, values: Mapping[str, KnobValue]) -> str:
         """Return a call with those of some settings that are new; "" if none is."""
-        changed = self._changed(values)
+        changed = self._new_settings(values)
         if not changed:
             return ""
         function = changed.pop("vectorizer", called_name(self.calls[0].node))
         if changed.get("ngram_range") == CHARACTERS:
             changed = {"analyzer": f'"{_CHARACTER_ANALYZER}"', **changed}
-        return f"{function}({', '.join(f'{name}={code}' for name, code in changed.items())})"
+        arguments = ", ".join(f"{name}={code}" for name, code in changed.items())
+        return f"{function}({arguments})"
 
-    def _changed(self, values: Mapping[str, KnobValue]) -> dict[str, str]:
+    def _new_settings(self, values: Mapping[str, KnobValue]) -> dict[str, str]:
         return {name: str(value) for name, value in values.items() if value != self.value_of(name)}
 
-    def _rewritten(self, call: VectorizerCall, changed: Mapping[str, str]) -> writing.TextEdit:
+    def _rewrite(self, call: VectorizerCall, changed: Mapping[str, str]) -> writing.TextEdit:
         text = self._texts[call.place]
         arguments = {name: text[slice(*writing.span(text, value))] for name, value in call.arguments.items()}
         if "ngram_range" in changed:
@@ -134,11 +135,12 @@ class Vectorizers:
             arguments = {"analyzer": f'"{_CHARACTER_ANALYZER}"', **arguments}
         for name in filter(changed.__contains__, _SETTINGS):
             arguments[name] = changed[name]
-            if changed[name] == _SETTINGS[name][0]:
+            default, _ = _SETTINGS[name]
+            if changed[name] == default:
                 del arguments[name]
         function = ast.unparse(call.node.func)
         if "vectorizer" in changed:
             function = changed["vectorizer"]
             arguments["sublinear_tf"] = "True"
-            arguments.pop("dtype", None)
+            arguments.pop("dtype", None)  # weights are not whole numbers
         return writing.with_call(text, call.node, function, arguments)
