@@ -42,7 +42,7 @@ from .pages import WHOLE
 
 ERROR, LINE, PRINTS = 200, 100, 120  #: characters of each in the short answer about an experiment
 REASON, VALUE = 120, 40  #: characters of each in a list of experiments
-STALE = 400  #: characters about what still names the old model
+MAX_STALE_LENGTH = 400  #: characters about what still names the old model
 LATEST = 3  #: experiments whose short answers `study` repeats
 MAX_LISTED = 6  #: experiments in the `study` of a file
 MAX_NOTES = 10  #: in `study`
@@ -253,7 +253,7 @@ def _stale(study: Study, experiment: Experiment) -> dict[str, str]:
     if study.plan is None or tidying.model or not (findings := findings_in(tidying.findings)):
         return {}
     text = " ".join(finding.spell("agent") for finding in findings)
-    return {"stale": framed(_cut(text, STALE), experiment.id)}
+    return {"stale": framed(_cut(text, MAX_STALE_LENGTH), experiment.id)}
 
 
 def _last_prints(experiment: Experiment, most: int) -> dict[str, str]:

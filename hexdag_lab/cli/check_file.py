@@ -18,7 +18,7 @@ from ..plain_files.step1_source.request import with_options
 from ..views.render.terminal_report import print_report
 from .fix_file import NO_FIX, has_fix, offer_fix
 from .parser import screen
-from .questions import typed_answer
+from .questions import is_yes, typed_answer
 
 _CODES_OF_VERDICTS = {"worse": 1, "unchecked": 3}
 
@@ -31,12 +31,12 @@ def check_file(options: argparse.Namespace) -> int:
     asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store)
     # A program that reads the JSON cannot answer.
     report = check_request(request, None, asked, CheckScreen() if options.json else CheckScreen(agrees=_agrees))
+    fix_command = "" if options.fix else _command(options, "--fix")
     if options.json:
         print(json.dumps(report.to_dict(), indent=2, allow_nan=False))
     elif options.markdown:
-        print(report.text.to_markdown("" if options.fix else _command(options, "--fix")), end="")
+        print(report.text.to_markdown(fix_command), end="")
     else:
-        fix_command = "" if options.fix else _command(options, "--fix")
         full_command = _command(options, "--markdown")
         print_report(screen(), report.text, cells=report.cells, fix_command=fix_command, full_command=full_command)
     removed: tuple[Finding, ...] = ()
@@ -50,7 +50,7 @@ def check_file(options: argparse.Namespace) -> int:
 def _agrees(obstacle: str) -> bool:
     with redirect_stdout(sys.stderr):
         answer = typed_answer(f"There is no sandbox here: {obstacle}\nRun the earlier version without one? [y/N] ")
-    return answer.lower() in ("y", "yes")
+    return is_yes(answer)
 
 
 def _exit_code(report: Report, fixed: tuple[Finding, ...]) -> int:

@@ -29,7 +29,7 @@ from .demo_check import check_and_fix
 from .demo_pager import DemoPager
 from .demo_study import DemoStudy
 from .parser import screen
-from .questions import typed_answer
+from .questions import is_yes, typed_answer
 
 TOKENS = 300_000  #: the most that a language model may use
 ANSWER_SECONDS = 180.0  #: a small local model is slow
@@ -130,7 +130,7 @@ def _offer(dashboard: DashboardProcess, console: Console, *, stays: bool) -> Non
     if stays:
         console.print(f"The dashboard stays open until you press Ctrl-C: {address}", soft_wrap=True)
         threading.Event().wait()
-    elif typed_answer("Open the dashboard, with all experiments and votes? [y/N] ").lower() in ("y", "yes"):
+    elif is_yes(typed_answer("Open the dashboard, with all experiments and votes? [y/N] ")):
         console.print(f"The dashboard stays open until you press Enter: {address}", soft_wrap=True)
         dashboard.open_in_browser(address)
         sys.stdin.readline()

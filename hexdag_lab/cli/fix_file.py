@@ -21,7 +21,7 @@ from ..lab.run import run_holding
 from ..plain_files.report import Report
 from ..views.render import terminal
 from .parser import screen
-from .questions import typed_answer
+from .questions import is_yes, typed_answer
 
 NO_FIX = "None of these findings has an automatic fix."
 
@@ -33,7 +33,7 @@ def has_fix(report: Report) -> bool:
         return False
     if checked.obstacle:
         question = f"There is no sandbox here: {checked.obstacle}\nRun the fixed file without one? [y/N] "
-        if not _is_yes(typed_answer(question)):
+        if not is_yes(typed_answer(question)):
             text = f"the fixed file has to run, and there is no sandbox here: {checked.obstacle}"
             raise Refused(text, rule="sandbox", fix="agree to that at a terminal, or follow the advice by hand")
         checked.allow_unconfined()
@@ -62,7 +62,7 @@ def offer_fix(report: Report, file: str, store: str) -> tuple[Finding, ...]:
     old = state.versions[record.base - 1].dag.nodes[CELLS]
     written = listed(files_of(file, changed_regions(old, record.changeset.new_specs[CELLS])))
     verb = "Write" if proposal.terminal else "Approve and write"
-    if _is_yes(typed_answer(f"{verb} it into {written}? [y/N] ")) and _approve(proposal, str(record.seen)):
+    if is_yes(typed_answer(f"{verb} it into {written}? [y/N] ")) and _approve(proposal, str(record.seen)):
         with warnings.catch_warnings(record=True, action="always", category=UserWarning) as remarks:
             run.pull(file)
         for remark in remarks:
@@ -86,7 +86,3 @@ def _approve(proposal: ProposalHandle, seen: str) -> bool:
     if proposal.state is not ProposalState.APPLIED:
         print(safe(f"{proposal.id} is {proposal.state}: {proposal.tally}"))
     return proposal.state is ProposalState.APPLIED
-
-
-def _is_yes(answer: str) -> bool:
-    return answer.lower() in ("y", "yes")

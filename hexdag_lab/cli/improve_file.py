@@ -54,7 +54,7 @@ from .follow import WORDS
 from .follow_study import follow_study, say_detached
 from .named_agents import named_reviewers
 from .parser import improving_lab, must_exist, screen
-from .questions import typed_answer
+from .questions import is_yes, typed_answer
 from .smaller import ask_about_columns, ask_about_parts, other_answers
 from .study_limits import is_short_search
 
@@ -102,7 +102,8 @@ def improve_file(
                 if step != "fix" or not _has_fixed(report.in_lab(open_lab()), options):
                     break
                 checked.__exit__()
-                request, lab = _read_request(options), open_lab()
+                request = _read_request(options)
+                lab = open_lab()
                 print("\nChecking the fixed code.")
             if step != "search":
                 return 0, {"plan": planned.plan.to_dict()}
@@ -340,7 +341,7 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     # The question may have waited for hours, and after the pull her old code cannot be measured again.
     if choice is Choice.APPROVE and (why := outdated_by(study, request)) not in ("", outdated):
         print(format_rows(("Outdated", safe_line(why))))
-        if typed_answer("Write it anyway? [y/N] ").lower() not in ("y", "yes"):
+        if not is_yes(typed_answer("Write it anyway? [y/N] ")):
             choice = None
     return _finish(lab, study, proposal, seen, options, approves=choice is Choice.APPROVE)
 
@@ -395,7 +396,7 @@ def _asked_about(proposal: ProposalHandle, file: str, cannot_read: str) -> tuple
             return choice, typed_answer(question)
         wish = wish.strip() or typed_answer("What should change? ")
         return (choice if wish else None), wish
-    return (Choice.APPROVE if word.lower() in ("y", "yes") and not wish else None), ""
+    return (Choice.APPROVE if is_yes(word) and not wish else None), ""
 
 
 def _finish(

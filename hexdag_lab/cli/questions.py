@@ -19,3 +19,8 @@ def typed_answer(question: str) -> str:
         return input(safe(question)).strip()
     except EOFError:
         return ""
+
+
+def is_yes(answer: str) -> bool:
+    """Return whether an answer agrees. Enter alone does not."""
+    return answer.lower() in ("y", "yes")

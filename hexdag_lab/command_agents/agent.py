@@ -62,7 +62,8 @@ class CommandAgent(Agent):
         _check_cost(name, assistant, cost)
         profile = ""
         if assistant == "codex" and model.startswith(PROFILE):
-            profile, model = model.removeprefix(PROFILE), ""
+            profile = model.removeprefix(PROFILE)
+            model = ""
         program = with_profile(_program(name, command), profile)
         if find_spec("mcp") is None:
             raise MissingExtra(f"{id} needs the extra mcp; in a clone, run pip install '.[mcp]'")

@@ -50,8 +50,10 @@ def is_same_version(code: FileCode, other: FileCode) -> bool:
 
 def _begin_alike(code: FileCode, other: FileCode) -> bool:
     """Partial code may end within a function, so its lines are compared and not its statements."""
-    lines, other_lines = code_lines(code.cells), code_lines(other.cells)
-    length = min(len(its_lines) for side, its_lines in ((code, lines), (other, other_lines)) if side.is_partial)
+    lines = code_lines(code.cells)
+    other_lines = code_lines(other.cells)
+    sides = ((code, lines), (other, other_lines))
+    length = min(len(its_lines) for side, its_lines in sides if side.is_partial)
     return lines[:length] == other_lines[:length] and not changed_modules(code, other)
 
 

@@ -29,7 +29,8 @@ def unified_diff(old: FileCode | None, new: FileCode) -> str:
     name = new.path.name
     parts: list[str] = []
     if is_notebook(name):
-        before, after = cells_of_hers(old.cells), cells_of_hers(new.cells)
+        before = cells_of_hers(old.cells)
+        after = cells_of_hers(new.cells)
         for was, now in pair_cells(before, after):
             labels = (f"{name}, cell {was or now}", f"{name}, cell {now or was}")
             parts += _diff(before.get(was or 0, ""), after.get(now or 0, ""), *labels)
@@ -55,14 +56,17 @@ def head_like(code: FileCode, partial: FileCode) -> FileCode:
         pairs = pair_cells(cells_of_hers(partial.cells), cells_of_hers(code.cells))
         last = max((now for was, now in pairs if was and now), default=max(code.cells, default=0))
         return code._replace(cells={number: text for number, text in code.cells.items() if number <= last})
-    known, lines = lines_of(partial.cells[1]), lines_of(code.cells[1])
-    old, new = ([line.strip() for line in side] for side in (known, lines))
+    known = lines_of(partial.cells[1])
+    lines = lines_of(code.cells[1])
+    old = [line.strip() for line in known]
+    new = [line.strip() for line in lines]
     blocks = difflib.SequenceMatcher(None, old, new, autojunk=False).get_matching_blocks()
     # A blank line matches any other, also far below the end.
     ends = [(a + size, b + size) for a, b, size in blocks if "".join(known[a : a + size]).strip()]
     known_end, end = max(ends, default=(0, 0))
-    edited = len(lines_of("".join(known[known_end:]).rstrip()))
-    return code._replace(cells={1: "".join(lines[: end + edited])})
+    # Known lines below the last match were edited, so as many present lines stand for them.
+    edited_count = len(lines_of("".join(known[known_end:]).rstrip()))
+    return code._replace(cells={1: "".join(lines[: end + edited_count])})
 
 
 def cells_of_hers(cells: Mapping[int, str]) -> dict[int, str]:
@@ -74,16 +78,19 @@ def cells_of_hers(cells: Mapping[int, str]) -> dict[int, str]:
 
 def pair_cells(old: Mapping[int, str], new: Mapping[int, str]) -> list[CellPair]:
     """Pair the cells with the same code, and between those the similar ones. The pairs keep the order of both."""
-    was, now = list(old), list(new)
-    before, after = _identities(old), _identities(new)
-    moved = set(before) & set(after)
-    edited = _words_of_edited(old, before, moved), _words_of_edited(new, after, moved)
+    was = list(old)
+    now = list(new)
+    before = _identities(old)
+    after = _identities(new)
+    unedited = set(before) & set(after)  # such a cell may have moved, but is no edited form of another
+    old_words = _words_of_edited(old, before, unedited)
+    new_words = _words_of_edited(new, after, unedited)
     pairs: list[CellPair] = []
     for tag, a, b, c, d in difflib.SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
         if tag == "equal":
             pairs += zip(was[a:b], now[c:d], strict=True)
         else:
-            pairs += _pair_edited(was[a:b], now[c:d], *edited)
+            pairs += _pair_edited(was[a:b], now[c:d], old_words, new_words)
     return pairs
 
 
@@ -101,7 +108,7 @@ def _pair_edited(was: Sequence[int], now: Sequence[int], old: _WordCounts, new: 
     """Pair the most similar two, and then those above and below them."""
     choices = [(_similarity(old[a], new[b]), a, b) for a in was for b in now if a in old and b in new]
     similarity, a, b = max(choices, default=(0.0, 0, 0))
-    if similarity < MIN_SIMILARITY and len(choices) != 1:
+    if similarity < MIN_SIMILARITY and len(choices) != 1:  # a cell that replaces one other is its edit
         return [*((number, None) for number in was), *((None, number) for number in now)]
     above = _pair_edited([n for n in was if n < a], [n for n in now if n < b], old, new)
     below = _pair_edited([n for n in was if n > a], [n for n in now if n > b], old, new)

@@ -137,11 +137,13 @@ class HistoryLog:
     def _read(self, connection: Connection) -> HistoryHead | None:
         self._use_lab_of(connection)
         self.entry = self.entry or self._find(connection.run(read_index(connection.store)).entries)
-        head, rows = None, list[Row]()
+        head = None
+        rows: list[Row] = []
         if self.entry is not None:
             head, rows = connection.run(read_rows(connection.store, self.entry.id, self.seq))
         if rows and self._old:  # they begin with those versions
-            self._old, self.versions = [], {}
+            self._old = []
+            self.versions = {}
         self._fold(rows)
         if not self.seq and not self._old:
             self._show_old_runs(connection)

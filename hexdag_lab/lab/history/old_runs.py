@@ -110,10 +110,10 @@ def _runs_of(connection: Connection, path: Path) -> Iterator[tuple[RunState, Fil
         state = _state_of(connection, run) if present == path or is_gone else None
         if state is not None and (plan := plan_of(state)) is not None:
             runs.setdefault(present, []).append((state, plan))
-    for present, found in runs.items():
+    for present, its_runs in runs.items():
         # A file that is gone was renamed, or moved before 0.4, if this one has the code of one of its runs.
-        if present == path or any(has_same_code(state, plan, path) for state, plan in found):
-            yield from found
+        if present == path or any(has_same_code(state, plan, path) for state, plan in its_runs):
+            yield from its_runs
 
 
 def _present_code(path: Path) -> FileCode | None:
@@ -133,7 +133,8 @@ def _versions_in(state: RunState, plan: FilePlan, path: Path) -> Iterator[OldVer
 
 def text_of_run(state: RunState, number: int) -> str:
     """Return her code in a version of a study's run or of the run for fixes, without secrets."""
-    version, plan = state.versions[number - 1], plan_of(state)
+    version = state.versions[number - 1]
+    plan = plan_of(state)
     node = version.dag.nodes[CELLS]
     path = Path(node.params["file"])
     code = FileCode(path, cells_in(node), files_in(node)) if plan is None else _code_of_run(state, plan, version, path)
@@ -148,10 +149,12 @@ def text_of_run(state: RunState, number: int) -> str:
 def _code_of_run(state: RunState, plan: FilePlan, version: Version, path: Path) -> FileCode:
     """Return the code of a file down to its score, as a version of its study's run has it."""
     node = version.dag.nodes.get(CELLS)
-    regions, below = cells_in(node), _code_below(plan)
+    regions = cells_in(node)
+    below = _code_below(plan)
     if is_notebook(plan.file):
         cells = _notebook_cells(plan, regions)
-        cells |= {max(cells, default=0) + 1: BELOW + below} if below else {}
+        if below:
+            cells[max(cells, default=0) + 1] = BELOW + below
     else:
         original = cells_in(state.versions[0].dag.nodes.get(CELLS))
         texts = {number: [original.get(number, text), text] for number, text in regions.items()}

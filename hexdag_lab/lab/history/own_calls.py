@@ -50,7 +50,8 @@ class _Sorter:
             statements = statements_of(text)
         except (SyntaxError, ValueError, RecursionError):
             return SortedCell([ast.Expr(ast.Constant(text.strip()), lineno=1, col_offset=0)], frozenset())
-        self._our_lines, self._her_lines = set(), set()
+        self._our_lines = set()
+        self._her_lines = set()
         hers = self._keep_hers(statements)
         return SortedCell(hers, frozenset(self._our_lines - self._her_lines))
 
@@ -91,7 +92,7 @@ class _Sorter:
         chains = [attribute_chain(part.func) for part in run_at_once(node) if isinstance(part, ast.Call)]
         calls_us = any(chain and chain[0] in self._imported and chain[-1] in ENTRY_POINTS for chain in chains)
         read = _global_names(node) & self._results
-        if calls_us or (read and read - bound_by(node)):  # she may use the name `report` for something else
+        if calls_us or read - bound_by(node):  # she may use the name `report` for something else
             self._results |= bound_by(node)
             return True
         return ("get_ipython",) in chains and _OUR_MAGIC.fullmatch(ast.unparse(node)) is not None

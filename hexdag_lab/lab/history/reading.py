@@ -29,18 +29,19 @@ def read_code(path: Path, prompts: Prompts = ()) -> FileCode:
 def read_modules(path: Path, texts: Iterable[str]) -> dict[str, str]:
     """Return the modules that some code of a file imports, directly or not, by their path from its folder."""
     roots = _roots_of(path)
-    found: dict[Path, str] = {}
+    modules: dict[Path, str] = {}
     todo = [(path, list(texts))]
     for importer, its_texts in todo:  # grows during the loop
         nodes = list(_nodes_of(its_texts))
         roots += [folder for folder in _added_to_path(nodes, importer.parent) if folder not in roots]
         for module in _imported_files(nodes, importer, roots):
-            if module in found or module == path or len(found) >= MAX_MODULES:
+            if module in modules or module == path or len(modules) >= MAX_MODULES:
                 continue
             with suppress(HexdagError, OSError):  # Python could not import it either
-                found[module] = read_cells(module)[1]
-                todo.append((module, [found[module]]))
-    return dict(sorted((Path(os.path.relpath(file, path.parent)).as_posix(), text) for file, text in found.items()))
+                modules[module] = read_cells(module)[1]
+                todo.append((module, [modules[module]]))
+    by_name = {Path(os.path.relpath(file, path.parent)).as_posix(): text for file, text in modules.items()}
+    return dict(sorted(by_name.items()))
 
 
 def _roots_of(path: Path) -> list[Path]:
@@ -90,10 +91,12 @@ def _files_of(dotted: str, roots: Iterable[Path]) -> list[Path]:
     if package_of(dotted) == THIS:
         return []
     for root in roots:
-        files, base = [], root
+        files = []
+        base = root
         for part in dotted.split("."):
             base /= part
-            files += [file for file in (base / "__init__.py", base.with_name(f"{part}.py")) if os.path.isfile(file)][:1]  # noqa: PTH113
+            candidates = (base / "__init__.py", base.with_name(f"{part}.py"))  # a package wins over a module
+            files += [file for file in candidates if os.path.isfile(file)][:1]  # noqa: PTH113
         if files:
             return files
     return []

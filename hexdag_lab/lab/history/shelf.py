@@ -73,6 +73,7 @@ def missing_key(what: str) -> Refused:
 
 
 def _pack(code: FileCode) -> bytes:
-    cells, modules = list(code.cells.items()), dict(code.modules)
+    cells = list(code.cells.items())  # as pairs, since JSON would turn their numbers into texts
+    modules = dict(code.modules)
     data = {"cells": cells, "modules": modules, "prompts": code.prompts, "is_partial": code.is_partial}
     return json.dumps(data).encode()

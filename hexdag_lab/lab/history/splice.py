@@ -46,8 +46,9 @@ def _splice(present: str, wanted: str, ours: Collection[int], old_ours: Collecti
 def _merge_lines(
     present: str, wanted: str, kept: Collection[int], dropped: Collection[int], *, keeps_prose: bool
 ) -> Iterator[str]:
-    found = re.search(r"\r\n?|\n", present) or re.search(r"\r\n?|\n", wanted)
-    newline = found[0] if found else "\n"
+    """Yield the wanted lines without the `dropped` ones, and the `kept` present ones in their places."""
+    first_break = re.search(r"\r\n?|\n", present) or re.search(r"\r\n?|\n", wanted)
+    newline = first_break[0] if first_break else "\n"
     lines = [line if line.endswith(("\n", "\r")) else line + newline for line in lines_of(present)]
     indexes = [index for index in range(len(lines)) if index + 1 not in kept]
     old = [lines[index].rstrip("\r\n") for index in indexes]
@@ -90,9 +91,13 @@ def splice_cells(present: Mapping[int, str], wanted: Mapping[int, str]) -> list[
 
 
 class _CellSplicer:
+    """In each pair of cells, `now` is the present position and `then` the wanted one. Either may be None."""
+
     def __init__(self, present: Mapping[int, str], wanted: Mapping[int, str]) -> None:
-        self._keys, self._wanted_keys = keys_by_cell(present), keys_by_cell(wanted)
-        self._sorted, self._wanted_sorted = sort_cells(present), sort_cells(wanted)
+        self._keys = keys_by_cell(present)
+        self._wanted_keys = keys_by_cell(wanted)
+        self._sorted = sort_cells(present)
+        self._wanted_sorted = sort_cells(wanted)
         self.hers = cells_of_hers(present)
         self._wanted = cells_of_hers(wanted)
         self._pairs = pair_cells(self.hers, self._wanted)

@@ -16,6 +16,7 @@ MAX_STEP = 6  #: columns between two versions in the plot
 MAX_NAME_LENGTH = 14
 MIN_TITLE_LENGTH = 12
 _GAP = "  "
+_AXIS = " │ "
 
 
 def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WIDTH, most: int = 0) -> list[str]:
@@ -23,8 +24,9 @@ def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WI
     name = safe_line(name)
     if not versions:
         return [f"{name} has no versions yet. A check records the first."]
-    rows = _table(versions[-most:], width)
-    if earlier := len(versions) - len(versions[-most:]):
+    shown = versions[-most:] if most else versions
+    rows = _table(shown, width)
+    if earlier := len(versions) - len(shown):
         rows.insert(1, f"… {earlier} earlier")
     plot = plot_lines(versions, width)
     return [shortened(_headline(name, versions), width), "", *rows, *([""] if plot else []), *plot]
@@ -79,8 +81,9 @@ def _columns(version: FileVersion, *, is_comparable: bool) -> tuple[str, str, st
 
 
 def _when(at: float) -> str:
-    then, now = time.localtime(at), time.localtime()
-    if then[:3] == now[:3]:
+    then = time.localtime(at)
+    now = time.localtime()
+    if then[:3] == now[:3]:  # today
         return time.strftime("%H:%M", then)
     return time.strftime("%b %d" if then.tm_year == now.tm_year else "%Y-%m-%d", then)
 
@@ -92,12 +95,13 @@ def plot_lines(versions: Sequence[FileVersion], width: int = WIDTH) -> list[str]
     if len(points) < 2:
         return []
     margin = max(len(rounded_as_printed(value)) for value in points.values())
-    room = width - margin - 3
+    room = width - margin - len(_AXIS)
     last = max(points)
     points = {number: value for number, value in points.items() if number > last - room}
     first = min(points)
     step = max(1, min(MAX_STEP, room // (last - first + 1)))
-    low, high = min(points.values()), max(points.values())
+    low = min(points.values())
+    high = max(points.values())
     height = PLOT_HEIGHT if high > low else 1
     columns = (last - first) * step + 1
     grid = [[" "] * columns for _ in range(height)]
@@ -105,6 +109,6 @@ def plot_lines(versions: Sequence[FileVersion], width: int = WIDTH) -> list[str]
         share = (high / 2 - value / 2) / (high / 2 - low / 2 or 1)  # halved, since a difference may overflow
         grid[round(share * (height - 1))][(number - first) * step] = "●"
     labels = {height - 1: rounded_as_printed(low), 0: rounded_as_printed(high)}
-    lines = [f"{labels.get(row, ''):>{margin}} │ {''.join(cells)}".rstrip() for row, cells in enumerate(grid)]
+    lines = [f"{labels.get(row, ''):>{margin}}{_AXIS}{''.join(cells)}".rstrip() for row, cells in enumerate(grid)]
     start = f"v{first} "
-    return [*lines, " " * (margin + 3) + start + f"v{last}".rjust(columns - len(start))]
+    return [*lines, " " * (margin + len(_AXIS)) + start + f"v{last}".rjust(columns - len(start))]

@@ -29,7 +29,8 @@ class _Change(NamedTuple):
 
 def title_of_edit(old: FileCode, new: FileCode) -> str:
     """Return a short title without secrets."""
-    before, after = old.masked(), new.masked()
+    before = old.masked()
+    after = new.masked()
     after = head_like(after, before) if before.is_partial else after
     changes = list(_changes(_statements(before.cells), _statements(after.cells)))
     for name in changed_modules(before, after):
@@ -48,7 +49,8 @@ def _statements(cells: Mapping[int, str]) -> list[ast.stmt]:
 
 
 def _changes(old: Sequence[ast.stmt], new: Sequence[ast.stmt]) -> Iterator[_Change]:
-    was, now = list(map(ast.dump, old)), list(map(ast.dump, new))
+    was = list(map(ast.dump, old))
+    now = list(map(ast.dump, new))
     for tag, a, b, c, d in SequenceMatcher(None, was, now, autojunk=False).get_opcodes():
         if tag == "equal":
             continue
@@ -122,9 +124,9 @@ def _differences(old: ast.AST, new: ast.AST, name: str) -> Iterator[str]:
 
 
 def _differences_of_calls(old: ast.Call, new: ast.Call) -> Iterator[str]:
-    called = _called(new)
-    if _called(old) != called:
-        yield _instead("", _called(old), called)
+    called = _callee_name(new)
+    if _callee_name(old) != called:
+        yield _instead("", _callee_name(old), called)
         return
     if isinstance(old.func, ast.Attribute) and isinstance(new.func, ast.Attribute):
         yield from _differences(old.func.value, new.func.value, "")
@@ -141,7 +143,8 @@ def _differences_of_calls(old: ast.Call, new: ast.Call) -> Iterator[str]:
 
 
 def _differences_of_items(old: Sequence[ast.expr], new: Sequence[ast.expr], name: str) -> Iterator[str]:
-    was, now = _texts(old), _texts(new)
+    was = _texts(old)
+    now = _texts(new)
     added = [text for text in now if text not in was]
     removed = [text for text in was if text not in now]
     place = name.rstrip("=: ")
@@ -166,7 +169,7 @@ def _instead(name: str, old: str, new: str) -> str:
     return f"{name}{new} instead of {old}"
 
 
-def _called(call: ast.Call) -> str:
+def _callee_name(call: ast.Call) -> str:
     return call.func.attr if isinstance(call.func, ast.Attribute) else _text(call.func)
 
 

@@ -27,11 +27,12 @@ _REFUSED_AT: dict[Path, int] = {}
 def check_editors(files: Iterable[Path]) -> None:
     """Raise `Refused` if Vim or Emacs has unsaved edits of one of some files."""
     for file in files:
-        swap, lock = file.with_name(f".{file.name}.swp"), file.with_name(f".#{file.name}")
+        swap = file.with_name(f".{file.name}.swp")
+        lock = file.with_name(f".#{file.name}")
         if _is_dirty_swap(swap):
-            raise _unsaved(file, f"save or discard them in Vim; if it has ended, delete {swap}")
+            raise _unsaved_error(file, f"save or discard them in Vim; if it has ended, delete {swap}")
         if lock.is_symlink():  # Emacs has it only while the buffer is modified
-            raise _unsaved(file, f"save or discard them in Emacs; if it has ended, delete {lock}")
+            raise _unsaved_error(file, f"save or discard them in Emacs; if it has ended, delete {lock}")
 
 
 def _is_dirty_swap(swap: Path) -> bool:
@@ -45,7 +46,7 @@ def check_open_cells(notebook: Path, open_cells: Sequence[str]) -> None:
     """Raise `Refused` if the code cells in an editor are not those of the file."""
     saved = [cell.text for cell in read_document(notebook).cells]
     if _without_blanks(saved) != _without_blanks(open_cells):
-        raise _unsaved(notebook, "save it, and restore again")
+        raise _unsaved_error(notebook, "save it, and restore again")
 
 
 def _without_blanks(texts: Iterable[str]) -> list[str]:
@@ -68,7 +69,7 @@ def check_kernel(notebook: Path, versions: Sequence[FileVersion]) -> None:
         return
     saved_at = notebook.stat().st_mtime_ns
     if _REFUSED_AT.setdefault(notebook, saved_at) == saved_at:
-        raise _unsaved(notebook, "save it, and restore again")
+        raise _unsaved_error(notebook, "save it, and restore again")
     del _REFUSED_AT[notebook]
 
 
@@ -78,5 +79,5 @@ def _runs(shell: InteractiveShell, notebook: Path) -> bool:
     return notebook in (named.resolve(), Path(named.name).resolve())
 
 
-def _unsaved(file: Path, fix: str) -> Refused:
+def _unsaved_error(file: Path, fix: str) -> Refused:
     return Refused(f"{file.name} has unsaved edits, so nothing was restored", rule="unsaved", fix=fix)

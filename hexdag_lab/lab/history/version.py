@@ -56,7 +56,7 @@ class FileVersion:
     @property
     def verdict(self) -> HoldoutVerdict | None:
         """Whether it is "better", "worse", "unclear" or "unchecked"; None if it was compared with nothing."""
-        judged = self._judged()
+        judged = self._event_with_verdict()
         return None if judged is None else judged.score.verdict
 
     @property
@@ -64,11 +64,11 @@ class FileVersion:
         """What stands behind the `verdict`; None if there is none, or if it is that of a study.
 
         :meta private:"""
-        judged = self._judged()
+        judged = self._event_with_verdict()
         check = None if judged is None else self._load(judged.check)
         return None if check is None else check.comparison
 
-    def _judged(self) -> FileVersionScored | None:
+    def _event_with_verdict(self) -> FileVersionScored | None:
         judged = [event for event in self._scored if event.score.verdict is not None]
         # A study has looked at the test rows first. Of the checks, those against the version before fit the diff.
         of_proposal = [event for event in judged if event.score.is_of_proposal]

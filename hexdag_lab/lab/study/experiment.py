@@ -213,9 +213,9 @@ class Experiment:
     @property
     def changed(self) -> tuple[str, ...]:
         """The nodes in which it differs from its parent, sorted; in the study of a file, the cells and modules."""
-        return self._changed(prompts=())
+        return self._changed_places(prompts=())
 
-    def _changed(self, prompts: Prompts) -> tuple[str, ...]:
+    def _changed_places(self, prompts: Prompts) -> tuple[str, ...]:
         parent = self.parent
         if parent is None:
             return ()
@@ -227,7 +227,7 @@ class Experiment:
         :meta private:"""
         terms = study_of(self._state).terms
         trace = trace_on_screen(terms.plan.file, self.traceback, terms.prompts) if terms.plan else self.traceback
-        return ExperimentOnScreen(self._changed(terms.prompts), self._error(terms.prompts) or "", trace)
+        return ExperimentOnScreen(self._changed_places(terms.prompts), self._error(terms.prompts) or "", trace)
 
     @property
     def cells(self) -> dict[int, str]:
@@ -250,7 +250,8 @@ class Experiment:
     @property
     def diff(self) -> str:
         """The unified diff of code and parameters against its parent."""
-        study, diff = study_of(self._state), self._diff_against(self.record.parent).text
+        study = study_of(self._state)
+        diff = self._diff_against(self.record.parent).text
         if study.terms.holdout and not study.ended and not self._shows_only_its_own(diff):
             return self._diff_of_nodes(self.record.parent).text  # agents read this, and must not see the holdout
         return diff
@@ -273,7 +274,8 @@ class Experiment:
         return self._diff_against(other, study_of(self._state).terms.prompts)
 
     def _diff_against(self, other: str, prompts: Prompts = ()) -> TextDiff:
-        of_nodes, state = self._diff_of_nodes(other, prompts), self._state
+        of_nodes = self._diff_of_nodes(other, prompts)
+        state = self._state
         if not of_nodes.text or of_nodes.unseen:
             return of_nodes
         base = study_of(state).experiments[other or self.record.parent]

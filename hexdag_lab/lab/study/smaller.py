@@ -48,16 +48,16 @@ def rebuild(connection: Connection, state: RunState, proposed: str, gone: Sequen
         new: _Texts | None = None
         if isinstance(summary, FeatureChange):
             names = {part.feature for part in gone if record.id in part.experiments}
-            summary = FeatureChange(tuple(one for one in summary.features if one.name not in names))
+            summary = FeatureChange(tuple(feature for feature in summary.features if feature.name not in names))
             if not summary.features:
                 continue
-            kept = [one.name for one in summary.features]
+            kept = [feature.name for feature in summary.features]
             reason = f"Add {listed(kept)}"
             new = _with_features(connection, state, record, regions, kept)
         elif record.id in touched:
             continue
         if new is None and summary == record.summary:
-            new = _merged(state, record, regions)
+            new = _merge_edits(state, record, regions)
         if new is None and isinstance(summary, ModelChange):
             new = _with_model(state, plan, record, regions)
         if new is None:
@@ -85,10 +85,11 @@ def _split(regions: _Texts) -> tuple[dict[int, str], dict[str, str]]:
     return cells, files
 
 
-def _merged(state: RunState, record: ExperimentRecord, regions: _Texts) -> _Texts | None:
+def _merge_edits(state: RunState, record: ExperimentRecord, regions: _Texts) -> _Texts | None:
     """Return the regions with the edits of one experiment; None if these touch lines that are gone."""
     parent = study_of(state).experiments[record.parent]
-    old, new = (state.dag.apply(one.change).nodes[CELLS] for one in (parent, record))
+    old = state.dag.apply(parent.change).nodes[CELLS]
+    new = state.dag.apply(record.change).nodes[CELLS]
     cells, files, conflicts = carry_over(edited_regions(old, new), *_split(regions))
     merged = dict(regions)
     merged.update(cells.items())

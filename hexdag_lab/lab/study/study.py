@@ -426,9 +426,8 @@ class Study:
         self._catch_up()
         self._reopen_short_search(by)
         state, who, parent = self._started(), name_of(by or self._by), self.experiment(base)
-        if (
-            refused := barred(state, who) or closed(state, bool(submission.look)) or unfit_summary(summary)
-        ) is not None:
+        refused = barred(state, who) or closed(state, bool(submission.look)) or unfit_summary(summary)
+        if refused is not None:
             raise refused
         try:
             change = self.builder.build(state, parent.id, submission, who)
@@ -872,7 +871,8 @@ def _check_answers(run: RunState, plan: FilePlan | None, columns: object, by: st
     seat = run.seats.get(by)
     if seat is None or not seat.human or seat.role is not Role.ORCHESTRATOR:
         raise NotAllowed(f"{by} may not answer for this file", rule="columns", fix=f"ask {run.owner}")
-    unused = [] if plan is None else [one.name for one in plan.columns if one.role in ("unused", "hidden")]
+    columns_of_plan = () if plan is None else plan.columns
+    unused = [column.name for column in columns_of_plan if column.role in ("unused", "hidden")]
     for name in columns:
         if name not in unused:
             fix = f"choose from {listed(unused, most=30)}" if unused else "leave it out"

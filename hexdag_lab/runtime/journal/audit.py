@@ -3,7 +3,7 @@
 It reads only the store, and trusts nothing in it. It checks the rows against their hash chain, the chain against its
 signed head, ballots and proposals against the signatures of their agents, and versions against the votes that approved
 them. The journals of its studies are checked in the same way, and against the run's: their terms against the
-approved ones, and their experiments against the evidence. Each error is a `AuditFinding` with its row. If
+approved ones, and their experiments against the evidence. Each error is an `AuditFinding` with its row. If
 something cannot be checked, the report has a note.
 """
 

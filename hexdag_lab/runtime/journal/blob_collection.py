@@ -107,10 +107,10 @@ async def names_outside_runs(store: Store) -> set[str]:
 
 async def names_in_histories(store: Store) -> set[str]:
     """All possible names of blobs in the histories of files."""
-    found = set[str]()
+    names = set[str]()
     for entry in (await read_index(store)).entries:
-        found |= names_of(row.data for row in await rows_of(store, store_schema.history(entry.id)))
-    return found
+        names |= names_of(row.data for row in await rows_of(store, store_schema.history(entry.id)))
+    return names
 
 
 def release(blobs: Blobs, last_used: Mapping[str, float]) -> str:

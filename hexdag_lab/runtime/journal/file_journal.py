@@ -102,7 +102,8 @@ async def read_rows(store: Store, id_: str, after: int = 0) -> tuple[HistoryHead
 
 async def append_rows(store: Store, id_: str, head: HistoryHead, rows: Sequence[bytes], hmac_key: HmacKey) -> bool:
     """Add rows to a history. Return False if another process has added some since its head was read."""
-    stream, key = store_schema.history(id_), store_schema.history_head(id_)
+    stream = store_schema.history(id_)
+    key = store_schema.history_head(id_)
     link = link_after(head.link, rows)
     signed = hash_chain.signed_head(stream, link, time.time(), hmac_key)
     value = {"link": hash_chain.pack(link).decode(), "head": hash_chain.packed_head(signed)}

@@ -24,7 +24,7 @@ from .journal import TRIES, rows_of
 _WHAT = "hexdag-lab history"
 
 
-async def _whole(store: Store, id_: str) -> tuple[list[Row], bytes]:
+async def _read_whole(store: Store, id_: str) -> tuple[list[Row], bytes]:
     """Return the rows of a history and its head, although a check may be recording."""
     key = store_schema.history_head(id_)
     for _ in range(TRIES):
@@ -42,10 +42,11 @@ async def audit_history(
     store: Store, id_: str, blobs: Blobs | None, lab_key: str | None, saved: Proof | None = None
 ) -> AuditReport:
     """Check the rows of a history against its signed head and a saved one, and look for its blobs."""
-    rows, data = await _whole(store, id_)
+    rows, data = await _read_whole(store, id_)
     links = list(accumulate((row.data for row in rows), _next_link, initial=first_link(id_)))
     ends = [(store_schema.history(id_), link.seq, link.hash) for link in links]
-    problems, head = [], None
+    problems = []
+    head = None
     try:
         head = hash_chain.unpacked_head(json.loads(data).get("head"))
     except (ValueError, AttributeError, RecursionError):
@@ -88,12 +89,12 @@ def _missing(rows: Sequence[Row], blobs: Blobs) -> Iterator[AuditFinding]:
 
 def _blobs_in(rows: Sequence[Row]) -> dict[str, int]:
     """Return the first row that names each blob. The keys of results and of test rows only look like names."""
-    found: dict[str, int] = {}
+    first_rows: dict[str, int] = {}
     for row in reversed(rows):
         with suppress(SchemaError):
             if isinstance(event := loads(row.data), HistoryEvent):
-                found |= dict.fromkeys(blobs_of(event), row.seq)
-    return found
+                first_rows |= dict.fromkeys(blobs_of(event), row.seq)
+    return first_rows
 
 
 # -- export and import
@@ -103,7 +104,7 @@ async def export_history(
     store: Store, entry: HistoryEntry, blobs: Blobs, path: Path, *, allow_missing: bool = False
 ) -> Moved:
     """Write a history with its blobs to a file. Raises `StoreUnavailable` if it lacks some, unless `allow_missing`."""
-    rows, head = await _whole(store, entry.id)
+    rows, head = await _read_whole(store, entry.id)
     names = sorted(_blobs_in(rows))
     present = await asyncio.to_thread(lambda: list(filter(blobs.has, names)))
     if len(present) < len(names) and not allow_missing:
@@ -130,7 +131,8 @@ async def import_history(store: Store, blobs: Blobs, path: Path) -> Moved:
         entry = HistoryEntry(*map(str, manifest["file"]))
         rows = [row.data for row in unpacked(0, parts["journal"])]
         head = parts["head"]
-    stream, key = store_schema.history(entry.id), store_schema.history_head(entry.id)
+    stream = store_schema.history(entry.id)
+    key = store_schema.history_head(entry.id)
     index = await read_index(store)
     begun = [row.data for row in await rows_of(store, stream)]
     is_taken = any(other.id == entry.id or other.relative == entry.relative for other in index.entries)

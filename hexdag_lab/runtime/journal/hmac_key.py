@@ -20,7 +20,7 @@ from ...core.base.encoding import text_of
 from ...core.base.errors import NotAllowed, SchemaError
 from ...core.runs.value import DATA_CODECS, Kept
 
-NONCE = 12  #: bytes
+NONCE_BYTES = 12
 
 
 class HmacKey:
@@ -60,13 +60,13 @@ class HmacKey:
 
     def encrypt(self, what: str, data: bytes, about: bytes = b"") -> bytes:
         """Encrypt data for one use, `what`. Decrypting it needs the same `about`."""
-        nonce = secrets.token_bytes(NONCE)
+        nonce = secrets.token_bytes(NONCE_BYTES)
         return nonce + self._cipher(what).encrypt(nonce, data, about)
 
     def decrypt(self, what: str, data: bytes, about: bytes = b"") -> bytes | None:
         """The inverse of `encrypt`; None if the data is damaged, or another key has encrypted it."""
         try:
-            return self._cipher(what).decrypt(data[:NONCE], data[NONCE:], about)
+            return self._cipher(what).decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], about)
         except (InvalidTag, ValueError):
             return None
 

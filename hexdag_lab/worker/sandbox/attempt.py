@@ -289,7 +289,8 @@ class _ConfinedAttempt:
         """Return the report of a comparison. It reads only plain data, so it needs no process of its own."""
         before = [self._values(kept) for kept in comparison.before]
         after = [self._values(kept) for kept in comparison.after]
-        change, task = compared(before, after, comparison.confidence, best=comparison.best), self._task
+        change = compared(before, after, comparison.confidence, best=comparison.best)
+        task = self._task
         result = values.kept("json", b"null")
         return ms.Succeeded(time.time(), task.node, task.fence, 0.0, result, self._world.worker, measure=change)
 

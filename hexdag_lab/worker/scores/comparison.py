@@ -72,7 +72,8 @@ def compared(
         low, high = min(low, 0.0), max(high, 0.0)
     if max(-low, high) * scale >= LARGEST:
         raise SchemaError("the score's values are too large to compare; scale them down")
-    low, high = low * scale, high * scale
+    low *= scale
+    high *= scale
     if low <= 0 <= high:
         low, high = _interval_of_ratios(before, after, limits, confidence) or (low, high)
 

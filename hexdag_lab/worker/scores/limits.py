@@ -30,7 +30,7 @@ class ScoreLimits(NamedTuple):
 def limits_of_metric(best: Direction, value: float, perfect: float | None, wrong: float | None) -> ScoreLimits:
     """Return a metric's limits, given its value, and those of perfect and of wrong predictions if it took them."""
     if best == "min":
-        negated = limits_of_metric("max", -value, _negated(perfect), _negated(wrong))
+        negated = limits_of_metric("max", -value, _negate(perfect), _negate(wrong))
         return ScoreLimits(-negated.high, -negated.low)
     high = _ceiling(value if perfect is None else max(value, round(perfect, DIGITS)))
     if wrong is not None and wrong in USUAL_LIMITS and wrong <= value and wrong < high:
@@ -40,7 +40,8 @@ def limits_of_metric(best: Direction, value: float, perfect: float | None, wrong
 
 def limits_of_values(best: Direction | None, values: NDArray[np.float64]) -> ScoreLimits:
     """Return the limits that the values of rows or folds suggest. Such a limit can only understate a gain."""
-    lowest, highest = float(values.min()), float(values.max())
+    lowest = float(values.min())
+    highest = float(values.max())
     if np.isin(values, (0, 1)).all():  # hits or misses
         return ScoreLimits(0.0, 1.0)
     if best == "max":
@@ -56,9 +57,10 @@ def widest(limits: Iterable[ScoreLimits]) -> ScoreLimits:
     return ScoreLimits(min(lows), max(highs))
 
 
-def _negated(value: float | None) -> float | None:
+def _negate(value: float | None) -> float | None:
     return None if value is None else -value
 
 
 def _ceiling(value: float) -> float:
+    """Return the nearest usual upper limit: that of a negated loss, of a share, or of a percentage."""
     return next((limit for limit in (0.0, 1.0, 100.0) if value <= limit), inf)

@@ -150,7 +150,8 @@ class OrderedScore(Score):
             return float(value)
         blocks = b""  # 0.4 stored none
         if type(details[-1]) is bytes:
-            blocks, details = details[-1], details[:-1]
+            blocks = details[-1]
+            details = details[:-1]
         self = super().__new__(cls, value, *details)
         object.__setattr__(self, "blocks", np.frombuffer(blocks, "<f8"))
         if len(self.blocks) not in (0, len(self.parts)) or not np.isfinite(self.blocks).all():
@@ -239,7 +240,8 @@ def _score(
     fingerprints = rows.fingerprints().astype("<u4").tobytes()
     details = name, direction, rows.count, group_count, part_bytes, why, fingerprints, rows.digest()
     with _quiet(), _without_validation():
-        perfect, wrong = (_value_of_perfect(metric, rows, shift) for shift in (0, 1))
+        perfect = _value_of_perfect(metric, rows, shift=0)
+        wrong = _value_of_perfect(metric, rows, shift=1)
     result: Score = Score(value, *details, *limits_of_metric(direction, value, perfect, wrong))
     return result
 
