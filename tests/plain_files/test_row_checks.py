@@ -479,6 +479,19 @@ def test_an_honest_file_passes_each_check(tmp_path, text, table):
     assert_all_pass(first_run(script(tmp_path, text, table)))
 
 
+@pytest.mark.parametrize(
+    ("feature", "state"),
+    [
+        ("df['a'] = df.groupby('patient').shift(1)['cost']", "passed"),
+        ("previous = df.shift(1)\ndf['a'] = previous.cost + df.c", "passed"),
+        ("df = df.assign(lag=df.cost.shift(1))\ndf['a'] = df['cost'] + df.c", "failed"),
+    ],
+)
+def test_the_label_of_a_shifted_table_is_a_lag(tmp_path, feature, state):
+    result = first_run(script(tmp_path, f"{READ}{feature}\ndf = df.dropna()\n{XY}{SPLIT}{MODEL}"))
+    assert [finding.state for finding in result.findings if finding.check == "label_in_features"] == [state]
+
+
 def test_without_a_score_no_check_claims_to_have_passed(tmp_path):
     findings = our_findings(first_run(script(tmp_path, READ + XY + SPLIT + FIT)))
     assert [(finding.check, finding.state, bool(finding.fix)) for finding in findings] == [

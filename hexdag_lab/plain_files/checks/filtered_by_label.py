@@ -18,7 +18,7 @@ from ..values.rows import MAX_COLUMNS, are_among, frame_of, hash_rows, numbers_o
 from ..values.tables import column_names
 from .changed_labels import LABEL_UNITS, find_changed_labels
 from .checked_run import CheckedRun, leads_to
-from .origins import Origins, reads_own_row
+from .origins import Origins
 from .run_rows import rows_of
 from .sides import Sides
 
@@ -84,7 +84,7 @@ def _limits_on_label(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
 def _is_made_of(origins: Origins, column: str, label: str) -> bool:
     """Whether the last assignment to a column reads the label of the same row."""
     assignments = origins.of_column(column)
-    return bool(assignments) and reads_own_row(assignments[-1].value, label)
+    return bool(assignments) and origins.reads_own_row(assignments[-1].value, label)
 
 
 def _has_lost_rows(seen: SeenFilter, label: str, limited: set[str]) -> bool:

@@ -18,7 +18,7 @@ from . import label_forms, windows
 from .checked_run import CheckedRun
 from .merging import distinct
 from .model_columns import MAX_SAMPLE_ROWS, ModelColumns
-from .origins import Assignment, Origins, maps_column, reads_own_row
+from .origins import Assignment, Origins
 from .run_rows import rows_of
 from .sides import Sides
 
@@ -134,12 +134,13 @@ class _FeatureSearch:
         assignments = self._origins.of_column(name)[-1:] if name != label else []
         if not assignments:
             return []
-        mapped = [assignment for assignment in assignments if maps_column(assignment.value, label)]
+        mapped = [assignment for assignment in assignments if self._origins.maps_column(assignment.value, label)]
         values = self.columns.values[key]
         if mapped and values.std() and determines(self._labels[0][self.columns.rows], values):
             return mapped
         forms = self._forms_of_label(label) - {name}
-        return assignments if any(reads_own_row(assignments[0].value, form) for form in forms) else []
+        reads_label = any(self._origins.reads_own_row(assignments[0].value, form) for form in forms)
+        return assignments if reads_label else []
 
     def _forms_of_label(self, label: str) -> set[str]:
         """The label, the column of which it is the logarithm, and what her code makes of these row by row."""
@@ -201,7 +202,7 @@ class _FeatureSearch:
         """Tomorrow's price may be named like today's, from which features are rightly made."""
         for assignment in self._origins.of_column(name):
             value = assignment.value
-            if name in self._origins.columns_behind(value) and not reads_own_row(value, name):
+            if name in self._origins.columns_behind(value) and not self._origins.reads_own_row(value, name):
                 return False
         return bool(name) and self._sides.train.has_column_of_labels(name)
 

@@ -44,6 +44,8 @@ class Origins:
         self._functions: dict[str, ast.AST] = {}
         self._nodes = [(file, node) for file, tree in self._trees() for node in self._walk(tree)]
         self._assignments = [assignment for file, node in self._nodes for assignment in _assignments_of(node, file)]
+        of_variables = (assignment for assignment in self._assignments if not assignment.is_column)
+        self._shifted_tables = {assignment.target for assignment in of_variables if _has_shift(assignment.value)}
 
     def _trees(self) -> Iterator[tuple[str, ast.AST]]:
         for module in list(sys.modules.values()):
@@ -159,9 +161,43 @@ class Origins:
         forms = {column}
         for assignment in self._assignments:
             is_once = assignment.is_column and len(self.of_column(assignment.target)) == 1
-            if is_once and any(reads_own_row(assignment.value, form) for form in forms):
+            if is_once and any(self.reads_own_row(assignment.value, form) for form in forms):
                 forms.add(assignment.target)
         return forms
+
+    def reads_own_row(self, value: ast.AST, column: str) -> bool:
+        """Return whether an expression makes each value of the same row's value of a column, as a ratio does."""
+        match value:
+            case ast.Subscript(slice=ast.Constant()) | ast.Attribute(value=ast.Name()):
+                return _column_name(value) == column and not self._is_shifted(value)
+            case ast.Call(func=ast.Attribute(attr="col"), args=[ast.Constant(value=name)]):
+                return name == column
+            case ast.Call(func=ast.Attribute(attr=method, value=receiver), args=args) if _ROW_WISE.fullmatch(method):
+                return any(self.reads_own_row(part, column) for part in (receiver, *args))
+            case ast.Call(
+                func=ast.Attribute(
+                    attr="max" | "mean" | "min" | "sum", value=ast.Subscript(slice=ast.List(elts=names))
+                ),
+                keywords=[ast.keyword(arg="axis", value=ast.Constant(value=1))],
+            ):
+                return column in map(_column_name, names) and not self._is_shifted(value)
+            case ast.BinOp() | ast.UnaryOp() | ast.Compare():
+                return any(self.reads_own_row(part, column) for part in ast.iter_child_nodes(value))
+        return False
+
+    def maps_column(self, value: ast.AST, column: str) -> bool:
+        """Return whether an expression passes a column to `apply` or `map`. Of a group, it may give earlier values."""
+        match value:
+            case ast.Call(func=ast.Attribute(attr="apply" | "map", value=receiver)):
+                return self.reads_own_row(receiver, column)
+        return False
+
+    def _is_shifted(self, value: ast.AST) -> bool:
+        """Whether an expression takes its columns from a shifted table, so that they are lags under their old names."""
+        *_, table = _chain_of(value)
+        if isinstance(table, ast.Name) and table.id in self._shifted_tables:
+            return True
+        return _has_shift(value)
 
     def operands_of(self, value: ast.AST, steps: int = MAX_STEPS) -> set[str] | None:
         """Return the columns of her data that alone give each value of a formula; None if anything else may count."""
@@ -195,31 +231,18 @@ class Origins:
         return [value for value in values if isinstance(value, ast.BinOp | ast.Compare | ast.List)]
 
 
-def reads_own_row(value: ast.AST, column: str) -> bool:
-    """Return whether an expression makes each value of the same row's value of a column, as a ratio does."""
+def _chain_of(value: ast.AST) -> Iterator[ast.AST]:
+    """Yield an expression such as `df.groupby("store").shift(1)`, and each shorter one down to `df`."""
+    yield value
     match value:
-        case ast.Subscript(slice=ast.Constant()) | ast.Attribute(value=ast.Name()):
-            return _column_name(value) == column
-        case ast.Call(func=ast.Attribute(attr="col"), args=[ast.Constant(value=name)]):
-            return name == column
-        case ast.Call(func=ast.Attribute(attr=method, value=receiver), args=args) if _ROW_WISE.fullmatch(method):
-            return any(reads_own_row(part, column) for part in (receiver, *args))
-        case ast.Call(
-            func=ast.Attribute(attr="max" | "mean" | "min" | "sum", value=ast.Subscript(slice=ast.List(elts=names))),
-            keywords=[ast.keyword(arg="axis", value=ast.Constant(value=1))],
-        ):
-            return column in map(_column_name, names)
-        case ast.BinOp() | ast.UnaryOp() | ast.Compare():
-            return any(reads_own_row(part, column) for part in ast.iter_child_nodes(value))
-    return False
+        case ast.Call(func=inner) | ast.Attribute(value=inner) | ast.Subscript(value=inner):
+            yield from _chain_of(inner)
 
 
-def maps_column(value: ast.AST, column: str) -> bool:
-    """Return whether an expression passes a column to `apply` or `map`. Of a group, it may give earlier values."""
-    match value:
-        case ast.Call(func=ast.Attribute(attr="apply" | "map", value=receiver)):
-            return reads_own_row(receiver, column)
-    return False
+def _has_shift(value: ast.AST) -> bool:
+    """A shift within an argument, as in `df.assign(lag=df.sales.shift())`, leaves the table's rows in place."""
+    calls = (link for link in _chain_of(value) if isinstance(link, ast.Call))
+    return any(getattr(call.func, "attr", "") == "shift" for call in calls)
 
 
 def _column_name(node: ast.AST) -> str | None:
