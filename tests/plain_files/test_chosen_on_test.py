@@ -63,6 +63,13 @@ from sklearn.neighbors import KNeighborsRegressor
 model = KNeighborsRegressor(max(scores, key=scores.get)).fit(X_train, y_train)
 r2_score(np.exp(model.predict(X_test)), np.exp(y_test))""",
     "a stopping round": CLASS_ROWS + BOOST + STOP + SCORE,
+    "a stopping round by a callback without a list": f"""{CLASS_ROWS}class EarlyStopping: pass
+class Network(GaussianNB):
+    def fit(self, X, y, **options):
+        return GaussianNB.partial_fit(self, X, y, [0, 1])
+model = Network()
+model.fit(X_train, y_train, validation_data=(X_test, y_test), callbacks=EarlyStopping())  # here
+{SCORE}""",
     "the best seed of the split": f"{SEEDS}score(int(np.argmax(scores)))",
     "a loop that keeps its best split": f"""y, best = df.band, 0
 for seed in range(10):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any, Literal
 
@@ -373,7 +373,10 @@ def _has_labels(watched: Any, labels: Array) -> bool:
 
 def _stops_early(fit: SeenFit) -> bool:
     model = predictor_of(getattr(fit.estimator, "best_estimator_", fit.estimator))
-    callbacks = [one for name, value in fit.keywords.items() if name.endswith("callbacks") for one in value or ()]
+    callbacks: list[Any] = []
+    for name, value in fit.keywords.items():
+        if name.endswith("callbacks"):
+            callbacks += value if isinstance(value, Iterable) else [value]  # Keras also takes one without a list
     if any("earlystop" in type(callback).__name__.lower() for callback in callbacks):
         return True
     if type(model).__module__.startswith("catboost"):  # it keeps the best round unless it is told not to
