@@ -171,6 +171,13 @@ def test_a_saved_output_that_a_clean_run_contradicts_is_warned_of(tmp_path, spli
     assert outcome(first_result(tmp_path, [split, SIDES, cell], saved), "repeatable") == expected
 
 
+@pytest.mark.parametrize(("saved", "shown"), [("-1234567890.25", "-1234567890.25"), ("1.23456789e-05", "1.234567e-05")])
+def test_a_saved_score_keeps_its_size_and_its_sign(tmp_path, saved, shown):
+    result = first_result(tmp_path, [SPLIT, SIDES, SCORE], {**SHOWN, "data": {"text/plain": [saved]}})
+    [finding] = [finding for finding in result.findings if finding.check == "repeatable"]
+    assert f" {shown}, " in finding.text
+
+
 def test_a_saved_output_may_be_rounded(tmp_path):
     value = first_result(tmp_path, [SPLIT, SIDES, PRINT]).score.value
     assert outcome(first_result(tmp_path, [SPLIT, SIDES, PRINT], printed(f"R2: {value:.1%}")), "repeatable") == []

@@ -15,7 +15,8 @@ from ..confinement.child import printed_so_far
 from .checked_run import CheckedRun, SeenEvaluation
 
 NUMBER = re.compile(r"\d+(?:\.\d+)?(?:e[-+]?\d+)?")
-_SCALAR = re.compile(r"(?:np\.float\d+\()?-?(?P<number>\d+\.\d+(?:e[-+]?\d+)?)\)?")
+_SIGNED_NUMBER = re.compile(f"-?{NUMBER.pattern}")
+_SCALAR = re.compile(r"(?:np\.float\d+\()?(?P<number>-?\d+\.\d+(?:e[-+]?\d+)?)\)?")
 TOLERANCE = 1e-3  #: the share by which a score can differ between machines
 
 
@@ -26,7 +27,8 @@ def contradicted_output(checked: CheckedRun, main: SeenEvaluation) -> Finding | 
     if not is_notebook(run.file.name) or not run.path.is_file():
         return None
     outputs = json.loads(run.path.read_bytes())["cells"][statement.cell - 1].get("outputs") or []
-    value = abs(main.score.call.score if main.candidate is None else main.candidate.value)
+    score = main.score.call.score if main.candidate is None else main.candidate.value
+    value = abs(score)  # she may print a negated error with either sign
     printed = "".join("".join(output.get("text", "")) for output in outputs)
     results = [_result_of(output) for output in outputs]
     if any(shows_value(number, value) for number in NUMBER.findall("\n".join([printed, *results]))):
@@ -36,7 +38,8 @@ def contradicted_output(checked: CheckedRun, main: SeenEvaluation) -> Finding | 
         saved += [match["number"] for match in map(_SCALAR.fullmatch, results) if match]
     if not saved:
         return None
-    text = f"The saved notebook shows the score {saved[-1][:8]}, but a clean run gives {rounded_as_printed(value)}"
+    shown = re.sub(r"(\.\d{6})\d+", r"\1", saved[-1])  # at most six decimals
+    text = f"The saved notebook shows the score {shown}, but a clean run gives {rounded_as_printed(score)}"
     finding = caution("repeatable", text, "restart the kernel, run all cells, and save the notebook")
     return finding.at(run.file.locate(statement.cell, statement.first))
 
@@ -61,7 +64,7 @@ def _printed_instead(saved: str, value: float) -> Iterator[str]:
     for line in printed_so_far().splitlines():
         twin = saved_lines.get(without_numbers(line))
         if twin is not None:
-            pairs = zip(NUMBER.findall(line), NUMBER.findall(twin), strict=True)
+            pairs = zip(NUMBER.findall(line), _SIGNED_NUMBER.findall(twin), strict=True)
             yield from (old for new, old in pairs if shows_value(new, value) and "." in old)
 
 
