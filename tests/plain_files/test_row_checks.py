@@ -492,6 +492,19 @@ def test_the_label_of_a_shifted_table_is_a_lag(tmp_path, feature, state):
     assert [finding.state for finding in result.findings if finding.check == "label_in_features"] == [state]
 
 
+@pytest.mark.parametrize(
+    ("tables", "state"),
+    [
+        ("X, y = df[FEATURES].shift(1)[1:], df['cost'][1:]", "passed"),
+        ("X = df[FEATURES].shift(1)\nX = X.dropna()\ny = df['cost'][1:]", "passed"),
+        ("df = df.shift(1).dropna()\nX, y = df[FEATURES], df['cost']", "failed"),
+    ],
+)
+def test_features_that_are_all_shifted_may_be_made_of_the_label(tmp_path, tables, state):
+    result = first_run(script(tmp_path, f"{READ}df['a'] = df.cost / 2 + df.c\n{tables}\n{SPLIT}{MODEL}"))
+    assert [finding.state for finding in result.findings if finding.check == "label_in_features"] == [state]
+
+
 def test_without_a_score_no_check_claims_to_have_passed(tmp_path):
     findings = our_findings(first_run(script(tmp_path, READ + XY + SPLIT + FIT)))
     assert [(finding.check, finding.state, bool(finding.fix)) for finding in findings] == [

@@ -101,7 +101,7 @@ class _FeatureSearch:
             yield _Twin(keys, text, assignments[0] if assignments else None, is_proven=is_proven)
         yield _Twin(label_forms.dummies_of(columns.values, labels), "{features} and {label} are made of one column")
         made_of = {key: causes[0] for key in columns.names if (causes := self._made_of_label(key, name))}
-        if made_of and self._is_label_of_row(name):
+        if made_of and self._is_label_of_row(name) and not self._are_features_lags():
             yield _Twin(list(made_of), "Your code computes {features} from {label}", next(iter(made_of.values())))
         yield self._windows(name)
         # A file that invents its rows has to compute their labels.
@@ -205,6 +205,14 @@ class _FeatureSearch:
             if name in self._origins.columns_behind(value) and not self._origins.reads_own_row(value, name):
                 return False
         return bool(name) and self._sides.train.has_column_of_labels(name)
+
+    def _are_features_lags(self) -> bool:
+        """She shifts the whole table of features, and leaves the labels in place."""
+        features = self._argument(0)
+        labels = self._argument(1)
+        if features is None or labels is None:
+            return False
+        return self._origins.is_shifted(features.value) and not self._origins.is_shifted(labels.value)
 
     def _rule(self, labels: Array, name: str) -> _Twin:
         """Her code has cut the classes out of features."""

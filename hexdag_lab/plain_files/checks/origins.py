@@ -45,7 +45,7 @@ class Origins:
         self._nodes = [(file, node) for file, tree in self._trees() for node in self._walk(tree)]
         self._assignments = [assignment for file, node in self._nodes for assignment in _assignments_of(node, file)]
         of_variables = (assignment for assignment in self._assignments if not assignment.is_column)
-        self._shifted_tables = {assignment.target for assignment in of_variables if _has_shift(assignment.value)}
+        self._shifts = [assignment for assignment in of_variables if _has_shift(assignment.value)]
 
     def _trees(self) -> Iterator[tuple[str, ast.AST]]:
         for module in list(sys.modules.values()):
@@ -130,11 +130,11 @@ class Origins:
         # `X = scaler.transform(X)` must not find itself.
         same_place = (other for other in self._assignments if (other.file, other.line) == (later.file, later.line))
         last = next(same_place, None)
-        above = self._assignments[: self._assignments.index(last)] if last else self._above(later)
+        above = self._assignments[: self._assignments.index(last)] if last else self._above(later.value)
         return next((other for other in reversed(above) if not other.is_column and other.target == variable), None)
 
-    def _above(self, later: Assignment) -> list[Assignment]:
-        end = next(index for index, (_, node) in enumerate(self._nodes) if node is later.value)
+    def _above(self, value: ast.AST) -> list[Assignment]:
+        end = next(index for index, (_, node) in enumerate(self._nodes) if node is value)
         earlier = {id(node) for _, node in self._nodes[:end]}
         return [other for other in self._assignments if id(other.value) in earlier]
 
@@ -169,7 +169,7 @@ class Origins:
         """Return whether an expression makes each value of the same row's value of a column, as a ratio does."""
         match value:
             case ast.Subscript(slice=ast.Constant()) | ast.Attribute(value=ast.Name()):
-                return _column_name(value) == column and not self._is_shifted(value)
+                return _column_name(value) == column and not self.is_shifted(value)
             case ast.Call(func=ast.Attribute(attr="col"), args=[ast.Constant(value=name)]):
                 return name == column
             case ast.Call(func=ast.Attribute(attr=method, value=receiver), args=args) if _ROW_WISE.fullmatch(method):
@@ -180,7 +180,7 @@ class Origins:
                 ),
                 keywords=[ast.keyword(arg="axis", value=ast.Constant(value=1))],
             ):
-                return column in map(_column_name, names) and not self._is_shifted(value)
+                return column in map(_column_name, names) and not self.is_shifted(value)
             case ast.BinOp() | ast.UnaryOp() | ast.Compare():
                 return any(self.reads_own_row(part, column) for part in ast.iter_child_nodes(value))
         return False
@@ -192,10 +192,11 @@ class Origins:
                 return self.reads_own_row(receiver, column)
         return False
 
-    def _is_shifted(self, value: ast.AST) -> bool:
-        """Whether an expression takes its columns from a shifted table, so that they are lags under their old names."""
+    def is_shifted(self, value: ast.AST) -> bool:
+        """Return whether an expression reads a shifted table, whose columns are lags under their old names."""
         *_, table = _chain_of(value)
-        if isinstance(table, ast.Name) and table.id in self._shifted_tables:
+        shifts = [shift for shift in self._shifts if shift.target == getattr(table, "id", None)]
+        if shifts and set(shifts).intersection(self._above(value)):
             return True
         return _has_shift(value)
 
