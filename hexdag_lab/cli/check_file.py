@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import shlex
 import sys
 from contextlib import nullcontext, redirect_stdout
 
+from ..core.base.urls import without_password
 from ..core.votes.finding import Finding
 from ..lab import Lab
 from ..lab.histories import store_of_history
+from ..lab.lab import DEFAULT_STORE
 from ..plain_files.check import CheckOptions, CheckScreen, check_request
 from ..plain_files.report import Report
 from ..plain_files.step1_source.reading import file_request
@@ -27,17 +30,17 @@ def check_file(options: argparse.Namespace) -> int:
     """Run the command. Return its exit code."""
     request = with_options(file_request(options.file, options.score, None), options.script_args, None, ())
     options.continues = "no fix was written"
+    fix_command = "" if options.fix else _command(options, "--fix")
+    full_command = _command(options, "--markdown")
     options.store = store_of_history(options.store, request.path)  # a fix belongs to that history
     asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store)
     # A program that reads the JSON cannot answer.
     report = check_request(request, None, asked, CheckScreen() if options.json else CheckScreen(agrees=_agrees))
-    fix_command = "" if options.fix else _command(options, "--fix")
     if options.json:
         print(json.dumps(report.to_dict(), indent=2, allow_nan=False))
     elif options.markdown:
         print(report.text.to_markdown(fix_command), end="")
     else:
-        full_command = _command(options, "--markdown")
         print_report(screen(), report.text, cells=report.cells, fix_command=fix_command, full_command=full_command)
     removed: tuple[Finding, ...] = ()
     if options.fix:
@@ -77,6 +80,10 @@ def _command(options: argparse.Namespace, flag: str) -> str:
         words += ["--score", options.score]
     if options.in_place:
         words.append("--in-place")
+    if options.no_sandbox:
+        words.append("--no-sandbox")
+    if options.store != os.environ.get("HEXDAG_STORE", DEFAULT_STORE):
+        words += ["--store", without_password(options.store)]
     if options.script_args:
         words += ["--", *options.script_args]
     return shlex.join(words)

@@ -29,6 +29,14 @@ def test_without_a_terminal_a_fix_is_written_only_by_the_commands_that_it_prints
 
 @pytest.mark.slow
 @pytest.mark.process
+def test_the_command_for_the_fix_keeps_her_store(shell):
+    file = write_notebook(shell.home, REFITTED)
+    done = shell.run("check", file.name, "--markdown", "--store", "sqlite:///mine.db")
+    assert "hexdag-lab check circle.ipynb --fix --store sqlite:///mine.db" in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.process
 def test_at_a_terminal_it_shows_the_diff_and_both_scores_and_asks(shell):
     write_rows(shell.home)
     file = shell.home / "circle.py"
