@@ -62,7 +62,8 @@ class Restored(NamedTuple):
         lines += [f"Note: {note}." for note in self.notes]
         if self.previous is not None:
             back, copies = (_spell(verb, self.previous, command) for verb in ("restore", "recover"))
-            lines.append(f"Your code from before is v{self.previous}. To go back to it: {back}")
+            if self.previous != self.number:  # a deleted file has no version, even if its modules are overwritten
+                lines.append(f"Your code from before is v{self.previous}. To go back to it: {back}")
             lines.append(f"For exact copies of the overwritten files: {copies}")
         return lines
 

@@ -136,6 +136,17 @@ def test_a_deleted_notebook_comes_back(lab, book):
     nbformat.validate(nbformat.read(book, 4))
 
 
+def test_an_edited_module_of_a_deleted_file_can_be_recovered_but_is_no_version(lab, job):
+    module = write(job.with_name("steps.py"), "a = 1\n")
+    history = record(lab, job, "import steps\n")
+    job.unlink()
+    write(module, "a = 2\n")
+    text = repr(history.restore(1))
+    assert "history.restore" not in text
+    assert "history.recover(1)" in text
+    assert [copy.read_text() for copy in history.recover(1)] == ["a = 2\n"]
+
+
 def test_all_files_are_written_or_none(lab, job):
     module, deleted = write(job.with_name("steps.py"), "a = 1\n"), write(job.parent / "old/tools.py", "")
     history = record(lab, job, f"import steps, old.tools\n{JOB}")
