@@ -32,6 +32,7 @@ def notebook(*texts):
             "requirements-dev.txt": "-r deps/base.txt\n-r requirements-dev.txt",
             "deps/base.txt": "lightgbm==4 \\\n --hash=x",
         },
+        {"requirements.txt": "-r base", "base": "lightgbm"},
         {"requirements/prod.txt": "-e git+https://example.org/a.git#egg=lightgbm"},
         {"pyproject.toml": "[project]\ndependencies = ['lightgbm~=4.0']\n[tool.setuptools]\npackages = ['xgboost']"},
         {"pyproject.toml": "[project.optional-dependencies]\nml = ['lightgbm']"},

@@ -34,14 +34,13 @@ def requirement_files(folder: Path) -> list[Path]:
 def requirements_in(path: Path, includes: int = MAX_INCLUDES) -> set[str]:
     """Return the packages that a file lists; none if it cannot be read."""
     readers: dict[str, Callable[[str], Iterator[str]]] = {
-        "": _in_toml,  # a Pipfile
         ".toml": _in_toml,
         ".yml": _in_yaml,
         ".yaml": _in_yaml,
         ".cfg": _in_cfg,
         ".py": _in_setup,
     }
-    reader = readers.get(path.suffix.lower())
+    reader = _in_toml if path.name.lower() == "pipfile" else readers.get(path.suffix.lower())
     try:
         text = re.sub(r"\r\n?", "\n", read_text(path)).replace("\N{NO-BREAK SPACE}", " ")
         lines = text.splitlines() if reader is None else list(reader(text))
