@@ -97,7 +97,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 def collect_garbage() -> None:
-    """What the garbage warns of, or raises, is shown and fails no test."""
+    """Collect garbage. Its warnings and errors are shown, but fail no test."""
     with warnings.catch_warnings(action="default"), pytest.MonkeyPatch.context() as patch:
         patch.setattr(sys, "unraisablehook", sys.__unraisablehook__)  # pytest's own hook blames the current test
         gc.collect()
