@@ -171,6 +171,9 @@ def _warnings(code: TunedCode, plan: FilePlan | None, nodes: Sequence[str]) -> I
     if code.keeps_model and plan is not None and not plan.keep_model:
         limit = f"The tuner keeps {space.own}, because you compare it with other models, and it cannot add one there."
         yield f"{limit} Put them into a dict, and score them in a loop, to let it try others."
+    if space.is_searched and not code.keeps_model and not space.is_empty and space.models() == [space.own]:
+        limit = f"The tuner keeps {space.own}, because your own search sets its arguments."
+        yield f"{limit} Fit it without that search to let the tuner try other models, which may be much better."
     if obstacles := space.obstacles():
         arguments = masked_code(listed(obstacles, most=3))
         yield f"The tuner keeps {space.own}, because it cannot carry {arguments} over to another model."

@@ -3,6 +3,7 @@
 import pytest
 
 from hexdag_lab.core.votes.plan_parts import ModelInput
+from hexdag_lab.tuner.agent import _warnings
 from hexdag_lab.tuner.locating import LocatedModel
 from hexdag_lab.tuner.search import next_candidate
 from hexdag_lab.tuner.space import Attempted, SearchSpace, TunedCode
@@ -125,6 +126,20 @@ def test_the_data_decides_what_is_tried(name, data, models):
 )
 def test_code_that_only_her_class_allows_keeps_that_class(text):
     assert space_of({5: text}).models() == ["Ridge"]
+
+
+@pytest.mark.parametrize(
+    ("text", "is_kept"),
+    [
+        ("m = GridSearchCV(DecisionTreeRegressor(), {'max_depth': [8, 9]})", True),
+        ("m = DecisionTreeRegressor(max_depth=8)", False),
+        ("m = GridSearchCV(Ridge(), {'alpha': [1, 2]})", False),
+    ],
+)
+def test_she_is_told_if_her_search_rules_out_other_models(text, is_kept):
+    warnings = list(_warnings(TunedCode({5: text}), None, ()))
+    assert ["because your own search" in warning for warning in warnings] == ([True] if is_kept else [])
+    assert (BOOSTING not in SearchSpace(TunedCode({5: text}), ModelInput()).models()) == is_kept
 
 
 def test_a_search_for_another_model_does_not_hold_hers():
