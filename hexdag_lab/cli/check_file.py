@@ -8,6 +8,7 @@ import os
 import shlex
 import sys
 from contextlib import nullcontext, redirect_stdout
+from functools import partial
 
 from ..core.base.urls import without_password
 from ..core.votes.finding import Finding
@@ -21,6 +22,7 @@ from ..plain_files.step1_source.request import with_options
 from ..views.render.terminal_report import print_report
 from .fix_file import NO_FIX, has_fix, offer_fix
 from .parser import screen
+from .progress_line import ProgressLine
 from .questions import is_yes, typed_answer
 
 _CODES_OF_VERDICTS = {"worse": 1, "unchecked": 3}
@@ -34,8 +36,11 @@ def check_file(options: argparse.Namespace) -> int:
     full_command = _command(options, "--markdown")
     options.store = store_of_history(options.store, request.path)  # a fix belongs to that history
     asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store)
-    # A program that reads the JSON cannot answer.
-    report = check_request(request, None, asked, CheckScreen() if options.json else CheckScreen(agrees=_agrees))
+    with ProgressLine() as progress:
+        shown = CheckScreen(progress.show)
+        if not options.json:  # a program that reads the JSON cannot answer
+            shown = shown._replace(agrees=partial(_agrees, progress))
+        report = check_request(request, None, asked, shown)
     if options.json:
         print(json.dumps(report.to_dict(), indent=2, allow_nan=False))
     elif options.markdown:
@@ -50,9 +55,11 @@ def check_file(options: argparse.Namespace) -> int:
     return _exit_code(report, removed)
 
 
-def _agrees(obstacle: str) -> bool:
+def _agrees(progress: ProgressLine, obstacle: str) -> bool:
+    progress.hide()
     with redirect_stdout(sys.stderr):
         answer = typed_answer(f"There is no sandbox here: {obstacle}\nRun the earlier version without one? [y/N] ")
+    progress.show("Finishing the checks")
     return is_yes(answer)
 
 
