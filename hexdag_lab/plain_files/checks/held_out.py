@@ -31,7 +31,7 @@ _VALIDATIONS = ("eval_set", "evals", "valid_sets", "validation_data", "validatio
 def check(checked: CheckedRun) -> Iterator[Finding]:
     """Fail a model that is fitted on its test rows, and a file whose scores are all of training rows."""
     rows = rows_of(checked).of_models
-    seen = [sides for sides in rows.sides if sides.has_seen_test_rows]
+    seen = [sides for sides in rows.sides if sides.has_seen_test_rows and not _is_baseline(sides)]
     problems = [_fitted_on_test(checked, sides) for sides in seen if _are_test_rows(sides, rows)]
     # A search scores folds for itself. If she reads its best score, that is a candidate for a study.
     is_reported = any(sides.candidate or not sides.is_search for sides in rows.held_out)
@@ -47,6 +47,12 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
         yield _only_training_rows(checked, seen[0])
     else:
         yield rows._replace(sides=[]).missing("held_out", "for a score of unseen rows")
+
+
+def _is_baseline(sides: Sides) -> bool:
+    """A dummy beside her model learns nothing about single rows, so it scores about the same on any."""
+    package = type(predictor_of(sides.estimator)).__module__
+    return package == "sklearn.dummy" and not sides.is_main
 
 
 def _are_test_rows(sides: Sides, rows: RunRows) -> bool:
@@ -74,11 +80,14 @@ def _judge_side_score(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
         return
     place = checked.locate(evaluation.score.moment.site)
     name = type(predictor_of(sides.estimator)).__name__
+    # The finding stands right below the main score, so "this score" would be read as that one.
+    subject = "This score" if sides.is_main else "Another score"
     if len(sides.test) > len(sides.train):
-        text = f"{len(sides.train):,} of these {len(sides.test):,} scored rows are training rows of the {name}"
-        yield caution("held_out", f"{text}, so this score is too good", "score the test rows alone").at(place)
+        share = f"{len(sides.train):,} of its {len(sides.test):,} rows"
+        text = f"{subject} is too good, because {share} are training rows of the {name}"
+        yield caution("held_out", text, "score the test rows alone").at(place)
     elif not _has_counterpart(checked, evaluation):
-        text = f"This score is of rows that the {name} was fitted on, so it says little about new ones"
+        text = f"{subject} is of rows that the {name} was fitted on, so it says little about new ones"
         yield caution("held_out", text, "compute it for the test rows, or by cross-validation").at(place)
 
 
