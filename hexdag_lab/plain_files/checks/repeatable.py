@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import ast
 import linecache
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from inspect import signature
 from typing import Any
 
 from ...core.dag.code.slicing import leading_to
 from ...core.dag.code.syntax import ImportStatement, body_of
+from ...core.dag.magics import translate_cell
 from ...core.votes.finding import Finding, caution, not_run, passed
 from ..tracing.hooks import CallSite
 from ..tracing.trace import Division
@@ -19,7 +20,7 @@ from .saved_output import contradicted_output
 from .variant import Suspicion, Variant
 
 CHECK = "repeatable"
-ADVICE = "pass random_state=42"
+DEFAULT_SEED = 42
 _SAMPLING_CALLS = ("resample", "sample")
 
 
@@ -56,6 +57,27 @@ def _is_surely_seeded(main: SeenEvaluation) -> bool:
     return main.score.validation is None or not _parts_that_need_a_seed(main)
 
 
+def her_seed(texts: Iterable[str]) -> int:
+    """Return the first `random_state` in her cells and modules, or the default. The advice and the fix both use it."""
+    for text in texts:
+        try:
+            _, tree = translate_cell(text)
+        except SyntaxError:  # a broken cell below the score
+            continue
+        for node in ast.walk(tree):
+            match node:
+                case ast.keyword(arg="random_state", value=ast.Constant(value=int(seed))):
+                    return seed
+    return DEFAULT_SEED
+
+
+def _advise_seed(checked: CheckedRun) -> str:
+    folder = checked.run.path.parent
+    modules = ["".join(linecache.getlines(str(folder / path))) for path in checked.modules]
+    seed = her_seed([*checked.run.file.texts.values(), *modules])
+    return f"pass random_state={seed}"
+
+
 # -- splits
 
 
@@ -83,7 +105,8 @@ def _warn_of_splits(checked: CheckedRun, splits: list[Division], leading: set[in
         return
     sites = tuple(dict.fromkeys(site for split in splits for site in _calls_that_make(checked, split, leading)))
     text = "The split has no random_state, so your own runs will have other test rows and other scores"
-    finding = caution(CHECK, text, ADVICE).at(checked.locate(sites[0] if sites else splits[0].moment.site))
+    place = checked.locate(sites[0] if sites else splits[0].moment.site)
+    finding = caution(CHECK, text, _advise_seed(checked)).at(place)
     yield FixHint(finding, "random_state", sites) if sites else finding
 
 
@@ -166,10 +189,11 @@ def _suspect_model(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Suspic
             sites += _sites_of(checked, _parts_that_need_a_seed(rival))
     place = checked.locate(own[0] if own else (main.fit or main.score.moment).site)
     name = type(next((part for part in parts if _sites_of(checked, [part])), parts[0])).__name__
+    advice = _advise_seed(checked)
     yield Suspicion(
-        not_run(CHECK, f"Not checked whether the score changes because {name} has no random_state", ADVICE).at(place),
+        not_run(CHECK, f"Not checked whether the score changes because {name} has no random_state", advice).at(place),
         passed(CHECK, f"{name} has no random_state, but another seed gives the same score"),
-        caution(CHECK, f"{name} has no random_state, so its result changes from run to run", ADVICE).at(place),
+        caution(CHECK, f"{name} has no random_state, so its result changes from run to run", advice).at(place),
         sites=tuple(dict.fromkeys(sites)),
     )
 
@@ -194,7 +218,9 @@ def _suspect_lines(checked: CheckedRun, indexes: list[int]) -> Iterator[Suspicio
     calls = [_seedable_calls(checked, index) for index in indexes]
     sites = list(dict.fromkeys(site for own in calls for site in own))
     place = checked.locate(sites[0]) if calls[0] else run.file.locate(statements[0].cell, statements[0].first)
-    advice = ADVICE if all(calls) else "give it a seed, or seed the generator above it, as with np.random.seed(0)"
+    advice = "give it a seed, or seed the generator above it, as with np.random.seed(0)"
+    if all(calls):
+        advice = _advise_seed(checked)
     text = "This line draws random numbers without a seed, so the result changes from run to run"
     yield Suspicion(
         not_run(CHECK, "Not checked whether the score changes because a line draws without a seed", advice).at(place),

@@ -6,25 +6,15 @@ import ast
 import re
 from collections.abc import Iterator, Sequence
 
+from ..checks.repeatable import her_seed
 from .code import CannotFix, HerCode, SpanEdit, WrittenCall
-
-DEFAULT_SEED = 42
 
 
 def write(code: HerCode, calls: Sequence[WrittenCall]) -> Iterator[SpanEdit]:
     """Give each call the seed that she uses elsewhere."""
-    seed = _her_seed(code)
+    seed = her_seed(text.text for text in code.texts.values())
     for call in calls:
         yield _with_seed(call, seed)
-
-
-def _her_seed(code: HerCode) -> int:
-    for text in code.texts.values():
-        for node in ast.walk(text.tree):
-            match node:
-                case ast.keyword(arg="random_state", value=ast.Constant(value=int(seed))):
-                    return seed
-    return DEFAULT_SEED
 
 
 def _with_seed(call: WrittenCall, seed: int) -> SpanEdit:
