@@ -79,7 +79,7 @@ class ReportText(NamedTuple):
         if score.interval is None:
             return text
         low, high = map(rounded_as_printed, score.interval)
-        return f"{text} ({low} to {high})"
+        return f"{text} (95 % CI {low} to {high})"
 
     @property
     def subject(self) -> str:

@@ -8,7 +8,7 @@ from ..dag.cells import Prompts
 from .digits import rounded_as_printed
 from .finding import MARKS, Finding, Reader
 
-NO_VERDICT = "A fix has no verdict: it removes mistakes, and may lower the score."
+NO_VERDICT = "A fix has no verdict: it removes mistakes, and may worsen the score."
 
 
 @record
