@@ -3,6 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.machine.explain.diffs import versions_diff
 from hexdag_lab.core.votes.finding import Finding
 from hexdag_lab.core.votes.fix_summary import FixSummary
 from hexdag_lab.lab.history.code import FileCode
@@ -140,3 +141,11 @@ def test_a_fix_names_the_failed_findings_that_it_leaves():
     [line] = summary.finding_lines("terminal")
     assert REFIT.text in line
     assert line in summary.lines("terminal")
+
+
+def test_the_diffs_of_a_file_have_no_number_that_could_pass_for_one_of_its_history(lab, file):
+    proposal = propose(lab, file)
+    assert proposal.diff.startswith("--- before/churn.ipynb")
+    assert "+++ after/churn.ipynb" in proposal.diff
+    approve(proposal)
+    assert versions_diff(proposal.run_state, 1, 2).text.startswith("--- run v1/churn.ipynb")

@@ -66,10 +66,17 @@ def proposal_diff(
 
 def labels_of(state: RunState, proposal: Proposal) -> tuple[str, str]:
     """Return the names of the two sides of a proposal's diff."""
+    if _is_of_file(state):
+        return "before", "after"
     original = proposal
     while original.renews:  # a renewal has the diff of the expired proposal, with its name
         original = state.proposals[original.renews]
     return f"v{proposal.base}", original.id.split("/", 1)[-1]
+
+
+def _is_of_file(state: RunState) -> bool:
+    """The owner of a file knows the numbers of its history, which are not those of the run's versions."""
+    return has_regions(state.dag.nodes.get(CELLS))
 
 
 def revision_diff(
@@ -81,6 +88,8 @@ def revision_diff(
         return TextDiff()
     one, two = old.first or old.changeset, proposal.first or proposal.changeset
     labels = old.id.split("/", 1)[-1], proposal.id.split("/", 1)[-1]
+    if _is_of_file(state):
+        labels = "earlier", "revised"
     by_owner = proposal.by == state.owner
     differ = Differ(labels, partial(_is_owners, state), by_owner=by_owner, hidden=hidden, prompts=prompts)
     base = state.version_of(two.base) or state.versions[proposal.base - 1]
@@ -116,7 +125,10 @@ def versions_diff(
 ) -> TextDiff:
     """Return the diff between the versions with two numbers. The options are those of `proposal_diff`."""
     one, two = state.versions[old - 1], state.versions[new - 1]
-    differ = Differ((f"v{old}", f"v{new}"), partial(_is_owners, state), earlier, hidden=hidden, prompts=prompts)
+    labels = f"v{old}", f"v{new}"
+    if _is_of_file(state):
+        labels = f"run v{old}", f"run v{new}"
+    differ = Differ(labels, partial(_is_owners, state), earlier, hidden=hidden, prompts=prompts)
     differ.graph(one.dag, Changeset.between(one.dag, two.dag))
     _add_inputs(differ, one.inputs, {name: two.inputs.get(name) for name in {*one.inputs, *two.inputs}}, values)
     before, after = set_by_hand(state, old), set_by_hand(state, new)
