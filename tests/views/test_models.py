@@ -79,6 +79,12 @@ def test_a_card_has_all_that_a_decision_needs(run: hx.Run) -> None:
     assert card_model.waits_for_person(run.view.state, run.view.state.proposals[p.id])
 
 
+def test_the_vote_of_a_person_without_a_weight_is_not_called_advice(run: hx.Run) -> None:
+    p = run.propose(run.dag.add_node(report.after("fit")), by="worker")
+    p.vote("dana", "approve")
+    assert "dana approves" in card(run, p)["votes"]
+
+
 def test_advice_is_called_advice(run: hx.Run) -> None:
     p = run.propose(run.dag.add_node(report.after("fit")), by="critic")
     p.vote("worker", "reject", reason="too dear")

@@ -14,7 +14,7 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.regions import changed_regions, files_of, regions_in
-from ...core.machine.explain.checklist import advice_lines, adviser_name, reason_of
+from ...core.machine.explain.checklist import advice_lines, adviser_name, describe_choice, reason_of
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
 from ...core.machine.explain.needed import describe_weightless_owner, needed_for
 from ...core.machine.explain.title import change_in_words
@@ -417,11 +417,17 @@ def advice_data(proposal: Proposal) -> list[BallotData]:
 
 
 def vote_text(ballot: Ballot, proposal: Proposal, policy: Policy) -> str:
-    """A ballot with its weight, or "(advice)" if it does not count."""
+    """A ballot with its weight, or "(advice)" if it is an agent's and does not count."""
     shown = ballot_data(ballot, proposal, policy)
+    choice = shown["choice"].replace("_", " ")
+    if shown["trust"] is not None:
+        said = f"{choice} ({shown['trust']:.2f})"
+    elif shown["person"]:  # her yes may be the one that decides, although it has no weight
+        said = describe_choice(shown["choice"])
+    else:
+        said = f"{choice} (advice)"
     return (
-        f"{shown['voter']} {shown['choice'].replace('_', ' ')} "
-        + ("(advice)" if shown["trust"] is None else f"({shown['trust']:.2f})")
+        f"{shown['voter']} {said}"
         + (f", {shown['limits']}" if shown["limits"] else "")
         + (f' "{wording.clean(ballot.reason, LONGEST_VOTE)}"' if ballot.reason else "")
     )

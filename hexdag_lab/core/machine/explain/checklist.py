@@ -59,6 +59,11 @@ def advice_lines(proposal: Proposal) -> list[AdviceLine]:
     return lines
 
 
+def describe_choice(choice: str) -> str:
+    """Return what a voter does, such as "approves". A sealed ballot only says that she has voted."""
+    return _CHOICES.get(choice, "has voted")
+
+
 def votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterator[tuple[str, str]]:
     """Yield each voter with her choice and reason, as far as `viewer` may know them. Advice comes first."""
     for advice in proposal.advice:
@@ -67,5 +72,5 @@ def votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterato
     for reviewer in proposal.awaited_reviewers.values():
         yield reviewer.name, "is still reviewing"
     for ballot in proposal.seen_by(viewer, state.policy):
-        choice = _CHOICES.get(ballot.choice.value, "has voted")
+        choice = describe_choice(ballot.choice.value)
         yield ballot.voter, f"{choice}: {ballot.reason}" if ballot.reason else choice
