@@ -73,6 +73,12 @@ def test_the_plot_has_a_point_for_each_score_and_the_highest_on_top():
     assert len(points) == 3
 
 
+def test_a_long_name_does_not_cut_off_which_scores_are_better():
+    lines = history_lines("a long name " * 5, list(versions(2)), width=80)
+    assert lines[0].endswith("2 versions")
+    assert lines[1].endswith("is better")
+
+
 def test_the_advice_after_a_restore_works_as_it_is_printed(run):
     versions(2)
     lines = run("history", JOB, "--restore", 1).splitlines()

@@ -29,7 +29,7 @@ def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WI
     if earlier := len(versions) - len(shown):
         rows.insert(1, f"… {earlier} earlier")
     plot = plot_lines(versions, width)
-    return [shortened(_headline(name, versions), width), "", *rows, *([""] if plot else []), *plot]
+    return [*_headlines(name, versions, width), "", *rows, *([""] if plot else []), *plot]
 
 
 def answer_lines(answers: Mapping[str, bool]) -> list[str]:
@@ -41,14 +41,19 @@ def answer_lines(answers: Mapping[str, bool]) -> list[str]:
     return ["", *lines] if lines else []
 
 
-def _headline(name: str, versions: Sequence[FileVersion]) -> str:
+def _headlines(name: str, versions: Sequence[FileVersion], width: int) -> list[str]:
     text = f"{name}: {counted(len(versions), 'version')}"
     scored = _on_latest_metric(versions)
     if not scored:
-        return text
+        return [shortened(text, width)]
     best = next((version.score.best for version in reversed(scored) if version.score.best), None)
     way = {"min": ", lower is better", "max": ", higher is better", None: ""}[best]
-    return f"{text}. Test score: {safe_line(scored[-1].score.metric)}{way}"
+    metric = f"Test score: {safe_line(scored[-1].score.metric)}"
+    one_line = f"{text}. {metric}{way}"
+    if len(one_line) <= width:
+        return [one_line]
+    # Without the direction, the scores below cannot be read.
+    return [shortened(text, width), shortened(metric, width - len(way)) + way]
 
 
 def _on_latest_metric(versions: Sequence[FileVersion]) -> list[FileVersion]:
