@@ -4,6 +4,7 @@ import gzip
 import shutil
 from contextlib import chdir
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -13,9 +14,12 @@ from hexdag_lab.lab.histories import file_histories
 from hexdag_lab.lab.history import pulls
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.lab.lab import connection_of
+from hexdag_lab.plain_files.cell_search import Fix, Search
 from hexdag_lab.plain_files.driver.driver import Driver
 from hexdag_lab.plain_files.versions import VersionJudge
 from hexdag_lab.runtime.journal import store_schema
+from hexdag_lab.views.session import study_cell
+from tests.lab.conftest import until
 from tests.lab.history.files import record, texts_of, write
 from tests.plain_files.samples import CELLS, NEIGHBOURS, write_notebook
 from tests.plain_files.test_fix_run import CELLS as LEAKY_CELLS
@@ -71,6 +75,41 @@ def test_a_pulled_fix_and_its_undo_are_versions(lab, fixed):
     assert rows(history)[1:] == [("check", "pull", SUMMARY.after, None), ("dana", "undo", None, None)]
     assert [version.title for version in history[1:]] == [SUMMARY.title, f"Undo: {SUMMARY.title}"]
     assert "outputs of cell [3] are outdated" in notes[0]
+
+
+@pytest.mark.parametrize("cells_run", [0, 1])
+def test_the_cell_lists_an_undo_at_once_and_warns_of_outputs_only_if_a_cell_has_run(
+    lab, tmp_path, monkeypatch, cells_run
+):
+    file = write(tmp_path / "churn.ipynb", LEAKY_CELLS)
+    history = record(lab, file)
+    fix = propose(lab, file)
+    approve(fix)
+    search = Search(file)
+    search.is_here = True
+    search.fix = Fix(fix, None)
+    shell = SimpleNamespace(execution_count=7)
+    monkeypatch.setattr(search, "find_history", lambda: history)
+    monkeypatch.setattr(study_cell, "current_shell", lambda: shell)
+    parts = {}
+    answers = []
+
+    def receive(message):
+        parts.update(message.get("parts", {}))
+        if message["t"] == "done":
+            answers.append(message["text"])
+
+    session = study_cell.StudyCellSession(search, receive)
+    session.receive({"t": "hello"})
+    session.receive({"t": "cell", "n": 1, "ask": "pull", "proposal": fix.id})
+    until(lambda: answers == [""])
+    edit(file, "fit_transform", "transform")  # as her editor does
+    shell.execution_count += cells_run
+    session.receive({"t": "cell", "n": 2, "ask": "undo", "proposal": fix.id})
+    until(lambda: answers == ["", ""])
+    assert len(parts["study_cell"]["fix"]["pull_notes"]) == cells_run
+    until(lambda: "file_history" in parts and len(parts["file_history"]["versions"]) == 3)
+    session.stop()
 
 
 def test_her_edit_before_a_pull_is_hers_and_the_merged_file_has_no_score(lab, fixed):

@@ -34,18 +34,21 @@ def pull(connection: Connection, state: RunState, target: Path, *, check: bool) 
     return pulled._replace(notes=(*pulled.notes, *notes))
 
 
-def write_version(connection: Connection, state: RunState, number: int, file: Path, *, only_modules: bool) -> list[str]:
+def write_version(
+    connection: Connection, state: RunState, number: int, file: Path, *, only_modules: bool, may_have_run: bool = True
+) -> list[str]:
     """Merge a version of a run into its file, or an earlier one as Undo. Return what the owner should know.
 
-    `only_modules` is for an open notebook, whose editor is about to write its cells. Raises `Refused`."""
-    with _recording(connection, state, number, file, by_editor=only_modules) as notes:
+    `only_modules` is for an open notebook, whose editor is about to write its cells. Without `may_have_run`, the code
+    that is undone never ran, so no output is outdated. Raises `Refused`."""
+    with _recording(connection, state, number, file, by_editor=only_modules, may_have_run=may_have_run) as notes:
         written = files.write_version(state, number, file, only_modules=only_modules)
     return [*written, *notes]
 
 
 @contextmanager
 def _recording(
-    connection: Connection, state: RunState, number: int, file: Path, *, by_editor: bool
+    connection: Connection, state: RunState, number: int, file: Path, *, by_editor: bool, may_have_run: bool = True
 ) -> Iterator[list[str]]:
     """Record the code from before and after a block that writes. The notes are there when it has ended."""
     notes: list[str] = []
@@ -56,7 +59,7 @@ def _recording(
     if step is None:
         return
     try:
-        notes += step.record()
+        notes += step.record(may_have_run=may_have_run)
     except (HexdagError, OSError) as error:  # her files are written, so this must not look like a failed pull
         notes.append(f"the history of {file.name} lacks this change: {error}")
 
@@ -84,7 +87,7 @@ class _Step:
         fixed = (FileCode(before.path, cells_in(node), files_in(node), is_partial=True) for node in nodes)
         return any(is_same_version(code, before) for code in fixed)
 
-    def record(self) -> list[str]:
+    def record(self, *, may_have_run: bool) -> list[str]:
         """Record both versions. Return what an Undo has made outdated."""
         after = read_code(self._before.path)
         after = after._replace(cells=self._editors_cells or after.cells)
@@ -95,6 +98,8 @@ class _Step:
             self._record_pull(after)
             return []
         self._record_undo(after)
+        if not may_have_run:
+            return []
         return outdated_by(self._before, after)
 
     def _record_pull(self, after: FileCode) -> None:

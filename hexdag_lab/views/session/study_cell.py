@@ -12,6 +12,7 @@ from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...lab import ProposalHandle, Run, Study
 from ...lab.history.pulls import write_version
+from ...lab.kernel import current_shell
 from ...lab.lab import connection_of, lab_of
 from ...lab.run import run_holding
 from ...plain_files.cell_search import Search
@@ -56,6 +57,8 @@ class StudyCellSession:
         self._history_moment: object = None
         self._proposal = ""
         self._pull_notes: dict[str, list[str]] = {}  # by proposal
+        self._counts_at_pull: dict[str, int | None] = {}  # by proposal: the kernel's execution count
+        self._writes = 0
         self._is_shown = False
         self._sent: StudyCellData | None = None
         self._stop_observing: Callable[[], None] = lambda: None
@@ -173,7 +176,7 @@ class StudyCellSession:
 
     def _show_history(self, data: StudyCellData) -> None:
         """It is read again only after what can add a version, since a study changes many times a second."""
-        moment = (self._search.report, data["study"], data["are_files_written"], data["fix"])
+        moment = (self._search.report, data["study"], data["are_files_written"], data["fix"], self._writes)
         if moment == self._history_moment:
             return
         self._history_moment = moment
@@ -221,6 +224,9 @@ class StudyCellSession:
             if not isinstance(error, HexdagError | OSError):
                 _log.exception("an action failed: %s", request["ask"])
             done["text"] = str(error) or type(error).__name__
+        if request["ask"] in ("pull", "undo"):  # after the new state, or the page would show the old one again
+            self._updates.do(partial(self._send, done))
+            return
         with suppress(Gone):
             self._send(done)
 
@@ -252,6 +258,20 @@ class StudyCellSession:
         holder = self._search.study if fix is None else run_holding(fix.proposal)
         assert holder is not None
         number = proposal.base if undo else run.version
-        notes = write_version(connection_of(lab_of(holder)), run, number, path, only_modules=self._search.is_here)
+        count = self._execution_count()
+        # Only the first write counts. If that is an Undo, the new code was there before, and may have run.
+        first_count = self._counts_at_pull.setdefault(proposal.id, None if undo else count)
+        may_have_run = count is None or count != first_count
+        connection = connection_of(lab_of(holder))
+        is_here = self._search.is_here
+        notes = write_version(connection, run, number, path, only_modules=is_here, may_have_run=may_have_run)
+        self._writes += 1
         self._pull_notes[proposal.id] = [safe_line(f"Note: {note}.") for note in notes]
         self._look_soon()
+
+    def _execution_count(self) -> int | None:
+        """It grows with each cell that she runs. None for another file, which runs without this kernel."""
+        shell = current_shell()
+        if shell is None or not self._search.is_here:
+            return None
+        return int(shell.execution_count)
