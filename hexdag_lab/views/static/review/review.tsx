@@ -187,7 +187,10 @@ function readOn(end: Element | null) {
 
 function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">) {
   // A host that writes the change says itself whether her cells have it.
-  const outcome = useContext(Host).applied && card.state === "APPLIED" ? "✓ Approved" : outcomeOf(card);
+  const { applied, isUndone } = useContext(Host);
+  const approval = isUndone ? "Undone" : "✓ Approved";
+  const outcome = applied && card.state === "APPLIED" ? approval : outcomeOf(card);
+  const tone = card.state === "APPLIED" && !isUndone ? "ok" : "";
   const authors = new Intl.ListFormat("en").format(new Set(data.steps.map(({ by }) => by)));
   const toDecide = to({ page: "Decide" });
   const study = card.evidence?.study ?? (card.state === "APPLIED" ? card.terms?.study : "");
@@ -195,7 +198,7 @@ function Heading({ card, data, to }: Pick<ProposalProps, "card" | "data" | "to">
     <header class="heading">
       <div class="title-row">
         <h2>{card.heading}</h2>
-        {card.waits ? <Waits card={card} /> : <Badge tone={card.state === "APPLIED" ? "ok" : ""}>{outcome}</Badge>}
+        {card.waits ? <Waits card={card} /> : <Badge tone={tone}>{outcome}</Badge>}
         {!isDecided(card) && card.risk === "high" && !card.evidence && !card.fix && (
           <Badge tone="bad">{card.risk_why}</Badge>
         )}

@@ -230,6 +230,7 @@ function CellReview({ bench, data, update, review, alternative }: ReviewProps) {
     alternative,
     approve: data.is_here ? "Approve and update my cells" : `Approve and update ${data.file}`,
     applied: <UpdateOutcome update={update} data={data} />,
+    isUndone: update.isUndone,
   };
   return (
     <Host.Provider value={overrides}>

@@ -57,11 +57,12 @@ export function Story({ channel, data, hasReview }: Props) {
     </p>
   ));
   if (hasReview) {
+    const tried = entries.filter((entry) => !entry.same_as).length - 1; // without her own code
     return (
       <>
         {withoutGain}
         <details class="search">
-          <summary>{counted(entries.filter((entry) => !entry.same_as).length - 1, "experiment")} led to this</summary>
+          <summary>What was tried ({counted(tried, "experiment")})</summary>
           {details}
         </details>
       </>

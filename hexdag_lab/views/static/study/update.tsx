@@ -53,6 +53,7 @@ export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask:
   const merged = useMergedEdits(bench, data, notebook);
   const [approved, setApproved] = useState("");
   const [hasWritten, setHasWritten] = useState(false);
+  const [underWay, setUnderWay] = useState<"pull" | "undo" | "">("");
   const [refused, setRefused] = useState({ proposal: "", error: "", ask: "" });
   const written = useRef(false);
   written.current = data.are_files_written ?? written.current; // her later edit does not take the update back
@@ -61,20 +62,23 @@ export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask:
     setRefused({ proposal: data.proposal, error, ask });
     return !error;
   };
-  const change = async (ask: "pull" | "undo") => {
-    setHasWritten(true);
-    if (!needsEditor(data)) {
-      if (await writeFiles(ask)) onSaved?.(ask);
-      return;
-    }
+  /** Returns whether her code has changed. */
+  const writeCode = async (ask: "pull" | "undo") => {
+    if (!needsEditor(data)) return writeFiles(ask);
     // All or nothing: the modules are written only if the cells can be, and the cells only after the modules.
     const present = await merged.refresh();
     const edits = ask === "undo" ? present.map(reversed) : present;
     const open = notebook();
-    if (!open || edits.some((edit) => open.stateOf(edit) === "edited")) return;
-    if (!(await writeFiles(ask))) return; // also without modules, since this records the version in her history
-    if (!open.replace(edits)) return;
-    await open.save();
+    if (!open || edits.some((edit) => open.stateOf(edit) === "edited")) return false;
+    if (!(await writeFiles(ask))) return false; // also without modules, since this records the version in her history
+    return open.replace(edits);
+  };
+  const change = async (ask: "pull" | "undo") => {
+    setHasWritten(true);
+    setUnderWay(ask);
+    const hasChanged = await writeCode(ask).finally(() => setUnderWay(""));
+    if (!hasChanged) return;
+    if (needsEditor(data)) await notebook()?.save();
     onSaved?.(ask);
   };
   const write = () => change("pull");
@@ -91,7 +95,11 @@ export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask:
   };
   const edited = data.edits.filter((_, index) => merged.states[index] === "edited");
   const needsRun = data.is_here && (hasWritten || !data.is_earlier);
+  const hasOldCode = merged.states.includes("before");
+  const hasUndone = refused.proposal === data.proposal && refused.ask === "undo" && !refused.error;
   return {
+    underWay: approved === data.proposal ? "pull" : underWay, // the update that follows her vote is about to start
+    isUndone: hasUndone && (hasOldCode || !written.current),
     areFilesWritten: written.current,
     wasUndo: refused.ask === "undo",
     needsRun,
@@ -102,7 +110,7 @@ export function useUpdate(bench: CellBench, data: StudyCellData, onSaved?: (ask:
     edited,
     edits: merged.edits,
     isMerged: merged.isMerged,
-    hasOldCode: merged.states.includes("before"),
+    hasOldCode,
     error: refused.proposal === data.proposal ? refused.error : "",
   };
 }
@@ -116,6 +124,16 @@ export function UpdateOutcome({ update, data }: Props) {
     </button>
   );
   if (!data.is_applied) return null;
+  if (update.underWay === "undo") return <span>Undoing the change …</span>;
+  if (update.underWay === "pull") {
+    return (
+      <>
+        <b class="ok">Approved.</b> Updating your code …
+      </>
+    );
+  }
+  const outcome = update.isUndone ? <b>Undone.</b> : <b class="ok">Approved.</b>;
+  const kind = update.isUndone ? "" : "primary"; // after her Undo, nothing is left to do
   const modules = moduleNames(data).join(" and ");
   const error = update.error && (
     <span class="warn">
@@ -124,8 +142,8 @@ export function UpdateOutcome({ update, data }: Props) {
   );
   const offer = (what: string) => (
     <>
-      <b class="ok">Approved.</b> {error}
-      {button(`Update ${what}`, update.write, "primary")}
+      {outcome} {error}
+      {button(`Update ${what}`, update.write, kind)}
     </>
   );
   // The kernel keeps a module as it was imported.
@@ -160,7 +178,7 @@ export function UpdateOutcome({ update, data }: Props) {
   if (update.hasOldCode) {
     return (
       <>
-        <b class="ok">Approved.</b> Your cells have the old code. {button("Update my cells", update.write, "primary")}
+        {outcome} Your cells have the old code. {button("Update my cells", update.write, kind)}
       </>
     );
   }
