@@ -223,7 +223,7 @@ def test_the_cell_says_what_holds_the_search_back_until_she_follows_its_advice(p
     study = hx.improve(write(tmp_path / "a.ipynb", cells), **options)
     told = {finding["check"]: finding for finding in study_cell(Search.of(study))["findings"]}
     assert "only models with coef_" in told["agents"]["text"]
-    assert told["hidden_columns"]["fix"].endswith('allow_columns=["power"], again=True')
+    assert told["hidden_columns"]["fix"].endswith('hx.improve(allow_columns=["power"], again=True)')
     study = hx.improve(write(tmp_path / "a.ipynb", cells[:2]), allow_columns=["power"], again=True, **options)
     assert not {"agents", "hidden_columns"} & {one["check"] for one in study_cell(Search.of(study))["findings"]}
 
@@ -235,9 +235,9 @@ def test_the_plan_and_the_refusal_lead_her_to_another_score_without_a_terminal(p
     options = {"lab": prices, "agents": [], "folds": 1}
     shown = study_cell(Search.of(hx.improve(path, **options)))
     rows = dict(shown["plan"]["rows"])
-    assert rows["Also found"].endswith('(score="3:max_error", again=True)')
+    assert rows["Also found"].endswith('(hx.improve(score="3:max_error", again=True))')
     fixes = {finding["check"]: finding["fix"] for finding in shown["findings"]}
-    assert fixes["hidden_columns"].endswith('allow_columns=["power"], again=True')
+    assert fixes["hidden_columns"].endswith('hx.improve(allow_columns=["power"], again=True)')
     with pytest.raises(hx.Refused, match="again=True") as refusal:
         hx.improve(path, score="3:max_error", **options)
     assert "Traceback" not in refusal.value._render_traceback_()[0]

@@ -57,7 +57,7 @@ def test_each_check_has_one_section_in_the_manual():
 @pytest.mark.parametrize(
     ("reader", "line"),
     [
-        ("python", 'It tells (cell [9], line 3). Allow it: allow_columns=["net tax"], again=True'),
+        ("python", 'It tells (cell [9], line 3). Allow it: hx.improve(allow_columns=["net tax"], again=True)'),
         ("terminal", "It tells (cell [9], line 3). Allow it: --allow-column 'net tax'"),
         ("agent", "It tells (cell 4, line 3)."),
     ],

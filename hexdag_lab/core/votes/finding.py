@@ -54,7 +54,9 @@ def spell_options(options: Iterable[Option], reader: Reader) -> str:
     if reader == "terminal":
         return " ".join(option.as_flag() for option in options)
     # A call has opened its study by the time she reads this, and other arguments need a new one.
-    return ", ".join(option.in_python() for option in dict.fromkeys([*options, AGAIN]))
+    arguments = ", ".join(option.in_python() for option in dict.fromkeys([*options, AGAIN]))
+    # A button may have started the search, so her only call may be `hx.check()`, which does not take them.
+    return f"hx.improve({arguments})"
 
 
 @record
