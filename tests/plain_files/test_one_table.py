@@ -43,7 +43,16 @@ def test_the_plan_warns_if_her_limit_allows_fewer_than_ten_experiments():
     assert not list(check_time_limit(replace(PLAN, seconds=18), 180))
     [warning] = check_time_limit(replace(PLAN, seconds=40), 90)
     assert "90 s" in warning.text
-    assert warning.spell_fix("terminal").endswith("--seconds 420")
+    assert warning.spell_fix("terminal") == "Search longer: --seconds 600 --again"
+    assert warning.fix == "Search longer: hx.improve(seconds=600, again=True)"
+
+
+def test_the_advised_limit_stays_while_it_is_enough_for_a_later_estimate():
+    told = list(check_time_limit(replace(PLAN, seconds=40), 90))
+    assert list(check_time_limit(replace(PLAN, seconds=58), 90, told)) == told
+    assert not list(check_time_limit(replace(PLAN, seconds=58), 600))
+    [warning] = check_time_limit(replace(PLAN, seconds=80), 90, told)
+    assert warning.options[0].value == 1200
 
 
 @pytest.mark.slow

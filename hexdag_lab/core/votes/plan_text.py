@@ -11,7 +11,7 @@ from .finding import Finding, Reader, worst_first
 
 WIDTH, HEADING_WIDTH = 80, 12  #: of a printed plan
 #: A line is not broken within a place or an option, which people search for and copy.
-_UNBROKEN = re.compile(r"\b(cell|line)s? \[?\d+\]?(, line \d+)?|--[\w-]+ \S+")
+_UNBROKEN = re.compile(r"\b(cell|line)s? \[?\d+\]?(, line \d+)?|--[\w-]+ \S+( --again)?")
 _HEADINGS = {"passed": "Note", "not_run": "Not checked", "warned": "Warning", "failed": "Failed"}
 
 

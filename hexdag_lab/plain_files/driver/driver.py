@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from pathlib import Path
@@ -124,8 +124,8 @@ class Driver:
         """Check the file, and return the plan of its study. Raises `Refused` if it does not fit."""
         return self.check(request, lab).planned()
 
-    def _check_time_limit(self, plan: FilePlan) -> Iterator[Finding]:
-        return check_time_limit(plan, self.options.time_limit(plan.seconds))
+    def _check_time_limit(self, plan: FilePlan, told: Iterable[Finding] = ()) -> Iterator[Finding]:
+        return check_time_limit(plan, self.options.time_limit(plan.seconds), told)
 
     def open(self, lab: Lab, planned: PlannedFile) -> Study:
         """Open the study of a planned file, whoever has planned it. The file does not run again."""
@@ -134,7 +134,7 @@ class Driver:
     def prepare(self, lab: Lab, planned: PlannedFile) -> PreparedFile:
         """Return the inputs of the study. They need no process, so they can wait for her, and nothing is recorded."""
         prepared = prepare_folds(planned, report=self._screen.report)
-        findings = [*check_cluster(lab, prepared.plan), *self._check_time_limit(prepared.plan)]
+        findings = [*check_cluster(lab, prepared.plan), *self._check_time_limit(prepared.plan, planned.plan.findings)]
         known = tuple(column.name for column in prepared.plan.columns if planned.request.knows(column.name))
         plan = replace(prepared.plan, edit=planned.plan.edit, known_columns=known)
         project = planned.plan.project
