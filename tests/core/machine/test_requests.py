@@ -9,8 +9,9 @@ from hexdag_lab.core.dag.changeset import Changeset, Handling
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.conversation import thread
-from hexdag_lab.core.machine.studies.opening import basis_of
+from hexdag_lab.core.machine.studies.opening import START_ANEW, _left_baseline, basis_of
 from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.core.votes.file_plan import FilePlan
 from hexdag_lab.core.votes.policies.presets import policy_of
 from hexdag_lab.core.votes.policies.weights import Majority, Unanimous
 from hexdag_lab.core.votes.study import UNLIMITED
@@ -162,6 +163,15 @@ def test_a_request_after_the_run_has_moved_on_says_why_the_study_stays_closed():
     change(review, "rows")
     assert (review.ask()[FIRST].state, review.left) == ("OPEN", 0)
     assert "left the study's baseline: rows was changed; open another study" in review.notes(FIRST)
+
+
+def test_the_study_of_a_file_that_cannot_be_extended_points_to_again():
+    review = Review()
+    change(review, "model")
+    plan = FilePlan("a.py", "/a.py", "/", "r2_score", 0.5, 1, "r2_score(y, p)", "max", (1, 2), 75, 25, 4)
+    check = _left_baseline(review.run.state, replace(review.study.terms, plan=plan), "model was changed")
+    assert "a change was approved" in check.message
+    assert check.fix == START_ANEW
 
 
 def test_a_revision_that_no_longer_fits_replaces_nothing():

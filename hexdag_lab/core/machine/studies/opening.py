@@ -156,16 +156,27 @@ def extended_terms(state: RunState, study: str) -> StudyTerms:
 
 def extension_checks(state: RunState, extension: StudyExtension) -> tuple[Check, ...]:
     """The facts that speak for or against extending a study now."""
-    study, anew = extension.study, "open another study with run.improve(…)"
+    study = extension.study
     if study not in opened(state):
         return (Check("study", False, f"study {study} has not started", fix="wait for the vote on its terms"),)
     if has_pruned_inputs(state):
         return (Check("study", False, DATA_PRUNED, fix=START_ANEW),)
     if not (0 <= extension.experiments < 10**9 and 0 <= extension.seconds < 1e9):
         return (Check("study", False, "an extension adds to the limits", fix="give numbers of 0 or more"),)
-    if why := next(_changes(state, terms_of(state, study), everything=False), ""):
-        return (Check("baseline", False, f"the run has left the study's baseline: {why}", fix=anew),)
+    terms = terms_of(state, study)
+    if why := next(_changes(state, terms, everything=False), ""):
+        return (_left_baseline(state, terms, why),)
     return (Check("baseline", True, f"the run still has the baseline of study {study}"),)
+
+
+def _left_baseline(state: RunState, terms: StudyTerms, why: str) -> Check:
+    """Return why a study cannot be extended. The owner of a file knows neither its run nor its nodes."""
+    text = f"the run has left the study's baseline: {why}"
+    if terms.plan is None:
+        return Check("baseline", False, text, fix="open another study with run.improve(…) or `hexdag-lab improve`")
+    if state.dag.digest != state.versions[terms.version - 1].dag.digest:
+        text = "this study cannot go on, because a change was approved since it began"
+    return Check("baseline", False, text, fix=START_ANEW)
 
 
 def evidence_now(state: RunState, proposal: Proposal) -> Evidence | None:
