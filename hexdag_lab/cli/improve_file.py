@@ -56,7 +56,7 @@ from .named_agents import named_reviewers
 from .parser import improving_lab, must_exist, screen
 from .questions import is_yes, typed_answer
 from .smaller import ask_about_columns, ask_about_parts, other_answers
-from .study_limits import is_short_search
+from .study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
 
 Data = dict[str, Any]
 MORE_EXPERIMENTS = 20  #: that come with more time
@@ -86,8 +86,11 @@ def improve_file(
         lab = open_lab() if opens_first and not options.check else None
         with _advice_if_in_use():
             study = None if lab is None else driver.study_to_continue(lab, request)
+        reminder = ""
         if lab is not None and study is not None:
             _say_it_continues(study, request, options)
+            if study.state is not None and not study.open and asks_for_other_limits(options, study.terms):
+                reminder = f"Nothing new was searched, because this study had already ended.\n{ADD_AGAIN}"
         else:
             if lab is None and options.store == DEFAULT_STORE and not (options.check or options.detach):
                 stack.enter_context(lock_working_directory())
@@ -110,9 +113,11 @@ def improve_file(
             lab = open_lab()
             study = driver.open(lab, planned)
             say_what_is_new(study, warned)
+            if options.again:
+                _mention_earlier_change(study, options.by or lab.owner.id)
         options.continues = f"`{_command(options)}` continues the study"
         options.continues += f".\nFor a verdict on the best so far, first run `hexdag-lab finish-study {study.run.id}`."
-        code = _follow(lab, study, request, options)
+        code = _follow(lab, study, request, options, reminder)
         return code, as_data(lab, study)
 
 
@@ -195,9 +200,18 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
         print(safe(f"Its terms do not name {listed(absent)}. `hexdag-lab invite {run} NAME` adds an agent."))
     if options.reviewer:
         print(safe(f"Its reviewers stay {listed([reviewer.name for reviewer in terms.reviewers]) or 'none'}."))
-    if options.experiments not in (None, terms.experiments) or options.seconds not in (None, terms.seconds):
+    if asks_for_other_limits(options, terms):
         print(f"Its limits stay {_describe_limits(terms.seconds, terms.experiments)}.")
-        print(f"`hexdag-lab extend-study {run}` raises them, and `hexdag-lab finish-study {run}` ends it now.")
+        for line in advice_on_limits(options, terms, is_open=study.open):
+            print(line)
+
+
+def _mention_earlier_change(study: Study, person: str) -> None:
+    """`--again` submits the last study's change before any agent starts, in her name, whoever has found it."""
+    experiments = study.experiments
+    if experiments and experiments[0].by == person:
+        text = f"{experiments[0].id} is the change that the last study proposed. It is measured again in your name."
+        print(format_rows(("Note", text)))
 
 
 def _print_report_and_plan(
@@ -295,10 +309,12 @@ def say_what_is_new(study: Study, said: Sequence[Finding]) -> None:
         print(format_rows(*rows))
 
 
-def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Namespace) -> int:
+def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Namespace, reminder: str = "") -> int:
+    """Follow a study, and ask about its proposal. The `reminder` comes last, since the evidence fills the screen."""
     console, run = screen(), study.run.id
     if study.state is None:
-        console.print(f"study {study.id}: {study.status}; to decide: hexdag-lab vote {study.opening.id} approve")
+        advice = f"to decide: hexdag-lab vote {study.opening.id} approve"
+        console.print(f"study {study.id}: {study.status}; {advice}", soft_wrap=True)
     if study.open and not study.terms.agents:
         region = f"--cell {max(study.cells)}" if study.cells else f"--file {shlex.quote(min(study.files))}"
         example = f"hexdag-lab submit {run} {region}=FILE"
@@ -324,6 +340,8 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     outdated = outdated_by(study, request)
     seen = print_evidence(study, proposal, console, person)
     _say_what_was_tried(study, console)
+    if reminder:
+        print(reminder)
     written = listed(_changed_files(study, proposal, Path(options.run).name))
     choice, wish = _asked_about(proposal, written, cannot_read(study.run.state, study.terms))
     if choice is None and wish:

@@ -178,3 +178,19 @@ def test_the_tuner_says_once_and_before_the_start_that_it_has_nothing_to_tune(sh
 def test_seconds_alone_lift_the_limit_of_experiments(shell, flags, limits):
     write_notebook(shell.home)
     assert f"Limits      {limits}" in shell("improve", "circle.ipynb", "--check", *flags.split())
+
+
+def test_the_advice_to_search_longer_works_on_a_study_that_has_ended(shell):
+    write_notebook(shell.home)
+    (shell.home / "cell.py").write_text(NEIGHBOURS)
+    improve = ("improve", "circle.ipynb", "--yes", "--pool", "inline", "--agents", "", "--folds", "1")
+    shell(*improve, "--experiments", "1", "--no-wait")
+    shell("submit", "circle", "--cell", "6=cell.py", "--pool", "inline")
+    shell(*improve)
+    shell("vote", "circle/s1", "approve")
+
+    said = shell(*improve, "--seconds", "600")
+    assert "add --again" in said.partition("Verdict:")[2]
+    assert "extend-study" not in said
+    assert "--again" in shell("extend-study", "circle", "--experiments", "1", "--pool", "inline", code=2)
+    assert "e1 is the change" in shell(*improve, "--seconds", "600", "--again", "--no-wait")

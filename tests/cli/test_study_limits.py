@@ -1,14 +1,19 @@
 """How long `improve` searches, and how it shows what is left."""
 
 import io
+import shlex
+from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from rich.console import Console
 
 from hexdag_lab.cli.follow_study import progress_bar
+from hexdag_lab.cli.improve_file import _mention_earlier_change
 from hexdag_lab.cli.main import parser
-from hexdag_lab.cli.study_limits import is_short_search, limits_of
+from hexdag_lab.cli.study_limits import advice_on_limits, is_short_search, limits_of
 from hexdag_lab.lab.study.short_search import short_search_seconds
+from tests.core.machine.study_diary import StudyDiary
 
 
 def options_of(text):
@@ -50,3 +55,32 @@ def test_a_narrow_terminal_shows_the_count_and_the_time_that_is_left():
     bar.add_task("2 running, 90 s left · " + "mean_absolute_error " * 5, completed=13, total=100)
     console.print(bar)
     assert "13/100 2 running, 90 s left · mean_absolute_error" in console.file.getvalue()
+
+
+def advice_for(text, *, is_open):
+    terms = replace(StudyDiary(lambda params: 1.0).terms, id="model~s1", experiments=100, seconds=300)
+    return advice_on_limits(options_of(text), terms, is_open=is_open)
+
+
+@pytest.mark.parametrize(("text", "added"), [("--seconds 600", (0, 300)), ("--experiments 120 --seconds 40", (20, 0))])
+def test_the_advised_extension_adds_what_is_missing(text, added):
+    command = advice_for(text, is_open=True)[0].partition("hexdag-lab ")[2]
+    options = parser().parse_args(shlex.split(command))
+    assert (options.run, options.experiments, options.seconds) == ("model", *added)
+
+
+def test_no_extension_is_advised_for_a_lower_limit_or_a_study_that_has_ended():
+    assert advice_for("--seconds 40", is_open=True) == ["To end it now: hexdag-lab finish-study model"]
+    [advice] = advice_for("--seconds 600", is_open=False)
+    assert "--again" in advice
+
+
+def test_an_extension_by_nothing_names_the_flags(shell):
+    assert "--seconds 600" in shell("extend-study", "model", code=2)
+
+
+@pytest.mark.parametrize(("by", "is_told"), [("dana", True), ("tuner", False)])
+def test_she_learns_why_the_last_change_has_her_name(capsys, by, is_told):
+    study = SimpleNamespace(experiments=[SimpleNamespace(id="e1", by=by)])
+    _mention_earlier_change(study, "dana")
+    assert ("e1 is the change that the last study proposed" in capsys.readouterr().out) == is_told

@@ -318,6 +318,8 @@ def _discard(options: argparse.Namespace) -> None:
 def _extend(options: argparse.Namespace) -> int:
     from ..follow_study import print_proposal, status
 
+    if not (options.experiments or options.seconds):
+        raise ValueError("say how much to add, as with --seconds 600, --experiments 20 or both")
     with leading_lab(options) as lab:
         run = lab.attach(options.run)
         study = chosen_study(run, options.study)
