@@ -88,7 +88,7 @@ export const FixScores = ({ of }: { of: FixData }) => (
             </span>
           </p>
         ))}
-        <p class="dim">A fix has no verdict. It removes mistakes, and may lower the score.</p>
+        <p class="dim">A fix has no verdict. It removes mistakes, and may worsen the score.</p>
       </div>
     </div>
   </div>
