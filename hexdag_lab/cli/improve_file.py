@@ -54,6 +54,7 @@ from .follow import WORDS
 from .follow_study import follow_study, say_detached
 from .named_agents import named_reviewers
 from .parser import improving_lab, must_exist, screen
+from .progress_line import ProgressLine
 from .questions import is_yes, typed_answer
 from .smaller import ask_about_columns, ask_about_parts, other_answers
 from .study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
@@ -95,8 +96,8 @@ def improve_file(
             if lab is None and options.store == DEFAULT_STORE and not (options.check or options.detach):
                 stack.enter_context(lock_working_directory())
             while True:
-                with _advice_if_in_use():
-                    report = check_before_study(driver, request, lab)
+                with _advice_if_in_use(), ProgressLine() as progress:
+                    report = check_before_study(driver, request, lab, progress.show)
                 checked = stack.enter_context(report.checked)
                 warned = _print_report_and_plan(report, driver.options, lab, with_reviewers=bool(options.reviewer))
                 planned = checked.planned()
