@@ -359,8 +359,8 @@ def _plan_rows(plan: FilePlan, reader: Reader) -> list[tuple[str, str]]:
 
 def _describe_first_run(plan: FilePlan) -> str:
     if plan.first_run.copy == "none":
-        return f"{plan.file} ran in place, with the network, and may have changed them"
-    text = "unchanged: it ran once in a private copy, with the network"
+        return f"{plan.file} ran in place, with network access, and may have changed them"
+    text = "unchanged: your code ran in a private copy, with network access"
     if not plan.first_run.is_guarded:
         text = f"{text}. This system cannot stop a compiled library or a shell line from writing outside that copy"
     if plan.first_run.copy == "files":
