@@ -198,8 +198,10 @@ def test_she_presses_improve_watches_asks_a_colleague_approves_and_runs_all(open
 
     book.button("Undo").click()
     until(lambda: book.saved_text(3) == MODEL)
+    expect(view).to_contain_text("Undone. Your cells have the old code.")
     book.button("Update my cells").click()
     until(lambda: book.saved_text(3) == approved)
+    expect(view).not_to_contain_text("Undone")
 
     book.restart("Restart Kernel and Run All Cells…")
     printed = page.locator(".jp-OutputArea pre", has_text=re.compile(r"^accuracy 0")).inner_text()
