@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import cached_property
+from itertools import chain, islice
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -16,6 +18,7 @@ from ..values.labels import (
     RowNumbers,
     as_array,
     codes_of,
+    column_of,
     columns_like,
     determines,
     has_borrowed_name,
@@ -27,6 +30,8 @@ from ..values.tables import ValuePath, as_frame, column_names, hash_values, read
 MIN_MATCHED_ROWS = 10
 MIN_MATCHED_SHARE = 0.8  #: of the rows of a table that is one of several
 MAX_SHARED_COLUMNS = 20
+MAX_ID_COLUMNS = 3
+ID_SAMPLE_ROWS = 200  #: in which most columns repeat a value, and so need not be read
 Tables = Mapping[ValuePath, Any]
 
 
@@ -105,6 +110,7 @@ class LabelFinder:
         self._labels = labels
         self._scored = scored
         self._given = given
+        self._tables = tables
         vectors = (table for table in tables if isinstance(table, pd.Series) and columns_like(table, labels))
         borrowing = [vector for vector in vectors if has_borrowed_name(vector, tables)]
         self._borrowed_names = {str(vector.name) for vector in borrowing}
@@ -121,7 +127,7 @@ class LabelFinder:
         """Return where the labels are. `may_be_computed`: if no column is like them, take one that rises with them."""
         layout = LabelLayout({}, [])
         for path, table in tables.items():
-            for rows, is_sure in self._row_matches(path, table):
+            for rows, is_sure in chain(self._row_matches(path, table), self._by_ids(table)):
                 columns = self._label_columns(table, rows)
                 if columns or (is_sure and path not in layout.rows):
                     layout.rows[path] = rows
@@ -181,6 +187,23 @@ class LabelFinder:
                 seen.append(known.index)
                 with suppress(TypeError, ValueError, AssertionError):  # indexes of different kinds
                     yield known.index.get_indexer(table.index if hasattr(table, "iloc") else range(length(table)))
+
+    def _by_ids(self, table: Any) -> Iterator[tuple[RowNumbers, bool]]:
+        """Match rows by an id that has another name in the split's tables, or none. Only the labels confirm that."""
+        if not hasattr(table, "columns"):
+            return
+        for ids in _ids_in(table):
+            for known in self._known_ids:
+                rows = known.get_indexer(ids)
+                if np.isin(self._scored, rows).mean() >= MIN_MATCHED_SHARE:  # a small table could match by chance
+                    yield rows, False
+
+    @cached_property
+    def _known_ids(self) -> list[pd.Index]:
+        """Labels that never repeat are no ids, since they would match themselves in any order."""
+        whole = (table for table in self._tables if length(table) == len(self._labels))
+        all_ids = (ids for table in whole for ids in _ids_in(table))
+        return [ids for ids in all_ids if not columns_like(ids.to_numpy(), self._labels)]
 
     def _shared_hashes(self, frame: pd.DataFrame, *, of_labels: bool = False) -> Iterator[tuple[Array, Array]]:
         """Yield the hashes of each column that a frame shares by name: its own, and those of the split's rows."""
@@ -247,6 +270,22 @@ class LabelFinder:
             if any(np.isin(theirs[self._scored], ours).mean() > 0.5 for ours, theirs in keys):
                 numbers = (number for number, name in enumerate(column_names(tables[path])) if name in names)
                 yield from (_hidden(path, tables[path], number, None) for number in numbers)
+
+
+def _ids_in(table: Any) -> list[pd.Index]:
+    """Return the first columns of whole numbers or texts that never repeat."""
+    numbers = range(len(column_names(table)))
+    likely = (number for number in numbers if _may_be_ids(column_of(table, number, ID_SAMPLE_ROWS)))
+    columns = (read_column(table, number) for number in islice(likely, MAX_ID_COLUMNS))
+    return [pd.Index(values) for values in columns if _may_be_ids(values)]
+
+
+def _may_be_ids(values: Array) -> bool:
+    if values.dtype.kind == "f":  # as in an array that also has measures
+        is_discrete = bool((values == np.floor(values)).all())
+    else:
+        is_discrete = pd.api.types.infer_dtype(values) in ("integer", "string")
+    return is_discrete and values.ndim == 1 and len(pd.unique(values)) == len(values)
 
 
 def _refine(keys: tuple[Array, Array], columns: Iterable[tuple[Array, Array]]) -> tuple[Array, Array]:
