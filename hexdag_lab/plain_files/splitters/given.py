@@ -48,7 +48,7 @@ class GivenSplitter(Splitter):
         if not places:
             return None
         with_labels = tests[places[0].array]
-        twins = _pair_tables(tables, with_labels)
+        twins = _pair_tables(tables, with_labels, trace.models.fitted_rows)
         if not twins:
             return None
         n_train = length(twins[0][0].table)
@@ -95,10 +95,15 @@ def _is_training_score(trace: Trace, n_train: int, n_scored: int) -> bool:
     return n_train not in fitted or n_scored in fitted
 
 
-def _pair_tables(tables: list[_ReadTable], with_labels: _ReadTable) -> list[tuple[_ReadTable, _ReadTable]]:
+def _pair_tables(
+    tables: list[_ReadTable], with_labels: _ReadTable, fitted_rows: set[int]
+) -> list[tuple[_ReadTable, _ReadTable]]:
     """Pair tables with the same columns. Among those of one length, as for validation and test, the order decides."""
     like_labels = _with_same_columns(tables, with_labels)
-    train = max(like_labels, key=lambda read: length(read.table))
+    # She may also read the whole table, which is longer than the one that she trains on.
+    n_test = length(with_labels.table)
+    fitted = [read for read in like_labels if length(read.table) in fitted_rows and length(read.table) > n_test]
+    train = max(fitted or like_labels, key=lambda read: length(read.table))
     if train is with_labels:  # she may test on more rows than she trains on
         others = [read for read in like_labels if length(read.table) != length(train.table)]
         if not others:
