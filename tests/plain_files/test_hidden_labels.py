@@ -18,10 +18,10 @@ HIDDEN = ("folds", "test_rows", "reshuffled_rows")
 #: A shuffle of the 48 or more test rows gets there less than once in a million times.
 MAX_CORRELATION = 0.7
 QUICK = 4
-FOUND_LEAKS = (9, 14, 20, 31)
+FOUND_FAULTS = (9, 14, 19, 20, 31, 36, 65)
 SEEDS = [
     pytest.param(seed, marks=[pytest.mark.slow] * (seed >= QUICK))
-    for seed in either([*range(8), *FOUND_LEAKS], range(224))
+    for seed in either([*range(8), *FOUND_FAULTS], range(224))
 ]
 
 

@@ -265,7 +265,8 @@ class Recorder(CodeFollower):
         return call.run()
 
     def _may_be_key(self, values: Any) -> bool:
-        is_column = getattr(values, "ndim", 0) == 1 and len(values) >= MIN_TABLE_ROWS
+        shape = getattr(values, "shape", ())  # a series of Polars has no `ndim`
+        is_column = isinstance(shape, tuple) and len(shape) == 1 and len(values) >= MIN_TABLE_ROWS
         return is_column and not self.only_shows and len(self.trace.keys) < MAX_KEYS
 
     # -- models and scores
