@@ -88,7 +88,9 @@ def test_only_the_lag_is_frozen_and_the_folds_have_no_test_label(tmp_path, name)
     assert [finding for finding in plan.findings if finding.state == "failed"] == []
     assert set(frozen) < set(plan.context.kept_calls)
     stored = pickle.dumps([inputs["program"], inputs["folds"]])
-    others = np.append(table[["a", "b", "c"]], table.cost[:-120])
+    training_labels = table.cost[:-120]
+    means = training_labels.rolling(7).mean()  # by chance, one of them equals a test label
+    others = np.append(table[["a", "b", "c"]], [*training_labels, *means])
     assert not any(label.tobytes() in stored for label in np.setdiff1d(table.cost[-120:], others))
 
 
