@@ -20,7 +20,7 @@ from ..lab.lab import DEFAULT_STORE
 from ..plain_files.history import history_of
 from .parser import must_exist
 
-OTHER_LINES = PLOT_HEIGHT + 11  #: of a screen: the command, headings, the axis, the advice and the next prompt
+OTHER_LINES = PLOT_HEIGHT + 12  #: of a screen: the command, headings, the axis, the advice and the next prompt
 MIN_ROWS = 5
 PIPE_WIDTH = 160  #: a program that reads the table wants whole titles
 
