@@ -26,12 +26,14 @@ class EditText(NamedTuple):
         version: The number of her file's present version; None if it has no history.
         subject: What the verdict is about, such as "Your edit".
         diff: The code against the base, as a unified diff.
+        metric: What a screen calls the metric of the comparison; "" for its name in her code.
     """
 
     comparison: BaseComparison
     version: int | None = None
     subject: str = "Your edit"
     diff: str = ""
+    metric: str = ""
 
     @property
     def verdict(self) -> HoldoutVerdict:
@@ -48,7 +50,8 @@ class EditText(NamedTuple):
         before, after = evidence.holdout_before, evidence.holdout_after
         if before is None or after is None:
             return safe_line(f"{answer}: {score.metric} {rounded_as_printed(score.value)} now")
-        metric = evidence.objective or score.metric  # that of the base, if she has put another one first
+        # The comparison keeps the metric of the base, even if she has put another one first.
+        metric = self.metric or evidence.objective or score.metric
         text = f"{answer}: {metric} {rounded_change(before, after)}"
         if self.verdict == "unchecked":  # the two may be of other rows, and no difference is claimed
             return safe_line(text)

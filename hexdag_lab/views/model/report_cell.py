@@ -22,6 +22,8 @@ def report_data(report: Report) -> ReportData:
     text = report.text
     if text.score is not None:  # as the plan and the card call it
         text = text._replace(score=replace(text.score, metric=metric_name(text.score.metric)))
+    if text.edit is not None and (compared := text.edit.comparison.evidence.objective):
+        text = text._replace(edit=text.edit._replace(metric=metric_name(compared)))
     findings = findings_data(report.findings)
     for index, (finding, data) in enumerate(zip(report.findings, findings, strict=True)):
         data["fix"] = f"{finding.spell_worth()} {spell_advice(finding, 'python')}".strip()
