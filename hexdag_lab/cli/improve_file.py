@@ -208,7 +208,7 @@ def _say_it_continues(study: Study, request: FileRequest, options: argparse.Name
 
 
 def _mention_earlier_change(study: Study, person: str) -> None:
-    """`--again` submits the last study's change before any agent starts, in her name, whoever has found it."""
+    """`--again` submits the last study's change in her name before any agent starts, even if an agent found it."""
     experiments = study.experiments
     if experiments and experiments[0].by == person:
         text = f"{experiments[0].id} is the change that the last study proposed. It is measured again in your name."

@@ -173,7 +173,7 @@ class Lineup(NamedTuple):
         if not self.finds_rounds(family):
             return None
         starts = self._usual_starts(family)
-        # A regressor's later starts need so many trees that finding their number takes longer than the experiment.
+        # For a regressor's later starts, finding the number of trees would take longer than the experiment.
         for start in starts if self.task == "classifier" else starts[:1]:
             question = self._question(family, start)
             if family.rounds in start and start.items() <= values.items() and question not in self.facts.rounds:

@@ -29,7 +29,7 @@ from .run_rows import rows_of
 from .sides import Sides
 
 FIX_ABOVE_SPLIT = "move that step below the split, and let it use only the training rows"
-_FIX_WITHIN_FOLDS = "make that step and the model a Pipeline, so that each fold fits it anew"
+_FIX_WITHIN_FOLDS = "make that step and the model a Pipeline, so that each fold fits it again"
 MAX_MODELS = 6
 MAX_PROBED_ROWS = 1_000
 MIN_GROUPS = 3
