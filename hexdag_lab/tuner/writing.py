@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Container, Mapping, Sequence
 
 from ..core.dag.code.source import import_block
 from ..core.dag.code.syntax import Function, first_line, has_no_effect, lines_of, name_nodes
-from ..core.dag.text_edits import TIMED, margin_at
+from ..core.dag.text_edits import margin_at
 from ..core.dag.text_edits import TextEdit as TextEdit
 from ..core.dag.text_edits import edited as edited
 from ..core.dag.text_edits import span as span
@@ -16,6 +17,7 @@ from .reading import EstimatorCall, TextKey, called_name, imported_names, nodes_
 from .usage import OwnSearch
 
 WIDTH = 100  #: of a line, beyond which the arguments of a changed call get lines of their own
+_TIMED = re.compile(r"\s*([\w, ]+=\s*)?%time\s")
 
 
 def spelled(value: KnobValue) -> str:
@@ -80,7 +82,7 @@ def without_grid(text: str, search: OwnSearch) -> list[TextEdit]:
 def wrapped(text: str, call: EstimatorCall) -> str:
     """Return a text in which a long line with an estimator is broken up, at its outermost call or list."""
     number, line = call.node.lineno, lines_of(text)[call.node.lineno - 1]
-    if len(line.rstrip()) <= WIDTH or TIMED.match(line):
+    if len(line.rstrip()) <= WIDTH or _TIMED.match(line):
         return text
     for outer in nodes_in(text):
         if not isinstance(outer, ast.Call | ast.List) or not outer.lineno == outer.end_lineno == number:

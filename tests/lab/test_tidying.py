@@ -98,6 +98,8 @@ RENAMES = {
         f"# Fit a «random forest→LightGBM»\nm = {FOREST}  # «RF→LightGBM»\n# m = RandomForestClassifier(3)\nm.score(T)",
     ),
     "magics": (f"%%time\n«rf→lgbm» = {FOREST}", "%time «rf→lgbm».score(T)"),
+    "a magic with options": (f"«rf→lgbm» = {FOREST}", "%timeit -n 3 «rf→lgbm».score(T)"),
+    "a pasted prompt": (f"«rf→lgbm» = {FOREST}", ">>> «rf→lgbm».score(T)"),
     "a timed assignment": (f"«rf→lgbm» = %time {FOREST}.fit(X, y)\n«rf→lgbm».score(T)",),
     "a logarithm": (f"m = {LOGISTIC}\nlog_loss_value = m.score(T)\nprint('Log loss', log_loss_value)",),
     "a real forest": (

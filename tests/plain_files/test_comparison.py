@@ -180,6 +180,12 @@ def test_a_gain_is_found_in(tmp_path, lab, name):
     assert (evidence.verdict, evidence.why) == ("better", "")
 
 
+def test_the_json_names_the_compared_metric_if_another_one_comes_first(tmp_path, lab):
+    comparison = check_edit(tmp_path, GAINS["a new metric that comes first"], lab).to_dict()["comparison"]
+    assert comparison["metric"] == "mean_absolute_error"
+    assert comparison["after"] < comparison["before"]
+
+
 @pytest.mark.parametrize("name", either(list(LEAKS)[:4], list(LEAKS)))
 def test_no_gain_comes_from(tmp_path, lab, name):
     evidence = check_edit(tmp_path, LEAKS[name], lab).evidence

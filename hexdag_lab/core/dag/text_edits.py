@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import ast
-import re
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import NamedTuple
 
 from .code.syntax import lines_of
-
-TIMED = re.compile(r"\s*(?:[\w, ]+=\s*)?(%time\s+)")
+from .magics import translate_cell
 
 
 class TextEdit(NamedTuple):
@@ -35,11 +34,20 @@ def span(text: str, node: ast.expr | ast.stmt | ast.arg | ast.keyword) -> tuple[
 def _offset(text: str, number: int, column: int) -> int:
     lines = lines_of(text)
     line = lines[number - 1]
-    timed = TIMED.match(line)
-    # The line was parsed without its magic. In `x = %time f()`, that has not moved `x`.
-    if timed and column >= len(line[: timed.start(1)].encode()):
-        column += len(timed[1])
-    return sum(map(len, lines[: number - 1])) + len(line.encode()[:column].decode())
+    start = sum(map(len, lines[: number - 1]))
+    written = line.rstrip()
+    python = _translated(text)[number - 1].rstrip()
+    rest = python.encode()[column:].decode(errors="replace")
+    # The line was parsed without its magic or prompt, so count from its end. In `x = %time f()`, `x` has not moved.
+    if python not in ("", written) and written.endswith(rest):
+        return start + len(written) - len(rest)
+    return start + len(line.encode()[:column].decode())
+
+
+@lru_cache(maxsize=64)
+def _translated(text: str) -> list[str]:
+    lines, _ = translate_cell(text)
+    return lines
 
 
 def margin_at(text: str, offset: int) -> str:

@@ -69,6 +69,7 @@ class BaseComparison:
             "base_version": self.version,
             "verdict": evidence.verdict,
             "why": evidence.why,
+            "metric": evidence.objective,
             "before": finite(evidence.holdout_before),
             "after": finite(evidence.holdout_after),
             "interval": _finite_pair(evidence.interval),
