@@ -160,6 +160,7 @@ def approve(proposal):
 @given(steps(KINDS, BODIES, 9), st.sampled_from(LAYOUTS))
 @example([("rewrite", 1, BODIES[0]), ("rewrite", 2, BODIES[2])], str)  # fit, and one of its sweep that needs an import
 @example([("rewrite", 1, BODIES[0]), ("rewrite", 0, BODIES[4])], str)  # fit, and its variant that needs a helper
+@example([("remove", 1, BODIES[0]), ("pull", 0, BODIES[0]), ("revert", 0, BODIES[0])], str)  # one of the sweep returns
 def test_a_pulled_file_gives_the_results_of_the_run(steps, layout):
     with started(layout(PIPELINE)) as (run, file):
         for step, (kind, number, body) in enumerate(steps):

@@ -68,12 +68,15 @@ class NodeHistory(NamedTuple):
     Attributes:
         removed: The version that removed it, if the run no longer has it.
         renewed: The number of states that it had before it was removed and then proposed again as a text.
+        restored: The version that brought it back after its removal, as a revert does. A pull may have deleted it
+            from the file in between, which is no edit of the owner's.
     """
 
     name: str
     states: list[NodeRevision]
     removed: Version | None = None
     renewed: int = 0
+    restored: Version | None = None
 
     @property
     def last(self) -> NodeRevision:
@@ -142,7 +145,8 @@ def histories(state: RunState, *, notebook: bool, earlier: FunctionText) -> dict
         )
         before = nodes.get(name, NodeHistory(name, []))
         renewed = len(states) if before.removed and is_text(spec) else before.renewed
-        nodes[name] = NodeHistory(name, [*states, revision], renewed=renewed)
+        restored = version if before.removed else before.restored
+        nodes[name] = NodeHistory(name, [*states, revision], renewed=renewed, restored=None if in_file else restored)
     return nodes
 
 

@@ -146,7 +146,7 @@ class _Merge:
             self._remove(history, history.removed.number)
         elif history.name in self._present:
             self._update(history)
-        elif not history.given:
+        elif history.restored or not history.given:
             self._add(history)
         elif self._is_changed(history):
             raise MergeConflict(self._missing(history))
@@ -184,6 +184,8 @@ class _Merge:
         is_written = space.project is not before or self._functions.is_replaced(name)
         needed = set(global_names(latest_function(history)[1].text)) if agrees and is_written else set()
         if site is None:
+            if history.restored:
+                space.notes.append(f"{name} is back in the run; if the file no longer computes it, add it by hand")
             if self._has_other_settings(history):
                 raise Unwritable("the file computes its name or its parameters; change them by hand")
             self._helpers.merge(history, needed)
@@ -196,8 +198,9 @@ class _Merge:
         new = {key: one for key, one in wanted.items() if mine.get(key) != one}
         self._write(history, new, defaults.write(wanted), needed)
         merge_edges(space, history, is_new=False)
-        if not any(state.in_file for state in history.states) and membership.enlist(space, name):
-            space.taken.add(history.states[0].version.number)
+        is_new = not any(state.in_file for state in history.states)
+        if (is_new or history.restored) and membership.enlist(space, name):
+            space.taken.add((history.restored or history.states[0].version).number)
 
     def _is_shared(self, history: NodeHistory) -> bool:
         """Whether other nodes of the run have a node's function, or call it."""
@@ -228,7 +231,8 @@ class _Merge:
         self._write(history, wanted, others, set(global_names(history.last.code.function.text)))
         merge_edges(space, history, is_new=True)
         membership.enlist(space, name)
-        space.taken |= {state.version.number for state in history.states}
+        since = history.restored or history.states[0].version
+        space.taken |= {state.version.number for state in history.states if state.version.number >= since.number}
         if space.sites.graph is None and not space.anchor(name).cell.in_notebook:
             space.notes.append(f"{name} is defined in {self._home(name)} now; add it to the graph there")
 

@@ -16,6 +16,7 @@ from .cells import Position, SourceCell
 from .project import Project, node_decorator, only
 
 UNWRAPPED = "__wrapped__"  #: of a `@node`: its function, without its options
+_COMPUTED_NAME = str(None)  #: of a site, since `NodeSites.value` is None for what is computed
 
 
 class NodeSite(NamedTuple):
@@ -102,6 +103,13 @@ class NodeSites:
             if isinstance(names, tuple | list):
                 found |= {name: site for name in names if isinstance(name, str) and self.get(name)}
         return found
+
+    @cached_property
+    def has_computed_names(self) -> bool:
+        """Whether the files make nodes whose names cannot be read, as a loop does."""
+        sweeps = (cell.place(call) for cell in self.project.cells for call in cell.calls.get("sweep", ()))
+        methods = (call for call in sweeps if isinstance(getattr(call.node, "func", None), ast.Attribute))
+        return _COMPUTED_NAME in self._by_name or not all(map(self.swept, methods))
 
     @cached_property
     def _by_name(self) -> dict[str, list[NodeSite]]:

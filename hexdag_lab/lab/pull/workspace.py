@@ -44,7 +44,10 @@ class Workspace:
         """Return the definitions of a node's function, also if a loop makes the node."""
         if found := sites.all(name):
             return [place for site in found for place in site.functions]
-        own = [state for state in self.nodes[name].states if state.in_file and state.code.function.name]
+        history = self.nodes[name]
+        if history.restored and not history.removed and not sites.has_computed_names:
+            return []
+        own = [state for state in history.states if state.in_file and state.code.function.name]
         if not own or own[-1].code.function.name == name:
             return []
         project, function = sites.project, own[-1].code.function.name

@@ -148,6 +148,39 @@ def test_nodes_are_added_to_the_graph_and_removed_from_it(folder):
     assert folder.text == wanted.replace("fit, report)", "fit, twice)").replace("import math\n\n", "")
 
 
+@pytest.mark.parametrize("is_removal_pulled", [True, False])
+@pytest.mark.parametrize(
+    ("node", "old", "new"),
+    [
+        ("report", "", ""),
+        ("report", "@hx.node\ndef report", "def report"),
+        ("report", "dag = ", "SAMPLE = report(1.5)\ndag = "),
+        ("deep", "report)  #", 'report, fit.as_node("deep", depth=9))  #'),
+        ("fit_5", "report)  #", "report, *fit.sweep(depth=[5, 6]))  #"),
+        ("minus", "report)  #", 'report, hx.NodeSpec("minus", lambda fit: -fit))  #'),
+    ],
+)
+def test_a_revert_brings_a_removed_node_back(folder, node, old, new, is_removal_pulled):
+    run = folder.start(PIPELINE.replace(old, new))
+    folder.approve(run.remove(node))
+    folder.rewrite("fit", FIT)
+    if is_removal_pulled:
+        folder.pulled()
+    folder.approve(run.revert(1))
+    folder.pulled()
+
+
+@pytest.mark.parametrize(
+    "loop", ['[fit.as_node(f"fit_{n}", depth=n) for n in range(2)]', "fit.sweep(depth=list(range(2)))"]
+)
+def test_a_restored_node_that_a_loop_makes_is_not_added_twice(folder, loop):
+    run = folder.start(PIPELINE.replace("report)  #", f"report, *{loop})  #"))
+    folder.approve(run.remove("fit_1"))
+    folder.approve(run.revert(1))
+    with pytest.warns(UserWarning, match="fit_1 is back in the run; if the file no longer computes it"):
+        assert run.pull(folder.file) == ""
+
+
 def test_a_node_whose_name_is_no_identifier_is_added(folder):
     folder.start()
     folder.rewrite("fit-2", "def run(fit):\n    return fit + 1")
