@@ -33,6 +33,13 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler, TargetEncoder
 """
 WIDE = STEPS + READ + "X, y = np.sin(np.outer(df.c, range(1, 40))), df.cost\nstep = SelectKBest(f_regression, k=5)\n"
+OWN_SELECTOR = """class Top:
+    def fit(self, X, y):
+        self.columns_ = list(X.corrwith(y).abs().nlargest(5).index)
+    def transform(self, X):
+        return X[self.columns_]
+X, step = pd.DataFrame(X).add_prefix('wave'), Top()
+"""
 SAMPLER = """class Sampler:
     def fit_resample(self, X, y):
         rows = np.r_[: len(X), np.flatnonzero(y > 2)]
@@ -243,6 +250,17 @@ MISTAKES = {
         READ + "X, y = df[['a']], df[['cost', 'c']]\n" + FOLDS,
         "label_in_features",
         columns=("c",),
+    ),
+    "her own selector, which joins by the index and returns nothing": Mistake(
+        WIDE + OWN_SELECTOR + here("step.fit(X, y)") + "X = step.transform(X)\n" + SPLIT + MODEL,
+        WIDE
+        + OWN_SELECTOR
+        + SPLIT
+        + "step.fit(X_train, y_train)\nX_train, X_test = step.transform(X_train), step.transform(X_test)\n"
+        + MODEL,
+        "label_leak",
+        columns=("cost",),
+        is_measured=True,
     ),
     "a selector": Mistake(
         WIDE + here("X = step.fit_transform(X, y)") + SPLIT + MODEL,
@@ -503,6 +521,14 @@ def test_the_label_of_a_shifted_table_is_a_lag(tmp_path, feature, state):
 def test_features_that_are_all_shifted_may_be_made_of_the_label(tmp_path, tables, state):
     result = first_run(script(tmp_path, f"{READ}df['a'] = df.cost / 2 + df.c\n{tables}\n{SPLIT}{MODEL}"))
     assert [finding.state for finding in result.findings if finding.check == "label_in_features"] == [state]
+
+
+def test_a_step_with_the_test_labels_that_cannot_be_fitted_again_does_not_pass(tmp_path):
+    once = OWN_SELECTOR.replace("        self.columns_ =", "        FITS.pop()\n        self.columns_ =")
+    text = f"{WIDE}FITS = [1]\n{once}step.fit(X, y)\nX = step.transform(X)\n{SPLIT}{MODEL}"
+    [found] = [finding for finding in first_run(script(tmp_path, text)).findings if finding.check == "label_leak"]
+    assert found.state == "not_run"
+    assert "`step.fit(X, y)` gets the test labels" in found.text
 
 
 def test_without_a_score_no_check_claims_to_have_passed(tmp_path):

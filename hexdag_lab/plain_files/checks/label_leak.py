@@ -16,7 +16,7 @@ import pandas as pd
 
 from ...core.base.safe_text import safe_line
 from ...core.dag.code.secrets import masked_code
-from ...core.votes.finding import Finding, failed, passed, remark
+from ...core.votes.finding import Finding, failed, not_run, passed, remark
 from ..execution.generators import generator_states, restore_generators
 from ..tracing.data_flow import SeenFit
 from ..values.labels import Array, are_alike, as_array, length, take
@@ -59,13 +59,21 @@ def _fitted_steps(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
     fits = [fit for fit in checked.trace.flow.fits if fit.clock < sides.clock and fit.estimator is not sides.estimator]
     steps = {fit.site: fit for fit in fits if hasattr(fit.estimator, "transform") and has_rows(fit.features)}
     for fit in steps.values():
-        if has_test_labels(fit, sides) and _reaches(checked, fit, sides) and _uses_labels(fit):
-            if _only_flatters_folds(checked, fit, sides):
-                yield _remark_on_folds(fit).at(checked.locate(fit.site))
-                continue
-            text = f"`{masked_code(fit.site.text)}` uses the test labels"
-            fix = FIX_ABOVE_SPLIT if sides.fit else _FIX_WITHIN_FOLDS
-            finding = failed("label_leak", text, fix).at(checked.locate(fit.site))
+        if not has_test_labels(fit, sides) or not _reaches(checked, fit, sides):
+            continue
+        uses_labels = _uses_labels(fit)
+        if uses_labels is False:
+            continue
+        step = masked_code(fit.site.text)
+        place = checked.locate(fit.site)
+        fix = FIX_ABOVE_SPLIT if sides.fit else _FIX_WITHIN_FOLDS
+        if _only_flatters_folds(checked, fit, sides):
+            yield _remark_on_folds(fit).at(place)
+        elif uses_labels is None:
+            text = f"`{step}` gets the test labels, and could not be fitted again to see whether it uses them"
+            yield not_run("label_leak", text, fix).at(place)
+        else:
+            finding = failed("label_leak", f"`{step}` uses the test labels", fix).at(place)
             yield replace(finding.about(*sides.train.label_names), honest_value=_score_with_honest_step(fit, sides))
 
 
@@ -129,8 +137,8 @@ def _shares_column(output: Any, fit: SeenFit, sides: Sides) -> bool:
     return any(are_among(feature, column).all() for column in new for feature in features)
 
 
-def _uses_labels(fit: SeenFit) -> bool:
-    """A scaler accepts labels, and ignores them. So a step is fitted on true ones, and on shuffled ones."""
+def _uses_labels(fit: SeenFit) -> bool | None:
+    """A scaler accepts labels, and ignores them. So a step is fitted on true and on shuffled ones; None if it fails."""
     from sklearn.base import clone
 
     rows = spread_rows(length(fit.features), MAX_PROBED_ROWS)
@@ -139,7 +147,11 @@ def _uses_labels(fit: SeenFit) -> bool:
 
     def output(order: Array) -> bytes:
         restore_generators(states)
-        step = clone(fit.estimator, safe=False).fit(features, take(fit.labels, order))
+        labels = take(fit.labels, order)
+        if isinstance(labels, pd.Series | pd.DataFrame):  # her step may join by the index, which undoes a shuffle
+            labels = labels.set_axis(fit.labels.index.take(rows))
+        step = clone(fit.estimator, safe=False)
+        step.fit(features, labels)  # her own class may return nothing
         scores = np.asarray(_weights_of(step), np.float32)
         return bytes(scores.tobytes() + hash_rows(step.transform(features)).tobytes())
 
@@ -148,7 +160,7 @@ def _uses_labels(fit: SeenFit) -> bool:
         true = output(rows)
         # The third fit tells a step that uses the labels from one that is just random.
         return true != output(shuffled) and true == output(rows)
-    return False
+    return None
 
 
 def _weights_of(step: Any) -> Any:
@@ -167,10 +179,18 @@ def _score_with_honest_step(fit: SeenFit, sides: Sides) -> float | None:
     with suppress(Exception):  # her step and her model
         output = fit.estimator.transform(fit.features) if fit.output is None else fit.output
         if np.array_equal(hash_rows(take(output, test)), sides.test.hashes):
-            step = clone(fit.estimator)
-            features = step.fit_transform(take(fit.features, train), take(fit.labels, train))
+            rows, labels = take(fit.features, train), take(fit.labels, train)
+            step = clone(fit.estimator, safe=False)
+            features = _fit_transform(step, rows, labels)
             return refitted_score(sides, features, step.transform(take(fit.features, test)))
     return None
+
+
+def _fit_transform(step: Any, rows: Any, labels: Any) -> Any:
+    if hasattr(step, "fit_transform"):  # that of a target encoder differs from its two steps
+        return step.fit_transform(rows, labels)
+    step.fit(rows, labels)
+    return step.transform(rows)
 
 
 # -- means by group

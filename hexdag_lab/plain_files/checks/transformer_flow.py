@@ -125,7 +125,7 @@ def fitted_afresh(fit: SeenFit, features: Any, labels: Any = None) -> Any:
     """Return a new transformer with the settings of hers, fitted on some rows. Hers may have been fitted again."""
     from sklearn.base import clone
 
-    fresh = clone(fit.estimator)
+    fresh = clone(fit.estimator, safe=False)  # her own class is copied
     fresh.fit(*([features] if labels is None else [features, labels]))
     return fresh
 

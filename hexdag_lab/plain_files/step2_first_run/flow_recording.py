@@ -26,6 +26,11 @@ _FILTERS = {"pandas": ("drop", "query"), "polars": ("filter", "remove")}
 _FEATURES = ("X", "x", "data", "exog", "raw_documents")
 
 
+def _is_transformer(kind: type) -> bool:
+    """Her own class may lack `fit_transform`. A frame's `transform` is something else."""
+    return hasattr(kind, "fit_transform") or (hasattr(kind, "fit") and hasattr(kind, "transform"))
+
+
 class FlowRecorder:
     """Makes the calls that fit, predict, transform or filter, and notes their rows.
 
@@ -60,11 +65,11 @@ class FlowRecorder:
             return self._on_backward
         if name in _FILTERS.get(package, ()) and is_table(owner):
             return self._on_filter
-        # A frame's `transform` is something else. A pipeline has `predict` in its class even if it only transforms.
-        if name not in ("fit", "fit_transform", "transform") or not hasattr(type(owner), "fit_transform"):
+        if name not in ("fit", "fit_transform", "transform") or not _is_transformer(type(owner)):
             return None
         if name == "transform":
             return self.using
+        # A pipeline has `predict` in its class even if it only transforms.
         if name == "fit" and hasattr(owner, "predict"):  # a model, which `Recorder.on_fit` passes on to us
             return None
         return self.fitting
