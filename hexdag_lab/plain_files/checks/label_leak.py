@@ -179,9 +179,8 @@ def _score_with_honest_step(fit: SeenFit, sides: Sides) -> float | None:
     with suppress(Exception):  # her step and her model
         output = fit.estimator.transform(fit.features) if fit.output is None else fit.output
         if np.array_equal(hash_rows(take(output, test)), sides.test.hashes):
-            rows, labels = take(fit.features, train), take(fit.labels, train)
             step = clone(fit.estimator, safe=False)
-            features = _fit_transform(step, rows, labels)
+            features = _fit_transform(step, take(fit.features, train), take(fit.labels, train))
             return refitted_score(sides, features, step.transform(take(fit.features, test)))
     return None
 
