@@ -10,7 +10,7 @@ from itertools import takewhile
 from pathlib import PurePath
 from typing import NamedTuple
 
-from ...core.dag.code.proposed_text.statements import statement_of, statements_in
+from ...core.dag.code.proposed_text.statements import BUILTINS, statement_of, statements_in
 from ...core.dag.code.source.pieces import Piece, is_plain_value
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code.syntax import Function, assigned, bound_by, global_names, parsed, tree_bytes
@@ -208,7 +208,26 @@ class Helpers:
             was_used = was_used or any(_acts(use.piece) for use in uses)
             if uses and uses[0].piece.proposed and was_used and not any(space.project.uses(found[0])):
                 space.project = space.project.without(found[0])
+        for file, name in sorted(self._first.keys() - self._wanted.keys()):
+            if name in BUILTINS:
+                self._uncover_builtin(file, name)
         space.project = without_unused_imports(space.before.project, space.project, self._wanted)
+
+    def _uncover_builtin(self, file: str, name: str) -> None:
+        """Remove an earlier text's `pow`, if all code that reads the name has just been written, and means Python's."""
+        space = self._space
+        found = space.project.bound(file, name)
+        proposed = {identity for identity, use in self._first[file, name].items() if use.piece.proposed}
+        if len(found) != 1 or proposed.isdisjoint(space.project.identities(found[0], name)):
+            return
+        old = {statement.text for _, statement in space.before.project.statements(file)}
+        readers = {one.text for _, one in space.project.statements(file) if name in one.reads - one.binds}
+        if not readers or readers & old:
+            return
+        if isinstance(found[0].node, ast.Import | ast.ImportFrom):
+            space.project = without_import(space.project, found[0], name)
+        else:
+            space.project = space.project.without(found[0])
 
     def _drop_outdated_statements(self) -> None:
         """Remove what an earlier text did to its own names, such as `TABLE["a"] = 1`, if the run no longer does it."""

@@ -180,7 +180,9 @@ class _NodeCheck:
             return not theirs and name not in BUILTINS and bool(mine) and (piece is None or is_import)
         if not any(name in statement.binds for statement in theirs):
             was_read = any(name in statement.reads for _, statement in self._before.statements(file))
-            is_hidden = bool(mine) and piece is None and name in BUILTINS and is_new and not was_read
+            proposed = _meanings((one for text in self._texts for one in text if name in one.binds), name)
+            is_unintended = (is_new and not was_read) or any(one in proposed for one in _meanings(mine, name))
+            is_hidden = bool(mine) and piece is None and name in BUILTINS and is_unintended
             return not is_hidden and not self._has_outdated(mine)
         if not mine:  # `import *` or a magic may define it
             statements = self._before.statements(file)

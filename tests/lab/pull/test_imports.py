@@ -25,6 +25,21 @@ def test_an_import_goes_with_its_last_use_and_one_that_was_unused_stays(folder, 
     assert folder.text == PIPELINE.replace("import math\n", new).replace("math.floor(fit)", "fit // 1")
 
 
+@pytest.mark.parametrize("above", ["from math import pow", "def pow(x, y):\n    return x * y"])
+def test_a_revert_uncovers_the_builtin_that_a_text_has_hidden(folder, above):
+    text = PIPELINE.replace("math.floor(fit)", "math.floor(pow(fit, 2, 7))")
+    run = folder.start(text)
+    folder.approve(run.rewrite("report", f"{above}\ndef report(fit):\n    return pow(fit, 2)"))
+    folder.pulled()
+    folder.approve(run.revert(to=1))
+    folder.edit("dag = ", "AREA = pow(2, 3)\ndag = ")
+    assert "report would find another pow" in folder.refusal()
+
+    folder.edit("AREA = pow(2, 3)\n", "")
+    folder.pulled()
+    assert folder.text == text
+
+
 def test_an_import_comes_back_with_the_code_that_needs_it(folder):
     run = folder.start()
     folder.rewrite("report", REPORT)
