@@ -187,7 +187,8 @@ class Lab:
                 if controller == "process" and self.leads:
                     raise LabInUse("this process leads this lab itself; close it first, then another process can lead")
                 return
-            if controller not in ("here", "process") or (controller == "process" and leader is not None):
+            is_known: bool = controller in ("here", "process")
+            if not is_known or (controller == "process" and leader is not None):
                 raise ValueError(
                     f'controller must be "here", or "process" without leader=; not {controller!r}, {leader!r}'
                 )

@@ -497,7 +497,8 @@ def _from_data(data: Mapping[str, Any]) -> Changeset:
     nodes = FrozenDict({name: _change_from_data(change, sources) for name, change in data["nodes"].items()})
     handling = decode(data["handling"])
     _check_read(nodes, edges, handling)
-    results, inputs = (decode(data[name]) if name in data else FrozenDict() for name in ("results", "inputs"))
+    results: FrozenDict[Any] = decode(data["results"]) if "results" in data else FrozenDict()
+    inputs: FrozenDict[Any] = decode(data["inputs"]) if "inputs" in data else FrozenDict()
     return Changeset(bytes.fromhex(data["base"]), nodes, edges, handling, results=results, inputs=inputs)
 
 

@@ -251,7 +251,8 @@ class NodeSpec:
             changes["_data"] = None
         if "params" in changes or "code" in changes:  # nodes of the first scheme were stored without an order
             changes = {"order": None, **changes}
-        return replace(self, **{"_digest": None, "_placed": None, **changes})
+        changes = {"_digest": None, "_placed": None, **changes}
+        return replace(self, **changes)
 
     def placed(self) -> NodeSpec:
         """This spec without `deps`, as a graph stores it: there, they are edges."""

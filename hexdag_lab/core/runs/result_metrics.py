@@ -9,7 +9,7 @@ from contextlib import suppress
 from decimal import Decimal
 from functools import lru_cache
 from numbers import Real
-from typing import Any
+from typing import Any, cast, get_args
 
 from ..base.field_types import DirectedNumber, Direction, encodable
 from .run import NodeRecord
@@ -93,10 +93,12 @@ def journaled_direction(rec: NodeRecord, metric: str) -> Direction | None:
 @lru_cache(maxsize=1024)  # screens rank the nodes for each update
 def _direction_in(text: bytes, metric: str) -> Direction | None:
     try:
-        direction: Direction = json.loads(text)["directions"][metric]
+        direction = json.loads(text)["directions"][metric]
     except (ValueError, TypeError, LookupError, RecursionError):  # a worker can report anything
         return None
-    return direction if direction in ("max", "min") else None
+    if direction not in get_args(Direction):
+        return None
+    return cast(Direction, direction)
 
 
 def journaled_metric(rec: NodeRecord, metric: str) -> float | None:

@@ -170,7 +170,7 @@ class _Reader:
     def __init__(self, raw: memoryview, size: int) -> None:
         self._raw = raw
         self._unclaimed = size
-        self._builders = _BUILDERS | {
+        self._builders: dict[str, Callable[..., Any]] = _BUILDERS | {
             "bytes": lambda size: bytes(self._take(size)),
             "range": self._range,
             "array": self._array,

@@ -25,7 +25,8 @@ def mixed(numbers: NDArray[Any]) -> Hashes:
     bits = numbers.astype(np.uint64) + np.uint64(0x9E37_79B9_7F4A_7C15)
     bits = (bits ^ (bits >> np.uint64(30))) * np.uint64(0xBF58_476D_1CE4_E5B9)
     bits = (bits ^ (bits >> np.uint64(27))) * np.uint64(0x94D0_49BB_1331_11EB)
-    return bits ^ (bits >> np.uint64(31))
+    scrambled: Hashes = bits ^ (bits >> np.uint64(31))
+    return scrambled
 
 
 def row_hashes(rows: Any, *, with_gaps: bool = False) -> Hashes:
@@ -43,9 +44,10 @@ def _as_array(rows: Any) -> NDArray[Any]:
     if hasattr(rows, "toarray"):  # a sparse matrix
         return np.asarray(rows.toarray())
     if not isinstance(rows, list | tuple):
-        return np.asanyarray(rows)
+        given: NDArray[Any] = np.asanyarray(rows)
+        return given
     with suppress(ValueError):  # rows of different lengths
-        array = np.asarray(rows)
+        array: NDArray[Any] = np.asarray(rows)
         if array.dtype.kind in "biuf" and not (np.abs(array) >= 2**53).any():  # larger integers may have lost digits
             return array
     return np.fromiter(rows, object, len(rows))  # NumPy would turn NaN among text into "nan"

@@ -15,7 +15,7 @@ from contextvars import ContextVar
 from functools import partial
 from importlib import import_module
 from math import isfinite
-from typing import Any
+from typing import Any, get_args
 
 import numpy as np
 from numpy.typing import NDArray
@@ -113,7 +113,7 @@ class Score(DirectedNumber):
         return (
             isfinite(self)
             and self.limits.low <= self <= self.limits.high
-            and self.best in ("min", "max")
+            and self.best in get_args(Direction)
             and 0 < units == len(self.fingerprints) <= self.rows
             and len(self.parts) in ([0] if self.why else [count, min(count, ROUGH_PARTS)])
             and bool(np.isfinite(self.parts).all())
