@@ -7,7 +7,7 @@ import pickle
 import sys
 from collections.abc import Collection, Iterable
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 import cloudpickle
 import numpy as np
@@ -85,7 +85,7 @@ class FrozenNames(NamedTuple):
         enter(names)
         sys.modules["sklearn"].set_config(**self.settings)
         restore_generators(self.generators)
-        return names
+        return cast(Names, names)
 
 
 def freeze_namespace(names: Names, wanted: Collection[str], generators: GeneratorStates) -> FrozenNames:
