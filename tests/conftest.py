@@ -41,7 +41,7 @@ QUICK_RELEASED = {
     "078832d-forks",
     "17acb25-a_study",
     "c290a134-surface",
-    "2a0f4551-surface",
+    "b266439c-surface",
     "17acb25",
     "c290a134-scores",
 }

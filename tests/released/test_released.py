@@ -11,12 +11,15 @@ from pathlib import Path
 
 import pytest
 
+from tests.depth import deep
+
 pytestmark = [
     pytest.mark.process,
     pytest.mark.timeout(300),  # a program may take 240 s on a machine that is busy elsewhere
 ]
 RELEASES = sorted(path for path in Path(__file__).parent.iterdir() if (path / "programs").is_dir())
 PROGRAMS = [program for release in RELEASES for program in sorted((release / "programs").glob("*.py"))]
+SLOW_PROGRAMS = [program for release in RELEASES for program in sorted((release / "programs").glob("slow/*.py"))]
 SURFACES = [surface for release in RELEASES for surface in sorted(release.glob("surface*.json"))]
 # The first two releases name the first parameter of `notify` differently, and only one name can be in the first place.
 # Calls by position and by either name work: see tests/lab/test_notify.py.
@@ -26,6 +29,13 @@ RENAMED = {"surface-c121443.json": ["names / hexdag_lab.Lab: notify: the paramet
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda program: f"{program.parents[1].name}-{program.stem}")
 def test_a_program_prints_what_it_printed(program):
     difference = runpy.run_path(str(program.parents[1] / "check_programs.py"))["difference"]
+    assert difference(program) == ""
+
+
+@deep
+@pytest.mark.parametrize("program", SLOW_PROGRAMS, ids=lambda program: f"{program.parents[2].name}-{program.stem}")
+def test_a_slow_program_prints_what_it_printed(program):
+    difference = runpy.run_path(str(program.parents[2] / "check_programs.py"))["difference"]
     assert difference(program) == ""
 
 
