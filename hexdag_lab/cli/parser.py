@@ -20,6 +20,7 @@ from ..lab import Lab
 from ..lab.connection.service import leader_of
 from ..lab.lab import DEFAULT_STORE, connection_of
 from ..runtime.journal import store_schema
+from .abbreviations import StableParser
 from .output import screen as screen
 from .overview import DESCRIPTION, USAGE, overview
 
@@ -40,7 +41,7 @@ def version(text: str) -> int:
     return int(text.removeprefix("v"))
 
 
-class CommandParser(argparse.ArgumentParser):
+class CommandParser(StableParser):
     """The parser of one command. `complete` adds arguments that are slow to find, once the command is chosen.
 
     A command with a default for `script_args` gets there what follows `--`."""
@@ -66,7 +67,7 @@ class CommandParser(argparse.ArgumentParser):
         return super().format_help()
 
 
-class MainParser(argparse.ArgumentParser):
+class MainParser(StableParser):
     """The parser of `hexdag-lab` itself, whose help groups the commands by task."""
 
     def __init__(self) -> None:
