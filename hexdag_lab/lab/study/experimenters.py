@@ -20,6 +20,7 @@ from ...core.base.errors import HexdagError, Refused, StoreUnavailable
 from ...core.base.safe_text import safe_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.experiments import halted
 from ...core.machine.studies.opening import extended_terms, opened
 from ...core.machine.studies.state import CONTROL_WAIT, StudyState
 from ...core.votes.agent import Seat
@@ -79,6 +80,7 @@ class Experimenters:
         self._given_up: dict[tuple[str, str], Experimenter] = {}
         self._stored: dict[str, Experimenter] = {}
         self._rested: set[tuple[str, str]] = set()
+        self._halted: set[tuple[str, str]] = set()
         self._over: dict[str, tuple[Study, int]] = {}  # each with the number of its extensions when it was over
         threading.Thread(target=self._watch, name="hexdag-studies", daemon=True).start()
 
@@ -97,6 +99,8 @@ class Experimenters:
         for state in self._connection.held.states().values():
             for id_ in [id_ for id_ in opened(state) if not self._is_over(id_)]:
                 for name in extended_terms(state, id_).agents:
+                    if (id_, name) in self._halted:
+                        continue
                     thread = self._threads.get((id_, name))
                     if not (thread and thread.is_alive()) and self._function(id_, state.seats.get(name)) is not None:
                         work = threading.Thread(target=self._work, args=(id_, name), name=f"hexdag-{name}", daemon=True)
@@ -190,7 +194,7 @@ class Experimenters:
 
         def due(state: RunState) -> bool:
             found = study_of(state)
-            if _needs_no_agents(found):
+            if _needs_no_agents(found) or halted(state, name):
                 return True
             if costs_money and found.control is None and time.time() < found.opened_at + CONTROL_WAIT:
                 return False  # a quick control may still fail
@@ -205,21 +209,25 @@ class Experimenters:
             if gives_way(state, name, starting, goes_second=goes_second):
                 return False
             eager = [a for a in found.terms.agents if (study.id, a) in self._threads and (study.id, a) not in idle]
+            eager = [a for a in eager if not halted(state, a)]
             share = slots_for_each(slots, len(eager), with_one_slot=len(modest.intersection(eager)))
             return sum(found.experiments[id_].by == name for id_ in found.queue) < share
 
         while self._connection.open:
             with suppress(TimeoutError):
                 state = study.feed.wait(due, POLL_INTERVAL)
-                if not _needs_no_agents(study_of(state)):
+                if _needs_no_agents(study_of(state)):
+                    self._over[study.id] = study, len(study_of(state).extensions)
+                elif halted(state, name):
+                    self._halted.add((study.id, name))
+                else:
                     return state
-                self._over[study.id] = study, len(study_of(state).extensions)
                 break
         return None
 
 
 def _needs_no_agents(study: StudyState) -> bool:
-    return bool(study.ended) or study.full or study.control_failed
+    return bool(study.ended) or study.full
 
 
 def _goes_second(function: Experimenter | None) -> bool:

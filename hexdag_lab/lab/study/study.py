@@ -21,7 +21,7 @@ from ...core.dag.node import NodeRef
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.machine.studies.experiments import CONTROL_FAILED, barred, closed
+from ...core.machine.studies.experiments import CONTROL_FAILED, barred, closed, halted
 from ...core.machine.studies.finding import findings_of, noise_of, simplest_of, warnings_of
 from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.opening import extended_terms, openings
@@ -544,9 +544,8 @@ class Study:
         :meta private:"""
         state, idle = self._started(), self._connection.idle_agents
         study = study_of(state)
-        if study.control_failed:
-            return []
-        able = (name for name in study.terms.agents if name not in study.finished and barred(state, name) is None)
+        unfinished = (name for name in study.terms.agents if name not in study.finished)
+        able = (name for name in unfinished if barred(state, name) is None and halted(state, name) is None)
         return [name for name in able if idle.get((self.id, name), -1) < study.news_count]
 
     def end_if_done(self) -> None:

@@ -1,4 +1,4 @@
-"""Agents that the lab runs itself stop when the unchanged code fails."""
+"""Paid agents stop when the unchanged code fails. The user's own go on."""
 
 import os
 import sys
@@ -27,8 +27,28 @@ def test_a_failed_control_starts_no_assistant_and_ends_the_wait(monkeypatch, tmp
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         run = lab.start(DAG.replace_node("predict", hx.NodeSpec("predict", needs_a_variable)))
         run.wait(30)
-        study = improved(run, agents=[assistant, hx.Agent("bot", role="executor", experiment=experiment)])
+        study = improved(
+            run, agents=[assistant, hx.Agent("bot", role="executor", capabilities={"llm"}, experiment=experiment)]
+        )
         assert study.wait(60) is None
         assert study.state.control_failed
     assert not log.exists()
     assert sum(asked_late) <= 1  # one call may have begun just before
+
+
+@pytest.mark.slow
+def test_an_agent_of_the_users_is_still_asked_and_scored(monkeypatch):
+    monkeypatch.setenv("DEGREE", "1")
+
+    def experiment(study):
+        study.control.wait(60)
+        code = f"def predict(features):\n    return [{len(study.state.experiments)} * value for value in features]"
+        return study.submit(code={"predict": code})
+
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        run = lab.start(DAG.replace_node("predict", hx.NodeSpec("predict", needs_a_variable)))
+        run.wait(30)
+        study = improved(run, agents=[hx.Agent("bot", role="executor", experiment=experiment)], experiments=2)
+        study.wait(60)
+        assert study.state.control_failed
+        assert [record.score is not None for record in study.state.in_order()] == [True, True]

@@ -50,13 +50,14 @@ def barred(state: RunState, by: str) -> NotAllowed | None:
 
 
 def halted(state: RunState, by: str) -> Refused | None:
-    """Return why an agent may spend nothing more on a study; None if it may. People may still look for the cause."""
+    """Return why a built-in agent or a paid model spends nothing more on a study; None if it may, as all others do."""
     seat = state.seats.get(by)
-    is_person = by == state.owner or (seat is not None and seat.human)
-    if is_person or not study_of(state).control_failed:
+    if seat is None or seat.experiments is None or not study_of(state).control_failed:
+        return None
+    if not (seat.no_foreign_code or "llm" in seat.capabilities):  # its idea may work where the unchanged code does not
         return None
     fix = f"stop; only {state.owner} can fix that, and open the study again"
-    return Refused(f"{CONTROL_FAILED}, so agents make no experiments", rule="control-failed", fix=fix)
+    return Refused(f"{CONTROL_FAILED}, so {by} makes no experiments", rule="control-failed", fix=fix)
 
 
 def closed(state: RunState, look: bool) -> AlreadyDecided | None:

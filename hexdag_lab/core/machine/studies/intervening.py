@@ -32,7 +32,7 @@ def stop(step: Step, m: ms.StopExperiment) -> None:
 
 
 def stop_halted(step: Step) -> None:
-    """Once the unchanged code has failed, stop the agents' experiments, and the repeats that wait for them."""
+    """Once the unchanged code has failed, stop the experiments of `halted` agents, and the repeats of those."""
     if not study_of(step.state).control_failed:
         return
     end_finished(step)
