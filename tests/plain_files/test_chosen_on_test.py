@@ -46,6 +46,30 @@ def score(seed):
     return GaussianNB().fit(X_train, y_train).score(X_test, y_test)  # here
 scores = [score(seed) for seed in range(14)]
 """
+KERAS = f"""{CLASS_ROWS}from types import SimpleNamespace as ModelCheckpoint
+class EarlyStopping: monitor = 'val_loss'
+class Network(GaussianNB):
+    def fit(self, x, y, batch_size=None, epochs=1, verbose=0, callbacks=None, validation_split=0, validation_data=None):
+        return GaussianNB.partial_fit(self, x, y, [0, 1])
+    def load_weights(self, path): pass
+    load_weights.__module__ = 'keras.src.models.model'
+model, callback = Network(), {{}}
+model.fit(X_train, y_train, 32, 5, 0, [callback], 0, (X_test, y_test))"""
+BEST_EPOCH = KERAS.format("ModelCheckpoint(monitor='val_loss', save_best_only=True)")
+RELOAD = "model.load_weights('best.weights.h5')\n"
+XGBOOST = f"""{CLASS_ROWS}from functools import wraps
+class DMatrix:
+    __module__ = 'xgboost.core'
+    def __init__(self, data, label): self.data, self.get_label = data, lambda: label
+def train(params, dtrain, num_boost_round=10, *, evals=None): pass
+train.__module__ = 'xgboost.training'
+@wraps(train)
+def train(params, dtrain, *rest):
+    booster = GaussianNB.fit(GaussianNB(), dtrain.data, dtrain.get_label())
+    booster.best_iteration = 3
+    return booster
+model = train({{}}, DMatrix(X_train, y_train), 50, [(DMatrix(X_test, y_test), 'test')])  # here
+"""
 
 
 def on_validation_rows(text):
@@ -70,6 +94,11 @@ class Network(GaussianNB):
 model = Network()
 model.fit(X_train, y_train, validation_data=(X_test, y_test), callbacks=EarlyStopping())  # here
 {SCORE}""",
+    "a stopping round by a callback in its position": f"{KERAS.format('EarlyStopping()')}  # here\n{SCORE}",
+    "a stopping round by position, although that is declared as a keyword": XGBOOST + SCORE,
+    "the checkpoint of the best epoch": f"{BEST_EPOCH}  # here\n{RELOAD}{SCORE}",
+    "honest: a checkpoint that is not scored": f"{BEST_EPOCH}\n{SCORE}{RELOAD}",
+    "honest: a checkpoint by the training loss": f"{BEST_EPOCH.replace('val_loss', 'loss')}\n{RELOAD}{SCORE}",
     "the best seed of the split": f"{SEEDS}score(int(np.argmax(scores)))",
     "a loop that keeps its best split": f"""y, best = df.band, 0
 for seed in range(10):

@@ -166,7 +166,7 @@ def _count_tries(turns: list[SeenEvaluation]) -> tuple[int, TriedSetting | None]
     if sum(counts) >= MIN_MODELS:
         return sum(counts), "models"
     fits = [turn.fit for turn in turns if turn.fit is not None]
-    if len({length(fit.features) for fit in fits}) > 1:
+    if len({length(fit.features) for fit in fits if fit.method != "partial_fit"}) > 1:
         return 0, None
     if len(by_class) == 1 and len({tuple(column_names(fit.features)) for fit in fits}) >= MIN_SETTINGS:
         return len(turns), "sets of features"
@@ -345,16 +345,18 @@ def _is_best_cut(labels: Array, probabilities: Array, edges: tuple[float, float]
 def _check_stopping(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]:
     text = "The round at which the training stops was picked by the test rows, so their score is too good"
     advice = f"stop early {ON_VALIDATION_ROWS}"
-    sites = [fit.site for fit in checked.trace.flow.fits if _stops_on(fit, main.labels)]
+    flow = checked.trace.flow
+    watching = (fit for fit in flow.fits if _watches(fit, main.labels))
+    # Test rows that are only watched, for a plot of the loss, change nothing.
+    sites = [fit.site for fit in watching if _stops_early(fit) or _loads_best_epoch(fit, flow.checkpoint_loads, main)]
     if sites and not _is_tested_later(checked, main, main.score.moment.clock):
         yield from (caution(CHECK, text, advice).at(checked.locate(site)) for site in dict.fromkeys(sites))
 
 
-def _stops_on(fit: SeenFit, labels: Array) -> bool:
-    """Test rows that are only watched, for a plot of the loss, change nothing."""
+def _watches(fit: SeenFit, labels: Array) -> bool:
     watched = [value for name, value in fit.keywords.items() if name.endswith(_VALIDATION_KEYWORDS)]
     watched = [value for value in watched if length(value) or hasattr(value, "get_label")]
-    if not watched or not _stops_early(fit):
+    if not watched:
         return False
     sets = watched[0] if isinstance(watched[0], list) and not np.isscalar(watched[0][0]) else watched
     if type(predictor_of(fit.estimator)).__module__.startswith(("xgboost", "catboost")):
@@ -371,13 +373,25 @@ def _has_labels(watched: Any, labels: Array) -> bool:
     return None in columns_like(watched, labels)
 
 
-def _stops_early(fit: SeenFit) -> bool:
-    model = predictor_of(getattr(fit.estimator, "best_estimator_", fit.estimator))
+def _validating_callbacks(fit: SeenFit) -> list[Any]:
+    """One of Keras may monitor the loss of the training rows instead."""
     callbacks: list[Any] = []
     for name, value in fit.keywords.items():
         if name.endswith("callbacks"):
             callbacks += value if isinstance(value, Iterable) else [value]  # Keras also takes one without a list
-    if any("earlystop" in type(callback).__name__.lower() for callback in callbacks):
+    return [callback for callback in callbacks if str(getattr(callback, "monitor", "val")).startswith("val")]
+
+
+def _loads_best_epoch(fit: SeenFit, loads: list[int], main: SeenEvaluation) -> bool:
+    """`ModelCheckpoint` leaves the model at its last epoch, so it picks one only if its file is loaded again."""
+    saves_best = any(getattr(callback, "save_best_only", False) for callback in _validating_callbacks(fit))
+    scored = main.score.moment.clock if main.use is None else main.use.clock
+    return saves_best and any(fit.clock < clock < scored for clock in loads)
+
+
+def _stops_early(fit: SeenFit) -> bool:
+    model = predictor_of(getattr(fit.estimator, "best_estimator_", fit.estimator))
+    if any("earlystop" in type(callback).__name__.lower() for callback in _validating_callbacks(fit)):
         return True
     if type(model).__module__.startswith("catboost"):  # it keeps the best round unless it is told not to
         return bool(fit.keywords.get("use_best_model", model.get_params().get("use_best_model", True)))

@@ -85,6 +85,8 @@ def _fit_and_predict(main: SeenEvaluation, splitter: Splitter) -> _Predicted | N
             return None
         if is_own(type(fit.estimator).__module__):
             return None
+        if fit.method == "partial_fit":  # one `fit` of its batches gives another model
+            return None
         position = np.zeros(len(splitter.labels), np.intp)
         position[splitter.holdout.train] = np.arange(len(splitter.holdout.train))
         weights = {name: take(value, position[train]) for name, value in fit.keywords.items() if "weight" in name}

@@ -90,7 +90,7 @@ def refitted_score(sides: Sides, train: Any, test: Any) -> float | None:
     metric = sides.metric()
     if not sides.is_main or fit is None or fit.keywords or fit.seconds > MAX_REFIT_SECONDS:
         return None
-    if evaluation is None or evaluation.use is None or metric is None:
+    if evaluation is None or evaluation.use is None or metric is None or fit.method == "partial_fit":
         return None
     use = evaluation.use
     is_one_of_many = evaluation.candidate is not None and len(evaluation.candidate.calls) > 1

@@ -16,11 +16,12 @@ from ..tracing.hooks import AnyFunction
 from ..tracing.snapshots import MAX_COPIED_BYTES, size_of
 from ..values.labels import length
 from ..values.tables import is_table, keep
+from .partial_fits import MAX_BATCHES, PartialFits
 
 MAX_DATA_SETS = 20
 MAX_FILTERS = 40
-MAX_BATCHES = 2_000
 _BOOSTERS = ("catboost", "lightgbm", "xgboost")
+_KERAS = ("keras", "tensorflow", "tf_keras")
 _DATA_SETS = ("DMatrix", "Dataset", "Pool", "QuantileDMatrix")
 _FILTERS = {"pandas": ("drop", "query"), "polars": ("filter", "remove")}
 _FEATURES = ("X", "x", "data", "exog", "raw_documents")
@@ -45,6 +46,7 @@ class FlowRecorder:
         self._depth = 0
         self._batch: tuple[OwnerCall, Any] | None = None
         self._epochs: dict[int, _Epoch] = {}
+        self._partial_fits: dict[int, PartialFits] = {}
 
     def handler(self, function: Any) -> AnyFunction | None:
         """Return the method for a call that only the flow needs; None for any other."""
@@ -63,6 +65,10 @@ class FlowRecorder:
             return self._on_train
         if name == "backward" and package == "torch":
             return self._on_backward
+        if name in ("load_model", "load_weights") and package in _KERAS:
+            return self._on_checkpoint_load
+        if name == "partial_fit" and owner is not None:
+            return self._on_partial_fit
         if name in _FILTERS.get(package, ()) and is_table(owner):
             return self._on_filter
         if name not in ("fit", "fit_transform", "transform") or not _is_transformer(type(owner)):
@@ -106,9 +112,30 @@ class FlowRecorder:
         output = self._take(result) if method == "fit_transform" else None
         clock, statement = self._tick()
         seconds = time.monotonic() - began
-        fit = SeenFit(clock, call.site, estimator, method, features, labels, call.keywords, output, seconds)
+        fit = SeenFit(clock, call.site, estimator, method, features, labels, call.fit_options(), output, seconds)
         self._flow.add(fit, statement)
+        self._partial_fits.pop(id(estimator), None)  # it has begun anew
         return result
+
+    def _on_partial_fit(self, call: OwnerCall) -> Any:
+        features, labels = self._rows(call)
+        result = call.run()
+        estimator = call.receiver
+        clock, statement = self._tick()
+        if id(estimator) not in self._partial_fits:
+            self._partial_fits[id(estimator)] = PartialFits(self._flow.fit_before(estimator, clock))
+        fit = SeenFit(clock, call.site, estimator, "partial_fit", features, labels, call.fit_options())
+        self._partial_fits[id(estimator)].add(fit, statement)
+        return result
+
+    def _join_partial_fits(self, fits: PartialFits | None) -> None:
+        """To join them after each call would copy all earlier batches each time."""
+        if fits is not None and (statement := fits.statement) is not None:
+            self._flow.add(fits.join(), statement)
+
+    def _on_checkpoint_load(self, call: OwnerCall) -> Any:
+        self._flow.checkpoint_loads.append(self._tick()[0])
+        return call.run()
 
     def using(self, call: OwnerCall) -> Any:
         """Make a call that predicts or transforms."""
@@ -129,6 +156,7 @@ class FlowRecorder:
     def _note_use(
         self, call: OwnerCall, estimator: Any, method: str, features: Any, output: Any, labels: Any = None
     ) -> None:
+        self._join_partial_fits(self._partial_fits.get(id(estimator)))
         clock, statement = self._tick()
         self._flow.add(SeenUse(clock, call.site, estimator, method, features, output, labels), statement)
 
@@ -147,7 +175,8 @@ class FlowRecorder:
             if any(data_set is known for known, _, _ in self._data_sets):
                 features, labels = self._unpack(data_set, None)
                 clock, statement = self._tick()
-                self._flow.add(SeenFit(clock, call.site, booster, "train", features, labels, call.keywords), statement)
+                fit = SeenFit(clock, call.site, booster, "train", features, labels, call.fit_options())
+                self._flow.add(fit, statement)
                 break
         return booster
 
@@ -180,7 +209,9 @@ class FlowRecorder:
         return call.run()
 
     def end_statement(self) -> None:
-        """Let the batches of each module in a statement be one fit."""
+        """Let the batches of each module or estimator in a statement be one fit."""
+        for fits in self._partial_fits.values():
+            self._join_partial_fits(fits)
         for epoch in self._epochs.values():
             with suppress(ValueError, TypeError):  # batches of different shapes
                 self._flow.add(epoch.as_fit(), epoch.statement)

@@ -22,7 +22,7 @@ class SeenFit(NamedTuple):
     Attributes:
         clock: That of the trace, at the end of the call.
         estimator: What predicts or transforms afterwards: the receiver, or the result of statsmodels or `train`.
-        method: "fit", "fit_transform", "train", or "backward" for the batches of a torch module.
+        method: "fit", "fit_transform", "partial_fit", "train", or "backward" for the batches of a torch module.
         labels: None if it got none.
         keywords: Its other arguments, such as `eval_set`.
         output: What `fit_transform` has returned; None for `fit`.
@@ -65,11 +65,16 @@ class SeenFilter(NamedTuple):
 class DataFlow:
     """The fits, uses and filters of a run, each in their order. Their tables are as they were at the call.
 
-    An array that passes unchanged from one call to the next is the same object in both records."""
+    An array that passes unchanged from one call to the next is the same object in both records.
+
+    Attributes:
+        checkpoint_loads: The clocks at which Keras has loaded a model or its weights.
+    """
 
     fits: list[SeenFit] = field(default_factory=list)
     uses: list[SeenUse] = field(default_factory=list)
     filters: list[SeenFilter] = field(default_factory=list)
+    checkpoint_loads: list[int] = field(default_factory=list)
     snapshots: Snapshots = field(default_factory=Snapshots)
     _at_site: dict[object, deque[tuple[int, int]]] = field(default_factory=dict)
     _forgotten: dict[int, tuple[int, int]] = field(default_factory=dict)

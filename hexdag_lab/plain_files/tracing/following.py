@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import takewhile
 from types import FrameType
 from typing import Any, NamedTuple
 
@@ -60,6 +61,18 @@ class OwnerCall(NamedTuple):
     def by_name(self) -> dict[str, Any]:
         """Return its arguments by the names of their parameters."""
         return dict(inspect.signature(self.function).bind(*self.args, **self.keywords).arguments)
+
+    def fit_options(self) -> dict[str, Any]:
+        """Return the keywords of a `fit` or a `train`, and by name what it gets by position after its first two."""
+        if len(self.args) <= 2:
+            return self.keywords
+        names: list[str] = []
+        with suppress(TypeError, ValueError):  # it has no signature
+            # Not `bind`: XGBoost takes by position what it declares as keyword-only.
+            parameters = inspect.signature(self.function).parameters.values()
+            names = [one.name for one in takewhile(lambda one: one.kind is not one.VAR_POSITIONAL, parameters)]
+        by_position = zip(names[2:], self.args[2:], strict=False)
+        return {name: value for name, value in by_position if value is not None} | self.keywords
 
 
 class CallRoute(NamedTuple):

@@ -345,7 +345,7 @@ def _variable_of(estimator: Any, site: CallSite) -> str:
 
 def _fit_keywords(call: OwnerCall) -> tuple[str, ...]:
     """A pipeline takes them with the name of a step."""
-    given = {"sample_weight": call.argument(2, "sample_weight"), **call.keywords}
+    given = call.fit_options()
     names = (name.rpartition("__")[2] for name, value in given.items() if value is not None)
     return tuple(name for name in names if name not in ("X", "x", "y"))
 
