@@ -31,10 +31,11 @@ from ..core.base.typed import Typed
 from ..core.dag.code import own_code
 from ..core.dag.code.identity.full_digest import hidden_globals, is_dispatcher
 from ..core.dag.code.identity.function_code import code_of
+from ..core.dag.code.identity.live_objects import is_live
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import module_files, sent_modules
-from .pickler import Classes, Pickler, Unpickler, class_id, dumps, register_all
+from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 
 _HEADER = b"hexdag-code-1\n"
 _SOURCE = b"hexdag-source-1\n"  #: the last bytes of code that has its text; unpickling ends before the text
@@ -290,6 +291,8 @@ class _Pickler(Pickler):
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
+        if is_live(type(obj)):
+            raise PicklingError(f"cannot pickle a live {type(obj).__name__}")
         if obj is dataclasses.MISSING:  # a copy would count as the default of a field
             return getattr, (dataclasses, "MISSING")
         if isinstance(obj, _CACHED) and _is_local(obj):  # `lru_cache` always pickles by name
@@ -312,7 +315,7 @@ class _Pickler(Pickler):
         for name, value in self._variables[::-1]:
             try:
                 if not callable(value) and not isinstance(value, ModuleType):
-                    dumps(value)
+                    _Pickler(io.BytesIO(), None).dump(value)
             except Exception:  # pickling runs users' code
                 return name
         return ""

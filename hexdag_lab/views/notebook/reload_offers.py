@@ -13,6 +13,7 @@ from IPython.core.interactiveshell import ExecutionResult, InteractiveShell
 
 from ...core.base.errors import DagError
 from ...core.dag.code_change import renewed, same_code
+from ...core.dag.dag import Dag
 from ...core.dag.node import Node, NodeSpec
 from ...core.machine.state import RunState
 from ...core.votes.study import parent_of
@@ -71,8 +72,18 @@ def _variable_of(run: str, names: Mapping[str, Any]) -> str:
 
 
 def _changed(state: RunState, value: Any) -> list[str]:
+    if not _may_be_in(state.dag, value):  # the digest of a mere helper would cover all that it reaches
+        return []
     try:
         new = renewed(state.dag, value)
         return [name for name, spec in new.items() if not same_code(state.dag.nodes[name].code, spec.code)]
     except DagError:  # a function that could be no node
         return []
+
+
+def _may_be_in(dag: Dag, value: Any) -> bool:
+    """Return whether a graph has a node or a function with the name of a value."""
+    if isinstance(value, Node | NodeSpec):
+        return True
+    name, qualified = getattr(value, "__name__", ""), getattr(value, "__qualname__", type(value).__qualname__)
+    return name in dag or any(spec.code.name == qualified for spec in dag.nodes.values())

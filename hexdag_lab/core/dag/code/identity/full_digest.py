@@ -245,9 +245,11 @@ class FullDigest(ContentDigest):
 
     def shows_all_content(self, value: Any) -> bool:
         """Return whether a value can be hashed whole: it holds no lock, say, and no function without source."""
-        walk = ContentDigest(value, self.reading)
-        walk.digest()
-        return walk.known
+        searched = self.reading.is_whole
+        if id(value) not in searched:
+            searched[id(value)] = value, _shows_all_content(value, self.reading)
+        _, is_whole = searched[id(value)]
+        return is_whole
 
     def named_in_strings(self, lookups: Lookups, scope: Mapping[str, Any], values: list[Any]) -> dict[str, Any]:
         """Return the globals that strings name, as "age > @LIMIT" does, with their values from `scope`.
@@ -332,6 +334,17 @@ def hidden_globals(fn: FunctionType, given: Any = None) -> dict[str, Any]:
     defaults = (fn.__defaults__, fn.__kwdefaults__)
     variables = walk.used_directly(source, scope_of(fn))
     return walk.named_in_strings(source.lookups, fn.__globals__, values=[defaults, *variables.values()])
+
+
+def _shows_all_content(value: Any, reading: Reading) -> bool:
+    """Walk over a value until something cannot be hashed, or is known to hold such a thing."""
+    walk = ContentDigest(value, reading)
+    walk.refer(value)
+    for part, _ in zip(walk.queue, walk.described(), strict=False):
+        _, is_whole = reading.is_whole.get(id(part), (part, True))
+        if not (is_whole and walk.known):
+            return False
+    return walk.known
 
 
 def _is_module_or_query(value: Any) -> bool:

@@ -29,7 +29,7 @@ from ..secrets import masked
 from .content_digest import SCHEME, ContentDigest
 from .full_digest import FullDigest
 from .reached_names import OWN_SIZE, as_written, decorators_of, own_digest, reached_digests
-from .reading import Reading
+from .reading import Reading, has_more_items
 
 LONGEST_DEFAULT = 500  #: characters of one default; a longer one is data, not a setting
 
@@ -247,7 +247,8 @@ def defaults_text(fn: Callable[..., Any]) -> str:
         if default is parameter.empty:
             continue
         with suppress(Exception):  # a default can be any object, so each of these steps may fail
-            if isinstance(default, Sized) and len(default) > LONGEST_DEFAULT:  # too large to be worth converting
+            is_long = isinstance(default, Sized) and len(default) > LONGEST_DEFAULT
+            if is_long or has_more_items(default, LONGEST_DEFAULT):  # too large to be worth converting
                 continue
             plain_data = plain(default, other=_as_plain)
             json_data = encode_data(masked(parameter.name, plain_data))

@@ -16,12 +16,14 @@ from typing import Any
 
 from ....base.canon import digest
 from ..references import cells_of, module_of, plain_function
+from .content_digest import LIMIT
 from .definition_source import source_of
 from .full_digest import IMPORT, SHELL, FullDigest
 
 OWN_SIZE, NAMED_SIZE = 8, 4  #: bytes of the short digests
 MOST_NAMES = 100  #: names that are kept for one function, the nearest first
 _MOST_WRAPPERS = 20
+_MAX_OBJECTS = 3 * LIMIT  #: that are described for all names together, since each may lead to the same huge graph
 
 
 def own_digest(whole: FullDigest) -> bytes:
@@ -60,7 +62,10 @@ def _digests_by_name(whole: FullDigest) -> dict[str, set[bytes]]:
     todo = _named_starting_points(whole, function, module)
     seen: set[tuple[str, int]] = set()
     digests: dict[str, set[bytes]] = {}
+    objects_left = _MAX_OBJECTS
     for name, value in todo:  # grows during the loop
+        if objects_left <= 0:
+            break
         is_recursive_call = value is function
         is_over_limit = len(digests) >= MOST_NAMES and name not in digests
         if (name, id(value)) in seen or is_recursive_call or is_over_limit:
@@ -68,6 +73,7 @@ def _digests_by_name(whole: FullDigest) -> dict[str, set[bytes]]:
         seen.add((name, id(value)))
         walk = _Alone(value, whole, module)
         value_digest = walk.digest()
+        objects_left -= min(len(walk.queue), LIMIT)
         todo += walk.names_met  # the named things that this value uses in turn
         if name:  # a wrapper such as a `partial` has none, so it is searched but not listed
             digests.setdefault(name, set()).add(value_digest)

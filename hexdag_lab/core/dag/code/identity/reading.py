@@ -9,15 +9,19 @@ from __future__ import annotations
 import copyreg
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
+from itertools import chain
 from pickle import PickleBuffer
 from typing import Any, NamedTuple
 
 from ....base.canon import canonical, digest, order_of
 from .imported_modules import Module, find_module
+from .live_objects import is_live
 
 TRIES = 10  #: for an object that other threads change while it is read
 LARGE = 4096  #: bytes from which a value is hashed once, and not with each object that holds it
 
+_MAX_DEPTH = 50  #: levels of containers in plain data
+_FEW_ITEMS, _MAX_REPEATS = 1_000_000, 10_000  #: plain data with more items repeats each at most so often
 _SCALARS = frozenset({type(None), bool, int, float, complex, str, bytes, Fraction})
 _SMALL = _SCALARS - {str, bytes}
 _SEQUENCES = frozenset({list, tuple, set, frozenset})
@@ -37,9 +41,14 @@ class Plain(NamedTuple):
 class Reading:
     """One look at the values of a process. Each value is read once, so use a reading only while none can change.
 
-    Values are kept by `id`, together with the value itself so that no id is used twice."""
+    Values are kept by `id`, together with the value itself so that no id is used twice.
+
+    Attributes:
+        is_whole: For the values that were searched, whether all their content can be hashed.
+    """
 
     def __init__(self) -> None:
+        self.is_whole: dict[int, tuple[Any, bool]] = {}
         self._plain: dict[int, tuple[Any, Plain | None]] = {}
         self._reduced: dict[int, tuple[Any, Any]] = {}
         self._hashed: dict[int, tuple[Any, bytes]] = {}
@@ -100,16 +109,52 @@ class Reading:
         return hashed
 
 
-def is_plain(value: Any, depth: int = 0) -> bool:
-    """Return whether a value and everything in it is of builtin types."""
-    kind = type(value)
-    if kind in _SCALARS:
+def is_plain(value: Any) -> bool:
+    """Return whether a value and everything in it is of builtin types, so that it can be written out.
+
+    Writing repeats shared parts. So `x = [x, x]`, fifty times over, is not plain, although it has only 100 items."""
+    if type(value) in _SCALARS:
         return True
-    if depth > 50:
-        return False
-    if kind in _SEQUENCES:
-        return all(is_plain(item, depth + 1) for item in value)
-    return kind is dict and all(is_plain(part, depth + 1) for pair in value.items() for part in pair)
+    counter = _ItemCounter()
+    written = counter.count(value, depth=0)
+    return written is not None and written <= max(_FEW_ITEMS, _MAX_REPEATS * counter.distinct)
+
+
+class _ItemCounter:
+    """Counts the items of plain data as they would be written. `distinct` counts those of a shared part once."""
+
+    def __init__(self) -> None:
+        self.distinct = 0
+        self._counts: dict[tuple[int, int], int] = {}  # by the id of a container and its depth
+
+    def count(self, container: Any, depth: int) -> int | None:
+        """Return the number of items in a container, at any depth; None if it is not plain."""
+        kind = type(container)
+        if depth > _MAX_DEPTH or (kind is not dict and kind not in _SEQUENCES):
+            return None
+        if (known := self._counts.get((id(container), depth))) is not None:
+            return known
+        total = len(container)
+        self.distinct += total
+        for item in chain(container, container.values()) if kind is dict else container:
+            if type(item) not in _SCALARS:
+                inner = self.count(item, depth + 1)
+                if inner is None:
+                    return None
+                total += inner
+        self._counts[id(container), depth] = total
+        return total
+
+
+def has_more_items(value: Any, most: int) -> bool:
+    """Return whether nested containers have over `most` items, with repeats. A cyclic one has. This ends early."""
+    items = [value]
+    for item in items:  # grows during the loop
+        if isinstance(item, dict | list | tuple | set | frozenset):
+            if len(items) + len(item) > most + 1:
+                return True
+            items += dict.values(item) if isinstance(item, dict) else item
+    return False
 
 
 def _plain_bytes(value: Any) -> Plain | None:
@@ -122,6 +167,8 @@ def _plain_bytes(value: Any) -> Plain | None:
 
 def _reduce(value: Any) -> Any:
     """Return what `pickle` would rebuild an object from: a name, or a list of parts; None if that fails."""
+    if is_live(type(value)):
+        return None
     registered_reducer = copyreg.dispatch_table.get(type(value))
     for _ in range(TRIES):
         try:

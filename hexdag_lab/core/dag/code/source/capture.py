@@ -29,7 +29,7 @@ from ..identity.definition_source import DefinitionSource, class_in, function_in
 from ..identity.full_digest import IMPORT, FullDigest
 from ..identity.imported_modules import ImportWalk, Module
 from ..identity.reached_names import as_written
-from ..identity.reading import Reading, is_plain
+from ..identity.reading import Reading, has_more_items, is_plain
 from ..own_code import is_own, package_of
 from ..packages import file_of
 from ..references import module_of, plain_function
@@ -37,7 +37,7 @@ from ..secrets import masked, masked_code
 from ..signature.params import objects_in
 from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, tree_bytes
 from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
-from .literals import Literals
+from .literals import Literals, described
 
 _TEXTS: WeakKeyDictionary[ast.AST, tuple[str, bool]] = WeakKeyDictionary()
 _TIMED: WeakKeyDictionary[FunctionType, DefinitionSource | None] = WeakKeyDictionary()
@@ -45,6 +45,7 @@ _TIMING = re.compile(r"get_ipython\(\)\.run_cell_magic(\('(?:time|prun)', .*\))"
 _WITHOUT_FILE = ("<timed exec>", "<timed eval>", "<string>")
 
 MOST_ITEMS = 2000  #: of a constant that is written out; a larger one is data, and shown by type and size
+_MAX_MASKED = 50_000  #: items that are searched for secrets; a larger or cyclic value is data
 SECRET = "a secret"
 
 _RESTORED = """\
@@ -157,14 +158,15 @@ class Capture:
         """Return a value as an expression for a module, with its secrets masked.
 
         `name` is the variable that holds the value, or "". A name such as "password" marks it as a secret."""
+        if has_more_items(value, _MAX_MASKED):
+            return _WrittenValue("...", uses=[], lacks=[described(value)])
         uses: list[GlobalName] = []
 
         def write_non_literal(item: Any) -> str | None:
             return self._reference(module, item, uses, writer)
 
         writer = Literals(name_of=write_non_literal, most=self._most)
-        is_too_large = isinstance(value, dict | list | tuple | set | frozenset) and len(value) > self._most
-        safe = value if is_too_large else masked(name, value)  # what is too large becomes `...`, so it needs no mask
+        safe = masked(name, value)
         text = writer.write(safe)
         if writer.hidden:  # the descriptions of what was written as `...`
             return _WrittenValue(text, uses, lacks=writer.hidden)
@@ -187,7 +189,7 @@ class Capture:
         cls = type(value)
         if not self.is_users(cls):
             return None
-        if _has_all_state_in_dict(value):
+        if _has_all_state_in_dict(value) and not has_more_items(vars(value), _MAX_MASKED):
             return self._call_of_restored(module, value, uses, writer)
         # The object may end up as `...`, but its class is still part of the node's code.
         class_name = self._free_name(module, cls.__name__, cls)

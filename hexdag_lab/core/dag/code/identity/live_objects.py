@@ -1,0 +1,25 @@
+"""Live objects: those that stand for something that runs, such as a run, a Dask client or the kernel.
+
+Each reaches most of its process, and changes all the time. So a digest does not look into one, and none is pickled.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+from ..own_code import THIS, package_of
+
+#: Class names by package. Proposals, experiments, widgets and the like hold one of these.
+_LIVE = {
+    THIS: {"Connection", "Feed", "Lab", "Run", "Study"},
+    "asyncio": {"AbstractEventLoop"},
+    "distributed": {"Client", "Cluster", "Server"},
+    "IPython": {"InteractiveShell"},
+    "ipykernel": {"Kernel"},
+}
+
+
+@lru_cache(maxsize=1000)
+def is_live(cls: type) -> bool:
+    """Return whether the instances of a class are live objects."""
+    return any(base.__name__ in _LIVE.get(package_of(str(base.__module__)), ()) for base in cls.__mro__)
