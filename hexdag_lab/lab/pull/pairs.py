@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 import re
-import tomllib
-from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+from .jupytext_config import configured_formats
 
 _HEADER = re.compile(r"^# +jupytext:\s*\n(?:# {4,}.*\n)*?# {4,}formats: *(\S+)", re.MULTILINE)
-_SETTINGS = ("jupytext.toml", ".jupytext.toml", "pyproject.toml")
 
 
 class _PairedFormat(NamedTuple):
@@ -43,23 +42,7 @@ def _pairings(file: Path) -> list[str]:
             return [str(json.loads(text)["metadata"]["jupytext"]["formats"])]
         if header := _HEADER.search(text):
             return [header[1].strip("'\"")]
-    for path in (folder / name for folder in file.absolute().parents for name in _SETTINGS):
-        with suppress(OSError, ValueError, LookupError, TypeError):
-            settings = tomllib.loads(path.read_text("utf-8-sig"))
-            if path.name == "pyproject.toml":
-                settings = settings["tool"]["jupytext"]
-            return list(_configured(settings.get("formats", [])))
-    return []
-
-
-def _configured(formats: Any) -> Iterator[str]:
-    if isinstance(formats, str):
-        yield from formats.split(";")
-    elif isinstance(formats, dict):
-        yield ",".join(f"{folder.rstrip('/')}//{ending}" for folder, ending in formats.items())
-    else:
-        for pairing in formats:
-            yield from _configured(pairing)
+    return configured_formats(file)
 
 
 def _format(text: str) -> _PairedFormat:

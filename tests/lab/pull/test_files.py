@@ -128,9 +128,17 @@ def test_a_paired_markdown_file_is_named(behind):
         (".jupytext.toml", 'formats = "ipynb,scripts//py"', "b.ipynb", "scripts/b.py"),
         ("pyproject.toml", '[tool.jupytext]\nformats = "books///ipynb,src///py"', "books/a/b.ipynb", "src/a/b.py"),
         ("jupytext.toml", '[formats]\n"books/" = "ipynb"\n"src/" = "py:percent"', "books/b.ipynb", "src/b.py"),
+        ("jupytext.yml", "formats: ipynb,py:percent", "a/b.ipynb", "a/b.py"),
+        (".jupytext.yaml", "formats:\n  books/: ipynb\n  src/: py:percent", "books/b.ipynb", "src/b.py"),
+        (".jupytext.json", '{"formats": "ipynb,py"}', "b.ipynb", "b.py"),
+        (".jupytext", 'default_jupytext_formats = "ipynb,py"', "b.ipynb", "b.py"),
+        (".jupytext.py", 'c.formats = "ipynb,py"\nc.other = 1 / 0', "b.ipynb", "b.py"),
+        ("user/jupytext/jupytext.toml", 'formats = "ipynb,py"', "a/b.ipynb", "a/b.py"),
     ],
 )
-def test_a_pair_is_found_by_the_settings_of_its_project(tmp_path, settings, text, notebook, script):
+def test_a_pair_is_found_by_the_settings_of_its_project(tmp_path, monkeypatch, settings, text, notebook, script):
+    (tmp_path / "user/jupytext").mkdir(parents=True)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "user"))
     notebook, script = tmp_path / notebook, tmp_path / script
     for path in (notebook, script):
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -138,3 +146,18 @@ def test_a_pair_is_found_by_the_settings_of_its_project(tmp_path, settings, text
     assert paired_with(notebook) == []
     (tmp_path / settings).write_text(text)
     assert (paired_with(notebook), paired_with(script)) == ([script], [notebook])
+
+
+def test_only_the_nearest_settings_count_and_none_above_a_ceiling(tmp_path, monkeypatch):
+    notebook = tmp_path / "a" / "b.ipynb"
+    notebook.parent.mkdir()
+    notebook.touch()
+    notebook.with_suffix(".py").touch()
+    (tmp_path / "jupytext.yml").write_text("formats: ipynb,py")
+    (tmp_path / "a/pyproject.toml").write_text("[tool.ruff]")
+    assert paired_with(notebook) == [notebook.with_suffix(".py")]
+    (tmp_path / "a/jupytext.json").write_text("{}")
+    assert paired_with(notebook) == []
+    (tmp_path / "a/jupytext.json").unlink()
+    monkeypatch.setenv("JUPYTEXT_CEILING_DIRECTORIES", str(notebook.parent))
+    assert paired_with(notebook) == []
