@@ -140,3 +140,51 @@ def test_the_advice_for_a_shallow_clone_brings_the_base(project, tmp_path):
     with pytest.raises(hx.Refused, match="did you mean origin/main"):
         base_of(file, "main")
     assert base_of(file, "origin/main").cells == {1: SCRIPT}
+
+
+def test_a_number_that_is_no_version_may_be_a_branch(project):
+    file = project / "train.py"
+    git(project, "branch", "2024")
+    git(project, "branch", "1")
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        history = open_history(lab, file)
+        history.record(read_code(file))
+        assert [base_of(file, name, history).name for name in ("2024", "1", "1~0")] == ["2024", "v1", "1~0"]
+        with pytest.raises(hx.Refused, match="2024"):
+            base_of(file, 2024, history)
+
+
+def test_the_advice_for_a_repository_of_another_user_is_gits_own(project, tmp_path, monkeypatch):
+    monkeypatch.setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1")
+    monkeypatch.setenv("GIT_CONFIG_NOSYSTEM", "1")
+    monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(tmp_path / "gitconfig"))
+    with pytest.raises(hx.Refused, match=r"safe\.directory") as refused:
+        base_of(project / "train.py", "main")
+    subprocess.run(refused.value.fix.split("`")[1], shell=True, check=True)
+    assert base_of(project / "train.py", "main").cells == {1: SCRIPT}
+
+
+def test_a_branch_is_told_if_it_lacks_commits_of_its_base_that_change_its_code(project):
+    def findings(name):
+        code = read_code(project / "train.py")
+        return list(choose_base(name, code, None).remarks_on_files(None, code))
+
+    def commit_on(branch, file):
+        git(project, "switch", "-q", branch)
+        (project / file).write_text("LIMIT = 2\n")
+        git(project, "commit", "-qam", "Edit")
+        git(project, "switch", "-q", "idea")
+
+    git(project, "branch", "idea")
+    commit_on("idea", "src/__init__.py")
+    commit_on("main", "unused.py")
+    assert findings("main") == []
+    commit_on("main", "helpers.py")
+    [finding] = findings("main")
+    assert (finding.check, finding.state) == ("behind_base", "warned")
+    assert "change helpers.py," in finding.text
+    fork = finding.advice.split("take ")[1].split()[0]
+    assert base_of(project / "train.py", fork).modules["helpers.py"] == "LIMIT = 1\n"
+    assert findings(fork) == []
+    git(project, "merge", "-q", "--no-commit", "main")
+    assert findings("main") == []

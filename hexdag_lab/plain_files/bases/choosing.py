@@ -13,7 +13,7 @@ from ...core.base.errors import Refused
 from ...core.base.wording import listed
 from ...core.dag.cells import is_notebook
 from ...core.runs.files import Files, Site
-from ...core.votes.finding import Finding, remark
+from ...core.votes.finding import Finding, caution, remark
 from ...lab.history.code import FileCode, is_same_version
 from ...lab.history.history import FileHistory
 from ...lab.history.reading import read_code
@@ -51,6 +51,7 @@ class ChosenBase(NamedTuple):
 
     def remarks_on_files(self, sources: Files | None, code: FileCode) -> Iterator[Finding]:
         """Tell her which of today's `sources` were different for the base, and which of the two it has read."""
+        yield from self._warn_if_behind(sources, code)
         if sources is None:
             return
         name = self.code.name
@@ -63,6 +64,18 @@ class ChosenBase(NamedTuple):
         if settings:
             files = listed([Path(path).name for path in settings], most=MAX_NAMED_FILES)
             yield remark("data_changed", f"{files} changed since {name}. Each version ran with its own settings")
+
+    def _warn_if_behind(self, sources: Files | None, code: FileCode) -> Iterator[Finding]:
+        """On a branch that is behind its base, a colleague's gain would count as the user's loss."""
+        if self.revision is None or (fork := self.revision.find_fork()) is None:
+            return
+        modules = [Path(os.path.normpath(code.path.parent / module)) for module in (*code.modules, *self.code.modules)]
+        paths = dict.fromkeys([code.path, *modules, *map(Path, self.settings(sources))])
+        if changed := [path.name for path in paths if self.revision.differs_from(fork, path)]:
+            name = self.code.name
+            files = listed(changed, most=MAX_NAMED_FILES)
+            text = f"Your branch lacks commits of {name} that change {files}, so the difference may not be yours"
+            yield caution("behind_base", text, f"merge {name}, or take {fork.name} as the base, where the two part")
 
     def _had_other(self, path: Path, today: Files) -> bool:
         if self.revision is not None:
@@ -98,22 +111,23 @@ def choose_base(name: BaseName | None, code: FileCode, history: FileHistory | No
     if Path(name).suffix.lower() in (".py", ".ipynb"):
         return _of_file(Path(name), code)
     if number := _VERSION.fullmatch(name):
-        return _of_number_or_tag(name, int(number[1]), code, history)
+        return _of_number_or_revision(name, int(number[1]), code, history)
     return _of_revision(GitRevision.find(name, code.path.parent), code)
 
 
-def _of_number_or_tag(name: str, number: int, code: FileCode, history: FileHistory | None) -> ChosenBase:
-    """Reports call a version "v2", and so do many projects their release."""
-    tag = None
-    if name.startswith("v"):
+def _of_number_or_revision(name: str, number: int, code: FileCode, history: FileHistory | None) -> ChosenBase:
+    """Reports call a version "v2", and so do many projects their release. A branch may be called "2024"."""
+    is_version = any(version.number == number for version in history or [])
+    revision = None
+    if name.startswith("v") or not is_version:
         with suppress(Refused):
-            tag = GitRevision.find(name, code.path.parent)
-    if tag is None:
+            revision = GitRevision.find(name, code.path.parent)
+    if revision is None:
         return _of_number(number, code, history)
-    if any(version.number == number for version in history or []):
+    if is_version:
         fix = f"name the version as {number}, or the revision as {name}~0"
         raise Refused(f"{name} is both a version of {code.path.name} and a git revision", rule="base", fix=fix)
-    return _of_revision(tag, code)
+    return _of_revision(revision, code)
 
 
 def _of_number(number: int, code: FileCode, history: FileHistory | None) -> ChosenBase:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from ...core.base.errors import Refused
 
+SHORT_ID_LENGTH = 10
 _OTHER_BASES = "name a version's number or another file"
 _FILE_MODES = ("100644", "100755")  # a link or a submodule has no code
 
@@ -31,10 +32,7 @@ class GitRevision:
         """Return a revision of the repository around a folder. Raises `Refused` if there is none."""
         top = _git(folder, "rev-parse", "--show-toplevel")
         if top.returncode:
-            cause = os.fsdecode(top.stderr).partition("\n")[0].removeprefix("fatal: ")
-            if cause.startswith("not a git repository"):
-                cause = f"{folder} is in no git repository"
-            raise Refused(f"the base {name} cannot be found: {cause}", rule="base", fix=_OTHER_BASES)
+            raise _explain_no_repository(name, folder, os.fsdecode(top.stderr))
         root = Path(os.fsdecode(top.stdout).removesuffix("\n")).resolve()
         commit = _git(root, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{name}^{{commit}}")
         if commit.returncode:
@@ -72,6 +70,31 @@ class GitRevision:
             return False
         hashed = _git(self.root, "hash-object", "--", str(path))
         return not hashed.returncode and hashed.stdout.decode().strip() != self._objects[path]
+
+    def find_fork(self) -> GitRevision | None:
+        """Return its last commit that the checkout has too; None if the checkout has all, or they share none."""
+        is_merging = not _git(self.root, "rev-parse", "--verify", "--quiet", "MERGE_HEAD").returncode
+        heads = ["HEAD", "MERGE_HEAD"] if is_merging else ["HEAD"]
+        commit = _git(self.root, "merge-base", self.commit, *heads).stdout.decode().strip()
+        if commit in ("", self.commit):
+            return None
+        return GitRevision(commit[:SHORT_ID_LENGTH], commit, self.root)
+
+    def differs_from(self, other: GitRevision, path: Path) -> bool:
+        """Return whether a file differs between two commits."""
+        return self._objects.get(path) != other._objects.get(path)
+
+
+def _explain_no_repository(name: str, folder: Path, error: str) -> Refused:
+    first, *rest = error.splitlines() or [""]
+    cause = first.removeprefix("fatal: ")
+    if cause.startswith("not a git repository"):
+        cause = f"{folder} is in no git repository"
+    fix = _OTHER_BASES
+    # In a container, the checkout often belongs to another user. Git then prints the command that allows it.
+    if commands := [line.strip() for line in rest if line.strip().startswith("git config ")]:
+        fix = f"if you trust its owner, run `{commands[0]}`; or {fix}"
+    return Refused(f"the base {name} cannot be found: {cause}", rule="base", fix=fix)
 
 
 def _explain_unknown(name: str, root: Path) -> Refused:
