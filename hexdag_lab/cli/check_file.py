@@ -10,6 +10,7 @@ import sys
 from contextlib import nullcontext, redirect_stdout
 from functools import partial
 
+from ..core.base.errors import HexdagError
 from ..core.base.urls import without_password
 from ..core.votes.finding import Finding
 from ..lab import Lab
@@ -17,6 +18,7 @@ from ..lab.histories import store_of_history
 from ..lab.lab import DEFAULT_STORE
 from ..plain_files.check import CheckOptions, CheckScreen, check_request
 from ..plain_files.report import Report
+from ..plain_files.report_text import refusal_in_markdown
 from ..plain_files.step1_source.reading import file_request
 from ..plain_files.step1_source.request import with_options
 from ..views.render.terminal_report import print_report
@@ -30,17 +32,15 @@ _CODES_OF_VERDICTS = {"worse": 1, "unchecked": 3}
 
 def check_file(options: argparse.Namespace) -> int:
     """Run the command. Return its exit code."""
-    request = with_options(file_request(options.file, options.score, None), options.script_args, None, ())
-    options.continues = "no fix was written"
     fix_command = "" if options.fix else _command(options, "--fix")
     full_command = _command(options, "--markdown")
-    options.store = store_of_history(options.store, request.path)  # a fix belongs to that history
-    asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store)
-    with ProgressLine() as progress:
-        shown = CheckScreen(progress.show)
-        if not options.json:  # a program that reads the JSON cannot answer
-            shown = shown._replace(agrees=partial(_agrees, progress))
-        report = check_request(request, None, asked, shown)
+    try:
+        report = _check(options)
+    except (HexdagError, ValueError, OSError) as error:
+        if options.markdown:  # a workflow publishes only the standard output
+            reason = str(error).replace(options.store, without_password(options.store))
+            print(refusal_in_markdown(options.file, reason), end="")
+        raise
     if options.json:
         print(json.dumps(report.to_dict(), indent=2, allow_nan=False))
     elif options.markdown:
@@ -53,6 +53,17 @@ def check_file(options: argparse.Namespace) -> int:
         with redirect_stdout(sys.stderr) if options.json or options.markdown else nullcontext():
             removed = _fix(report, options)
     return _exit_code(report, removed)
+
+
+def _check(options: argparse.Namespace) -> Report:
+    request = with_options(file_request(options.file, options.score, None), options.script_args, None, ())
+    options.store = store_of_history(options.store, request.path)  # a fix belongs to that history
+    asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store)
+    with ProgressLine() as progress:
+        shown = CheckScreen(progress.show)
+        if not options.json:  # a program that reads the JSON cannot answer
+            shown = shown._replace(agrees=partial(_agrees, progress))
+        return check_request(request, None, asked, shown)
 
 
 def _agrees(progress: ProgressLine, obstacle: str) -> bool:
@@ -101,5 +112,6 @@ def _fix(report: Report, options: argparse.Namespace) -> tuple[Finding, ...]:
     if not has_fix(report):
         print(NO_FIX if report.problems else "There is nothing to fix.")
         return ()
+    options.continues = ""  # from here on, an interrupt may come after the write
     with Lab(pool="inline", store=options.store) as lab:
         return offer_fix(report.in_lab(lab), options.file, options.store)

@@ -92,7 +92,8 @@ def follow_to_the_end(lab: Lab, run: Run, study: Study, console: Console, *, vot
         follow_study(lab, study, console)
     except KeyboardInterrupt:
         how = "is paused, but its time limit keeps running" if lab.leads else "continues in the process that leads it"
-        print(f"\nhexdag-lab: study {study.id} {how}", end="", file=sys.stderr)
+        print(f"\nhexdag-lab: study {study.id} {how}", file=sys.stderr)
+        print(f"For a verdict so far, first run `hexdag-lab finish-study {study.run.id}`.", end="", file=sys.stderr)
         raise
     proposal = study.proposal
     if proposal is None or proposal.terminal:

@@ -75,7 +75,7 @@ def improve_file(
     if not Path(options.run).suffix and not Path(options.run).exists():
         options.usage_error("name a .ipynb or .py file, or a run with an objective and --may-change")
     request = _read_request(options)
-    options.continues = f"{options.run} is unchanged, and the same command goes on from here"
+    options.continues = f"{options.run} is unchanged"
     with ExitStack() as stack:
 
         @cache
@@ -103,6 +103,8 @@ def improve_file(
                 planned = checked.planned()
                 _mention_other_history(request, options)
                 step = _next_step(checked, options)
+                if step == "fix":
+                    options.continues = ""  # from here on, an interrupt may come after the write
                 if step != "fix" or not _has_fixed(report.in_lab(open_lab()), options):
                     break
                 checked.__exit__()
@@ -117,7 +119,6 @@ def improve_file(
             if options.again:
                 _mention_earlier_change(study, options.by or lab.owner.id)
         options.continues = f"`{_command(options)}` continues the study"
-        options.continues += f".\nFor a verdict on the best so far, first run `hexdag-lab finish-study {study.run.id}`."
         code = _follow(lab, study, request, options, reminder)
         return code, as_data(lab, study)
 

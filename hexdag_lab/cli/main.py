@@ -100,7 +100,8 @@ def _execute(options: argparse.Namespace) -> int:
     except KeyboardInterrupt:
         started = getattr(options, "started", None)
         how = f"`hexdag-lab attach {started}` continues the run" if started else "`hexdag-lab runs` lists the runs"
-        print(f"\nhexdag-lab: interrupted; {getattr(options, 'continues', how)}", file=sys.stderr)
+        parts = ("interrupted", getattr(options, "continues", how))
+        print(f"\nhexdag-lab: {'; '.join(filter(None, parts))}", file=sys.stderr)
         return 130
     return code
 

@@ -39,12 +39,17 @@ def caused_by(error: RunFailed, failure: Failure) -> RunFailed:
 
 @contextmanager
 def short_refusals() -> Iterator[None]:
-    """Let IPython show a refusal without our frames, which would look like a crash and push it off the screen."""
+    """Let IPython show a refusal without our frames, which would look like a crash and push it off the screen.
+
+    An interrupt becomes one line too. It is still raised, so that *Run all* stops."""
     try:
         yield
     except Refused as error:
         text = as_in_jupyter(type(error).__name__, str(error), trace="")
         vars(error)["_render_traceback_"] = lambda: [text]
+        raise
+    except KeyboardInterrupt as interrupt:
+        vars(interrupt)["_render_traceback_"] = lambda: ["Interrupted."]
         raise
 
 

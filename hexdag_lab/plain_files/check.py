@@ -74,9 +74,9 @@ def check(
     if lab is not None and not isinstance(lab, Lab):
         raise TypeError(f"lab must be a Lab, as in hx.Lab(store=…), not {lab!r}")
     running = RunningCell.now()
-    if file is None and (unsaved := wait_until_saved(running)):
-        warnings.warn(unsaved, stacklevel=2)
     with short_refusals():
+        if file is None and (unsaved := wait_until_saved(running)):
+            warnings.warn(unsaved, stacklevel=2)
         first = with_options(file_request(file, score, None, running=running), args, None, ())
 
     def read() -> FileRequest:

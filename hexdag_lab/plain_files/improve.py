@@ -135,11 +135,11 @@ def improve(
         change_inputs=change_inputs,
     )
     running = RunningCell.now()
-    unsaved = wait_until_saved(running) if file is None else ""
     with short_refusals():
+        unsaved = wait_until_saved(running) if file is None else ""
         request = file_request(file, score, cells, folds, running)
         request = with_options(request, args, may_change, allow_columns, hide_columns)
-    lab = Lab() if lab is None else lab
+        lab = Lab() if lab is None else lab
 
     def read_again() -> FileRequest:
         # The cell's button may be pressed long after this call, so the file is read anew.
@@ -149,8 +149,9 @@ def improve(
     search = Search(Path(request.path), partial(prepare_study, read_again, options, lab))
     if unsaved:
         search.findings.append(caution("outdated", unsaved))
-    rerun = compare_with_last_call(lab, request, options) if file is None else CellRerun()
-    return _show(search, lab, request, options, rerun)
+    with short_refusals():
+        rerun = compare_with_last_call(lab, request, options) if file is None else CellRerun()
+        return _show(search, lab, request, options, rerun)
 
 
 def prepare_study(read: Callable[[], FileRequest], options: StudyOptions, lab: Lab, search: Search) -> Opening:
@@ -188,8 +189,7 @@ def _show(search: Search, lab: Lab, request: FileRequest, options: StudyOptions,
     if options.again and rerun.repeats is not None:  # it was left in the cell
         search.findings.append(caution("outdated", NOT_AGAIN))
         options = replace(options, again=False)
-    with short_refusals():
-        study = Driver(options).study_to_continue(lab, request)
+    study = Driver(options).study_to_continue(lab, request)
     if study is not None:
         if rerun.follows_edit or is_edited_since(study, request):
             search.findings.append(caution("outdated", EDITED))

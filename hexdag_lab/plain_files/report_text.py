@@ -13,6 +13,7 @@ from ..core.votes.file_check import MainScore
 from ..core.votes.finding import MARKS, Finding, FindingState, Reader, count_passed, spell_options
 from .edit_text import EditText
 
+MAX_MARKDOWN_BYTES = 1_000_000  #: GitHub drops the whole summary of a step if it passes 1 MiB
 _OPTIONS_OF_CHECK = {"score", "args", "in_place"}
 _BECAUSE = ", because "
 
@@ -158,8 +159,15 @@ class ReportText(NamedTuple):
         parts = [f"## {as_text(self.headline)}", about, *map(with_code, self.edit_lines("terminal"))]
         parts += ["\n".join(items), as_text(self.counts), as_text(self.fix_offer(how_to_fix))]
         if self.edit is not None and self.edit.diff:
-            parts.append(diff_fold(f"The code against {self.edit.comparison.base}", self.edit.diff.splitlines()))
+            heading = f"The code against {self.edit.comparison.base}"
+            room = MAX_MARKDOWN_BYTES - sum(len(part.encode(errors="replace")) for part in parts)
+            parts.append(diff_fold(heading, self.edit.diff.splitlines(), room))
         return "\n\n".join(filter(None, parts)) + "\n"
+
+
+def refusal_in_markdown(file: str, reason: str) -> str:
+    """Return why a file has no report."""
+    return f"## {as_text(file)} could not be checked\n\n{with_code(reason)}\n"
 
 
 def spell_finding(finding: Finding, reader: Reader) -> str:

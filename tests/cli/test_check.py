@@ -5,6 +5,8 @@ import shlex
 
 import pytest
 
+import hexdag_lab as hx
+from hexdag_lab.core.machine.explain.markdown import diff_fold
 from tests.plain_files.samples import notebook_text, script_text, write_notebook, write_rows
 from tests.plain_files.test_check import REFITTED
 
@@ -65,3 +67,49 @@ def test_a_missing_file_is_looked_for_in_the_project(shell):
     (shell.home / "notebooks").mkdir()
     (shell.home / "notebooks" / "churn.ipynb").touch()
     assert "notebooks/churn.ipynb" in shell("check", "churn.ipynb", code=2)
+
+
+def test_a_refusal_is_in_the_markdown_too(shell):
+    (shell.home / "job.py").write_text("a = 1")
+    done = shell.run("check", "job.py", "--markdown", "--base", "<b>old.py")
+    assert done.returncode == 2
+    assert done.stdout.startswith("## job.py could not be checked\n\nthere is no file &lt;b&gt;old.py")
+    assert "there is no file <b>old.py" in done.stderr
+
+
+def test_a_diff_is_cut_to_the_bytes_that_are_left():
+    fold = diff_fold("The code", ["+größe = 1"] * 1000, 1306)
+    assert fold.count("größe") == 100
+    assert fold.endswith("```\n\nThe diff is too long to show whole: these are 100 of its 1,000 lines.\n\n</details>")
+    assert "too long" not in diff_fold("The code", ["+größe = 1"] * 100, 1306)
+
+
+def interrupt(*_args, **_keywords):
+    raise KeyboardInterrupt
+
+
+@pytest.mark.parametrize(
+    ("words", "rest"),
+    [
+        ("check job.py", ""),
+        ("check job.py --fix", "; no fix was written"),
+        ("improve job.py", "; job.py is unchanged"),
+        ("history job.py", ""),
+    ],
+)
+def test_an_interrupt_ends_with_one_line(shell, monkeypatch, words, rest):
+    (shell.home / "job.py").write_text("a = 1")
+    monkeypatch.setattr("hexdag_lab.plain_files.confinement.child.start_process", interrupt)
+    monkeypatch.setattr("hexdag_lab.cli.file_history.history_of", interrupt)
+    done = shell.run(*words.split())
+    assert (done.returncode, done.stderr.strip()) == (130, f"hexdag-lab: interrupted{rest}")
+
+
+@pytest.mark.parametrize("call", [hx.check, hx.improve, hx.history])
+def test_ipython_shows_an_interrupt_as_one_line(tmp_path, monkeypatch, call):
+    (tmp_path / "job.py").write_text("a = 1")
+    monkeypatch.setattr("hexdag_lab.plain_files.confinement.child.start_process", interrupt)
+    monkeypatch.setattr("hexdag_lab.plain_files.history.open_history", interrupt)
+    with hx.Lab(pool="inline", store="memory://") as lab, pytest.raises(KeyboardInterrupt) as raised:
+        call(tmp_path / "job.py", lab=lab)
+    assert raised.value._render_traceback_() == ["Interrupted."]

@@ -30,6 +30,7 @@ def add(commands: Commands) -> None:
 
 
 def _check(options: argparse.Namespace) -> int:
+    options.continues = "no fix was written" if options.fix else ""
     from ..check_file import check_file
 
     return check_file(options)

@@ -10,6 +10,7 @@ from ..parser import Commands, version
 def add(commands: Commands) -> None:
     """Add it to the parser."""
     history = commands.add("history", _history, "list the versions of a notebook or script, or restore one")
+    history.set_defaults(continues="")
     history.add_argument("file", metavar="FILE", help="a .ipynb or .py file")
     actions = history.add_mutually_exclusive_group()
     actions.add_argument("--all", action="store_true", dest="lists_all", help="list all, also beyond one screen")

@@ -181,6 +181,7 @@ def _improve(options: argparse.Namespace) -> int:
 
 
 def _improve_file(options: argparse.Namespace, sandbox: Sandbox | bool) -> int:
+    options.continues = ""
     from ..improve_file import improve_file
 
     if flags := [name for name in ("best", "holdout") if getattr(options, name)]:

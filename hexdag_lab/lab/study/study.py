@@ -46,6 +46,7 @@ from ..connection.connection import Connection
 from ..history.answers import answers_for, remember
 from ..kernel import public_names
 from ..proposal import ProposalHandle, submit
+from ..tracebacks import short_refusals
 from ..waiting import wait
 from .builders import ChangeBuilder, Submission, builder_for
 from .experiment import Experiment, send_to_study, speaker
@@ -506,14 +507,15 @@ class Study:
             WouldBlock: In a cell, if only a click could open it.
         """
         give_up = None if timeout is None else time.monotonic() + timeout
-        self.opening.wait(timeout)
-        self._catch_up()
-        while not self._settled():
-            if give_up is not None and time.monotonic() >= give_up:
-                raise TimeoutError(f"still waiting after {timeout:g} s; study {self.id} continues")
-            with suppress(TimeoutError):
-                self.feed.wait(lambda state: state.resting, POLL_INTERVAL)
-        return self.reviewed_proposal(None if give_up is None else max(0.0, give_up - time.monotonic()))
+        with short_refusals():
+            self.opening.wait(timeout)
+            self._catch_up()
+            while not self._settled():
+                if give_up is not None and time.monotonic() >= give_up:
+                    raise TimeoutError(f"still waiting after {timeout:g} s; study {self.id} continues")
+                with suppress(TimeoutError):
+                    self.feed.wait(lambda state: state.resting, POLL_INTERVAL)
+            return self.reviewed_proposal(None if give_up is None else max(0.0, give_up - time.monotonic()))
 
     def reviewed_proposal(self, timeout: float | None = None) -> ProposalHandle | None:
         """Return its proposal once each reviewer has answered, or has run out of time.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from html import escape
+from itertools import accumulate
 from typing import NamedTuple
 
 from ...base.safe_text import safe, safe_line
@@ -86,10 +87,16 @@ def with_code(text: str) -> str:
     return "".join(parts)
 
 
-def diff_fold(heading: str, diff: Sequence[str]) -> str:
-    """Return a diff behind a fold. Its lines stay text."""
-    fence = _fence_for(diff)
-    block = "\n".join([f"{fence}diff", *map(safe, diff), fence])
+def diff_fold(heading: str, diff: Sequence[str], max_bytes: int) -> str:
+    """Return a diff behind a fold, as far as it fits. Its lines stay text."""
+    lines = list(map(safe, diff))
+    room = max_bytes - 2 * len(_fence_for(lines))
+    sizes = accumulate(len(line.encode(errors="replace")) + 1 for line in lines)
+    shown = lines[: sum(size <= room for size in sizes)]
+    fence = _fence_for(shown)
+    block = "\n".join([f"{fence}diff", *shown, fence])
+    if len(shown) < len(lines):
+        block += f"\n\nThe diff is too long to show whole: these are {len(shown):,} of its {len(lines):,} lines."
     return f"<details><summary>{escape(safe_line(heading))}</summary>\n\n{block}\n\n</details>"
 
 
