@@ -113,6 +113,8 @@ def test_an_approval_that_became_stale_is_void_and_the_card_says_why_and_asks_ag
     page = desk.open(pages, run)
     approve_button(page).wait_for()
     gates.open_gate("held")
+    shows(page, "would now also discard the work of report")
+    run.propose(run.dag.add_node(hx.NodeSpec("mail", lambda report: report))).wait(10)
     shows(page, "would now discard more work than it says here; if approved, it needs a new vote")
     approve_button(page).click()
     shows(page, "needs a new vote, earlier ballots no longer count: it now throws away other work than was voted on")

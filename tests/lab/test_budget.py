@@ -234,6 +234,9 @@ def test_a_card_says_when_an_approval_would_not_hold(lab: hx.Lab, slow_dag: hx.D
     gates.open_gate("held")
     until(lambda: run.nodes["report"].state == "SUCCEEDED")
     assert standing(strict) == ("would be rejected now: report has finished",)
+    assert standing(loose) == ("would now also discard the work of report",)
+    run.propose(run.dag.add_node(hx.NodeSpec("mail", lambda report: report))).wait(10)
+    until(lambda: run.nodes["mail"].state == "SUCCEEDED")
     assert standing(loose) == ("would now discard more work than it says here; if approved, it needs a new vote",)
     loose.vote("dana", "approve")
     assert loose.state == "OPEN"
@@ -249,9 +252,8 @@ def test_a_card_says_p50_p90_losses_and_how_far_an_approval_goes(lab: hx.Lab, ru
     state = running.view.state
     outlook = card_model.card(state, state.proposals[p.id], p.at)["outlook"]
     assert "s of work lost" in outlook
-    assert ", at worst " in outlook
+    assert "its time is not known: the code of 1 node has not been timed yet" in outlook
     assert "approval covers cost 2.50" in outlook
-    assert "a rough estimate (little data yet)" in outlook
     assert decision(state, state.proposals[p.id], p.at)["outlook"] == outlook
     assert p.effect.lost == pytest.approx(state.nodes["fit"].seconds)
 

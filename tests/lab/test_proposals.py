@@ -268,7 +268,7 @@ def test_the_reason_of_a_change_is_the_reason_of_its_proposal(running: hx.Run) -
     assert running.versions[-1].reason == "its own words"
 
 
-def test_a_change_whose_losses_grew_since_the_vote_opened_is_asked_again(lab: hx.Lab, slow_dag: hx.Dag) -> None:
+def test_an_approval_stands_if_a_node_has_finished_since_the_vote_opened(lab: hx.Lab, slow_dag: hx.Dag) -> None:
     # `last` has not begun when the change of it is proposed; it has finished when the approval comes.
     run = lab.start(slow_dag.add_node(hx.NodeSpec("last", lambda held: held)))
     lab.add_agent(hx.Agent("critic"))
@@ -279,9 +279,5 @@ def test_a_change_whose_losses_grew_since_the_vote_opened_is_asked_again(lab: hx
     gates.open_gate("held")
     until(lambda: run.nodes["last"].state == "SUCCEEDED")
     p.vote("dana", "approve")
-    assert p.state == "OPEN", "what was approved is not what would happen now"
-    assert p.effect.rerun == ("last",)
-    assert "work than was voted on" in p.why
-    p.vote("dana", "approve")
-    assert p.state == "APPLIED"
+    assert (p.state, p.effect.rerun) == ("APPLIED", ("last",))
     assert run.wait(10)["last"] == 2

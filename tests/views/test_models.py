@@ -69,7 +69,7 @@ def test_a_card_has_all_that_a_decision_needs(run: hx.Run) -> None:
     assert (c["id"], c["reason"], c["state"]) == ("run-1/p1", "one more", "OPEN")
     assert c["changes"] == ("+ later (fit='x') after held, load",)
     assert c["effect"] == "keeps 3 done or running · starts 1 · no work discarded"
-    assert c["estimate"].endswith("s of work · cost 2 of the 10 left of 10")
+    assert c["estimate"] == "work of unknown length · cost 2 of the 10 left of 10"
     assert all(check["ok"] for check in c["checks"])
     assert {"ok": True, "text": "acyclic"} in c["checks"]
     assert c["votes"] == ('critic approve (0.80) "cheap"',)

@@ -619,10 +619,12 @@ class ProposalApplied(_Moved):
 
     Attributes:
         lost: The seconds of work that were discarded for it.
+        effect: What it did to the work in progress, if nodes had moved on since the vote.
     """
 
     version: int = 0
     lost: float | None = None
+    effect: Effect | None = None
 
 
 @record

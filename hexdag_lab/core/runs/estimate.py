@@ -116,6 +116,10 @@ class Pace:
         """Whether any node has finished."""
         return bool(self._counts)
 
+    def timed(self, spec: NodeSpec) -> bool:
+        """Whether a node of this kind has finished."""
+        return kind_of(spec) in self._counts
+
     def known(self, spec: NodeSpec) -> bool:
         """Whether enough nodes of this kind have finished for a reliable estimate."""
         return self._counts.get(kind_of(spec), 0) >= KNOWN

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ..base.canon import hash_of
 from ..base.codec import enum, record
 from ..base.safe_text import safe_line
+from ..base.wording import natural
 from ..dag.cells import CELLS
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
@@ -30,6 +31,7 @@ from .steer import End, Steer
 from .study import THE_STUDY, StudyExtension, StudyTerms
 
 AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
+MANY_NODES = 10  #: from so many on, a title counts the nodes
 
 
 @enum
@@ -127,6 +129,7 @@ class Estimate:
             nodes.
         known: Whether the code of all nodes that it starts has been measured a few times. If not, the estimate of the
             work is too uncertain to limit an approval, and only the cost does.
+        untimed: How many of these nodes have code that has never finished in this run. Their time is only a guess.
     """
 
     later: tuple[float, float] = (0.0, 0.0)
@@ -136,6 +139,7 @@ class Estimate:
     ends: tuple[float, float] = (0.0, 0.0)
     usual: tuple[float, float, float] | None = None
     known: bool = True
+    untimed: int = 0
 
     def objection(self, now: Estimate) -> str:
         """Explain why an approval of this estimate does not cover a later one.
@@ -285,6 +289,7 @@ class Proposal:
     advice       what reviewers and agents of its study think of it;  reviewing  the reviewers that have not answered
     broken       the check that has failed since the vote; `checks` stay as the voters saw them
     fix          what it does about the mistakes that `check` has found in a file
+    voided       the voter of each ballot that no longer counts, because the proposal needed a new vote
     """
 
     id: str
@@ -329,6 +334,7 @@ class Proposal:
     reviewing: tuple[Reviewer, ...] = ()
     broken: Check | None = None
     fix: FixSummary | None = None
+    voided: tuple[str, ...] = ()
 
     @property
     def awaited_reviewers(self) -> dict[str, Reviewer]:
@@ -472,7 +478,11 @@ class Proposal:
 
 
 def _span(names: Sequence[str]) -> str:
-    return " and ".join(names) if len(names) <= 2 else f"{names[0]} … {names[-1]}"
+    ordered = sorted(names, key=natural)
+    if len(ordered) <= 2:
+        return " and ".join(ordered)
+    span = f"{ordered[0]} … {ordered[-1]}"
+    return span if len(ordered) < MANY_NODES else f"{len(ordered):,} nodes ({span})"
 
 
 def effect_digest(changeset: Changeset, effect: Effect) -> bytes:
@@ -485,13 +495,11 @@ def effect_digest(changeset: Changeset, effect: Effect) -> bytes:
 def objection(voted: tuple[Changeset, Effect], now: tuple[Changeset, Effect]) -> str:
     """Why an approval of one effect does not cover another; empty if it does.
 
-    It does if the change is the same, no other attempts are lost, and work, cost and loss are within the envelope."""
-    before, after = voted[1], now[1]
+    It does if the change is the same, and work, cost and loss are within the envelope. Which attempts are lost does not
+    count: on a busy run, they differ after every vote."""
     if voted[0].digest != now[0].digest:
         return "part of it is in the graph already"
-    if not set(after.losses) <= set(before.losses):
-        return "it now throws away other work than was voted on"
-    return _more(before, after)
+    return _more(voted[1], now[1])
 
 
 def _more(before: Effect, after: Effect) -> str:
@@ -508,7 +516,7 @@ def asked_again(proposal: Proposal, change: Changeset, now: Effect) -> tuple[str
     Each yes covers what its voter was shown, with some room, or what she has set as its limits."""
     assert proposal.effect is not None
     if proposal.evidence is not None and now.verbs().items() <= proposal.effect.verbs().items():
-        now = replace(now, losses=proposal.effect.losses, lost=0.0, estimate=None)  # the run continued while it waited
+        now = replace(now, lost=0.0, estimate=None)  # the run continued while it waited
     voted, before = (proposal.changeset, proposal.effect), proposal.effect
     approving = [ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present]
     if all(ballot.most_lost is None and ballot.most_cost is None for ballot in approving):

@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from ...core.base.field_types import full_repr
-from ...core.base.wording import duration, first_few, first_lines, listed, shortened, span
+from ...core.base.wording import counted, duration, first_few, first_lines, listed, natural, shortened, span
 from ...core.dag.cells import CELLS, has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
@@ -20,16 +20,17 @@ from ...core.machine.explain.needed import describe_weightless_owner, needed_for
 from ...core.machine.explain.title import change_in_words
 from ...core.machine.explain.work import records_in
 from ...core.machine.proposals.apply_proposal import waiting
+from ...core.machine.proposals.impact import reaches_further
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import extensions_of, terms_of
 from ...core.machine.studies.requests import how_to_propose
-from ...core.runs.plan import plan
+from ...core.runs.plan import Plan, plan
 from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Ballot
 from ...core.votes.policies.people import deadline_of, opinion_of
 from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Opinion, Policy, Verdict, progress_of
-from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Proposal, ProposalState, covered
+from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
 from . import wording
 from .review_data import BallotData, Card, CheckData
 from .shown_diff import review
@@ -260,10 +261,20 @@ def _revalidated(state: RunState, proposal: Proposal) -> str:
     made = plan(state.dag, rebased.target, rebased, state.nodes.get, state.cleanups)
     if made.refusals:
         return f"would be rejected now: {made.refusals[0].message}"
-    named = proposal.evidence is not None and proposal.effect.verbs().keys() >= {name for name, _ in made.losses}
-    if not (named or set(made.losses) <= set(proposal.effect.losses)):
+    if reaches_further(state, proposal, made.losses):
         return "would now discard more work than it says here; if approved, it needs a new vote"
+    if since := _begun_since(proposal, made):
+        return f"would now also discard the work of {first_few(since, 4)}"
     return f"revalidated at v{state.version}: {_SAME}" if state.version != proposal.checked else ""
+
+
+def _begun_since(proposal: Proposal, made: Plan) -> list[str]:
+    """The nodes whose work a proposal discards by now, although its effect does not say so."""
+    assert proposal.effect is not None
+    named = {name for name, _ in proposal.effect.losses}
+    if proposal.evidence is not None:  # to replace results is the purpose of a study
+        named.update(proposal.effect.verbs())
+    return sorted((name for name, _ in made.losses if name not in named), key=natural)
 
 
 _SAME = "the same change, no further work lost"
@@ -335,7 +346,8 @@ def effect_text(effect: Effect) -> str:
 def _estimate(state: RunState, proposal: Proposal) -> str:
     effect = proposal.effect
     assert effect is not None
-    text = f"{effect.seconds:.1f} s of work"
+    is_guess = effect.estimate is not None and effect.estimate.untimed
+    text = "work of unknown length" if is_guess else f"{effect.seconds:.1f} s of work"
     limit = None if state.budget is None else state.budget.cost
     if not effect.cost and limit is None:
         return text
@@ -350,16 +362,22 @@ def _outlook(effect: Effect) -> str:
     parts = [f"{effect.lost:.1f} s of work lost"] if effect.lost else []
     found = effect.estimate
     if found is not None:
-        parts.append("ends " + _differs(found.later, "later", "sooner", duration))
+        ends = "ends " + _differs(found.later, "later", "sooner", duration)
+        parts.append(f"its time is not known: {untimed(found)}" if found.untimed else ends)
         parts += ["costs " + _differs(found.cost, "more", "less", "{:.2f}".format)] if any(found.cost) else []
         bound = [f"{ENVELOPE * found.work[1]:.1f} s of work"] if found.known else []
         bound += [f"cost {ENVELOPE * found.spend[1]:.2f}"] if found.spend[1] else []
         bound += [f"{covered(effect.lost):.0f} s of lost work"] if effect.losses else []
         parts += [f"approval covers {' and '.join(bound)}"] if bound else []
-        parts += [] if found.known else ["a rough estimate (little data yet)"]
+        parts += [] if found.known or found.untimed else ["a rough estimate (little data yet)"]
     if effect.waves is not None and effect.waves[0] != effect.waves[1]:
         parts.append(f"{effect.waves[1]} waves, were {effect.waves[0]}")
     return " · ".join(parts)
+
+
+def untimed(estimate: Estimate) -> str:
+    """Why an estimate says nothing about time."""
+    return f"the code of {counted(estimate.untimed, 'node')} has not been timed yet"
 
 
 def later(found: tuple[float, float]) -> str:

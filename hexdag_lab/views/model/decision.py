@@ -21,7 +21,7 @@ from ...core.machine.studies.opening import evidence_now, handover, study_terms_
 from ...core.machine.studies.requests import cannot_read
 from ...core.runs.run import NodeState
 from ...core.votes.policy import progress_of
-from ...core.votes.proposal import Effect, Proposal, ProposalState
+from ...core.votes.proposal import Effect, Estimate, Proposal, ProposalState
 from ...core.votes.study import StudyTerms
 from . import card_model, tally, wording
 from .evidence import evidence_data, fix_data, terms_data
@@ -136,12 +136,17 @@ def facts(state: RunState, proposal: Proposal) -> list[FactData]:
     effect = proposal.effect
     found = [_cost(state, effect)] if effect is not None else []
     if effect is not None and effect.estimate is not None and proposal.evidence is None:  # a study's nodes have run
-        known = "" if effect.estimate.known else " (a rough estimate)"
-        found.append(("The run ends", card_model.later(effect.estimate.later) + known, ""))
+        found.append(("The run ends", _ends(effect.estimate), ""))
     elif proposal.raises is not None:
         found.append(("The run may use", f"{proposal.raises} more", "warn"))
     found.append(("Can be undone", _undone(state, proposal), ""))
     return [{"label": label, "text": text, "tone": tone} for label, text, tone in found if text]
+
+
+def _ends(estimate: Estimate) -> str:
+    if estimate.untimed:
+        return f"not known: {card_model.untimed(estimate)}"
+    return card_model.later(estimate.later) + ("" if estimate.known else " (a rough estimate)")
 
 
 def _cost(state: RunState, effect: Effect) -> tuple[str, str, str]:

@@ -11,7 +11,7 @@ from ...core.runs.region import Region, clock
 from ...core.runs.worker import Worker
 from ...core.votes.agent import EXECUTOR, Seat
 from ...core.votes.calls import CallOutcome, Usage
-from ...core.votes.proposal import ProposalState
+from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.trust import Standing
 from ...runtime.publish.receipts import VersionScore
 from . import models, outcomes, wording
@@ -56,19 +56,36 @@ def _agent(state: RunState, seat: Seat, standing: Standing | None) -> _Row:
         name["note"] = {"text": "built in; it proposes for your nodes", "tone": "dim"}
     who = "person" if seat.human else "function" if seat.votes or seat.hooks else "agent"
     role = ", ".join(filter(None, (who, str(seat.role), seat.family, *sorted(seat.capabilities))))
-    proposals = state.proposals.values()
-    made = [p.state for p in proposals if p.by == seat.id]
-    ballots = Counter(b.choice for p in proposals for b in p.seen_by("", state.policy) if b.voter == seat.id)
-    voted = ", ".join(f"{count} {choice.value.replace('_', ' ')}" for choice, count in sorted(ballots.items()))
+    made = [p.state for p in state.proposals.values() if p.by == seat.id]
     return (
         name,
         clean(role, 80),
         "decides" if seat.implicit else f"{float(seat.weight):g}",
         f"{len(made)}, {made.count(ProposalState.APPLIED)} applied" if made else toned("none", "dim"),
-        voted or toned("none in this run", "dim"),
+        _ballots(state, seat),
         _calls(state.calls[seat.id]) if seat.id in state.calls else "",
         _earned(standing),
     )
+
+
+def _ballots(state: RunState, seat: Seat) -> str | TableCell:
+    """An agent's ballots by choice. It also says what became of the votes for which an agent was asked in vain."""
+    proposals = list(state.proposals.values())
+    ballots = Counter(b.choice for p in proposals for b in p.seen_by("", state.policy) if b.voter == seat.id)
+    parts = [f"{count} {choice.value.replace('_', ' ')}" for choice, count in sorted(ballots.items())]
+    if voided := sum(p.voided.count(seat.id) for p in proposals):
+        parts.append(f"{voided} void after a new vote")
+    if late := sum(_was_decided_without(p, seat) for p in proposals):
+        parts.append(f"{late} decided without it")
+    return ", ".join(parts) or toned("none in this run", "dim")
+
+
+def _was_decided_without(proposal: Proposal, seat: Seat) -> bool:
+    if seat.votes is None or proposal.electorate is None or not proposal.terminal:
+        return False
+    was_open = all(check.ok for check in proposal.checks)
+    is_voter = any(voter.id == seat.id for voter in proposal.electorate.seats)
+    return was_open and is_voter and seat.id not in proposal.cast()
 
 
 def _calls(usage: Usage) -> TableCell:

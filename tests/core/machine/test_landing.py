@@ -265,6 +265,7 @@ def test_a_ballot_for_what_a_proposal_did_before_it_was_revised_is_refused() -> 
     assert first.effect is not None
     seen = effect_digest(first.changeset, first.effect).hex()
     lab.begins("fit")
+    lab.now += 100
     approved(lab, "p1")
     stale = lab.send(ms.CastBallot(lab.now, "p1", "bob", Choice.APPROVE, seen=seen))
     assert isinstance(stale, Refused)

@@ -177,28 +177,29 @@ def test_an_approval_that_became_stale_is_voted_on_anew() -> None:
     lab.told()
     lab.now = 5
     lab.begins("fit")
+    lab.now = 70
     lab.vote("p1", "cy")
     assert lab.told() == text("""
            5  fit started on w1
-           5  cy on p1: approve
-           5  p1 approved: 1.00 of more than 0.50
-           5  p1 needs a new vote: it now throws away other work than was voted on
+          70  cy on p1: approve
+          70  p1 approved: 1.00 of more than 0.50
+          70  p1 needs a new vote: it now throws away 65 s of work, and 0 s was voted on
               ask bob about p1
               ask cy about p1
     """)
     revised = lab.state.proposals["p1"]
     assert (revised.state, revised.ballots, str(revised.effect)) == (ProposalState.OPEN, (), "keeps 1 · restarts fit")
-    lab.now = 6
+    lab.now = 71
     lab.vote("p1", "cy")
     lab.vote("p1", "bob")
     assert lab.told() == text("""
-           6  cy on p1: approve
-           6  bob on p1: approve
-           6  p1 approved: 1.00 of more than 0.50
-           6  p1 applied: 1.00 of more than 0.50
-           6  v2 by ada: ~1 node, restarts fit
+          71  cy on p1: approve
+          71  bob on p1: approve
+          71  p1 approved: 1.00 of more than 0.50
+          71  p1 applied: 1.00 of more than 0.50
+          71  v2 by ada: ~1 node, restarts fit
               recall fit#1
-           6  submitted fit#2
+          71  submitted fit#2
     """)
 
 

@@ -196,6 +196,7 @@ def test_a_ballot_on_a_proposal_that_was_revised_since_is_for_another_text() -> 
     for who in ("bob", "cy"):
         diary.send(ballot(diary, who))
     diary.begins("a")
+    diary.tick(61)
     diary.send(ballot(diary, "eve"))
     assert diary.state.proposals["r/p1"].ballots == (), "it would throw away work by now: voted on anew"
     for late in stale.values():

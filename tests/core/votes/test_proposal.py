@@ -109,13 +109,13 @@ def test_a_decided_proposal_is_tallied_as_of_its_decision() -> None:
     assert replace(made, electorate=None).tally(policy, 1).text == "never mind"
 
 
-def test_an_approval_covers_the_same_change_with_no_further_losses() -> None:
+def test_an_approval_covers_the_same_change_whichever_attempts_are_lost() -> None:
     other = Changeset.on(DAG).add_node(spec("b", "2"))
     few, more = Effect(losses=(("a", 1),)), Effect(losses=(("a", 1), ("c", 4)))
     assert not objection((CHANGE, more), (CHANGE, few))
     assert not objection((CHANGE, few), (CHANGE, Effect()))
-    assert objection((CHANGE, few), (CHANGE, more))
-    assert objection((CHANGE, few), (CHANGE, Effect(losses=(("a", 2),))))  # another attempt of a
+    assert not objection((CHANGE, few), (CHANGE, more))
+    assert not objection((CHANGE, few), (CHANGE, Effect(losses=(("a", 2),))))  # another attempt of a
     assert objection((CHANGE, few), (other, few))
     assert effect_digest(CHANGE, few) != effect_digest(CHANGE, more) != effect_digest(other, more)
 

@@ -1,6 +1,6 @@
 """Applies an approved proposal when its time has come, or ends it in another way.
 
-An approval is bound to the effect of the proposal: the net change, the work that it discards, and its likely cost. The
+An approval is bound to the effect of the proposal: the net change, how much work it discards, and its likely cost. The
 effect is computed again when the proposal is applied. If it is larger than what was approved, the proposal needs a new
 vote. An approved proposal can also wait for a node or for the current wave.
 """
@@ -15,6 +15,8 @@ from ...dag.structure.levels import reached
 from ...runs.inputs import readers
 from ...runs.run import SETTLED, NodeState, RunStatus
 from ...votes.ballot import Choice
+from ...votes.policies.people import opinion_of
+from ...votes.policy import Verdict
 from ...votes.proposal import Check, Effect, Proposal, ProposalState, asked_again
 from ...votes.steer import Steer
 from ...votes.study import StudyExtension, StudyTerms
@@ -29,7 +31,7 @@ from ..studies.opening import extend_study, extension_checks, open_study, openin
 from ..studies.requests import pass_on_review
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
-from .impact import busy
+from .impact import busy, reaches_further
 from .outcomes import reaches_objective
 
 MOVED = "hexdag_lab"  #: who decided, if no person had to: the graph had changed, or a budget was raised
@@ -104,7 +106,7 @@ def apply(step: Step, id_: str, by: str) -> None:
     broken = [check for check in checks if not check.ok]
     if broken:
         return _reject_since_vote(step, id_, broken[0])
-    why, whose = asked_again(proposal, rebased, effect)
+    why, whose = _needs_new_vote(step, proposal, rebased, effect)
     if why:
         effect, _ = examine(step.state, rebased, id_, step.at)
         effect = replace(effect, asked=proposal.effect.asked + 1)
@@ -113,6 +115,19 @@ def apply(step: Step, id_: str, by: str) -> None:
         return None
     _commit_version(step, proposal, rebased, effect, by)
     return None
+
+
+def _needs_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect) -> tuple[str, tuple[str, ...]]:
+    """Why an approval does not cover the effect as it is now, and whose; no names: everybody's."""
+    assert proposal.electorate is not None
+    if rebased.digest == proposal.changeset.digest and reaches_further(step.state, proposal, effect.losses):
+        return "it now throws away other work than was voted on", ()
+    if effect.cost > proposal.electorate.cost:  # a policy may want a person from some cost on
+        dearer = replace(proposal.electorate, cost=effect.cost)
+        opinion = opinion_of(step.state.policy, proposal.cast(), dearer, step.at)
+        if opinion.verdict not in (Verdict.YES, Verdict.NONE):
+            return f"it now costs {float(effect.cost):g}, and for that the policy needs other votes", ()
+    return asked_again(proposal, rebased, effect)
 
 
 def _reject_since_vote(step: Step, id_: str, broken: Check) -> None:
@@ -164,6 +179,8 @@ def relieve(step: Step, by: str, why: str) -> None:
 
 
 def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: Effect, by: str) -> None:
+    assert proposal.effect is not None
+    has_moved_on = effect.verbs() != proposal.effect.verbs()
     step.emit(
         ev.ProposalApplied,
         proposal=proposal.id,
@@ -171,6 +188,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         by=by,
         version=step.state.version + 1,
         lost=effect.lost,
+        effect=effect if has_moved_on else None,
     )
     _make_room(step, rebased, effect)
     step.emit(

@@ -31,7 +31,7 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
         match e:
             case ev.ProposalApplied():
                 changes["version"] = e.version or None
-                if (effect := state.proposals[e.proposal].effect) is not None and e.lost is not None:
+                if (effect := e.effect or state.proposals[e.proposal].effect) is not None and e.lost is not None:
                     changes["effect"] = _replace(effect, lost=e.lost)
             case ev.ProposalApproved():
                 changes |= {"approved": e.seq, "waits": e.waits}
@@ -56,9 +56,11 @@ def revised(state: RunState, e: ev.ProposalRevised) -> RunState:
         old.electorate, opened_at=e.at, cost=e.effect.cost, touches=e.changeset.touches
     )
     kept = tuple(ballot for ballot in old.ballots if e.asks and ballot.voter not in e.asks)
+    voided = tuple(ballot.voter for ballot in old.ballots if ballot.present and ballot not in kept)
     return _with_proposal(
         state, e.proposal, changeset=e.changeset, effect=e.effect, why=e.why, ballots=kept, state=ProposalState.OPEN,
         electorate=electorate, checked=state.version, approved=0, waits=(), first=old.first or old.changeset,
+        voided=old.voided + voided,
     )  # fmt: skip
 
 

@@ -6,6 +6,7 @@ general averages of the time of the vote, so that only new measurements of the s
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 from fractions import Fraction
 
@@ -30,6 +31,7 @@ def effect_of(state: RunState, rebased: Changeset, made: Plan, seed: str, at: fl
     estimate = replace(
         _difference(state, rebased, made, draws, at, spend, spared),
         work=spread(seconds), spend=spread(spend), usual=pace.usual, known=all(pace.known(spec) for spec in gained),
+        untimed=sum(not pace.timed(spec) for spec in gained),
     )  # fmt: skip
     kept = sum(rec.state in (NodeState.SUCCEEDED, NodeState.RUNNING) for rec in state.nodes.values())
     kept -= len([n for n in (*made.rerun, *made.restart, *made.cancel) if busy(state, n)])
@@ -48,19 +50,33 @@ def effect_now(state: RunState, rebased: Changeset, made: Plan, proposal: Propos
         voted, start=made.start, restart=made.restart, cancel=made.cancel, rerun=made.rerun, losses=made.losses
     )
     same = found == voted and state.measured < proposal.electorate.opened_at
-    found = replace(found, lost=lost(state, made, at))
+    found = replace(found, lost=lost(state, made, at), cost=_cost(rebased, made))
     if voted.estimate is None or same:
         return found  # nothing that the estimate rests on has changed
-    return replace(found, estimate=_again(state, rebased, made, proposal.id, voted.estimate))
+    gained, _ = gains(state, rebased, made)
+    # A node that has begun since the vote runs once more. That counts as lost work, and not a second time here.
+    shown = voted.verbs()
+    gained = [spec for spec in gained if spec.name in shown]
+    return replace(found, estimate=_again(state, rebased, gained, proposal.id, voted.estimate))
 
 
-def _again(state: RunState, rebased: Changeset, made: Plan, seed: str, voted: Estimate) -> Estimate:
+def _again(state: RunState, rebased: Changeset, gained: list[NodeSpec], seed: str, voted: Estimate) -> Estimate:
     """The estimate with the work and cost of the starting nodes by the latest measurements."""
     assert rebased.target is not None
     pace = Pace(state.dag, state.nodes.items(), None if voted.usual is None else Usual(*voted.usual))
-    gained, _ = gains(state, rebased, made)
     seconds, spend = load(gained, Draws(pace, seed, draws_for(len(rebased.target))))
     return replace(voted, work=spread(seconds), spend=spread(spend))
+
+
+def reaches_further(state: RunState, proposal: Proposal, losses: Iterable[tuple[str, int]]) -> bool:
+    """Whether a later version makes a proposal discard the work of a node that it did not affect when it was shown."""
+    assert proposal.effect is not None
+    shown = state.versions[(proposal.checked or proposal.base) - 1]
+    if shown.number == state.version:
+        return False
+    named = {*proposal.changeset.touches, *proposal.effect.verbs()}
+    affected = named | shown.dag.below(*(name for name in named if name in shown.dag))
+    return any(name not in affected for name, _ in losses)
 
 
 def lost(state: RunState, made: Plan, at: float) -> float:
