@@ -21,6 +21,8 @@ from ..core.base.field_types import brief, builtin, checked_as, encodable
 from ..core.base.limits import long_reason
 from ..core.dag.changeset import Changeset, NodeChange
 from ..core.dag.code.source.capture import source_of_node
+from ..core.dag.code.source.definitions import Definition
+from ..core.dag.code.source.stored_texts import reading_from
 from ..core.dag.code.source.text_nodes import is_text
 from ..core.dag.dag import Dag
 from ..core.dag.node import current
@@ -250,10 +252,16 @@ class RunContext:
         id_ = self._earlier.proposal_id(number)
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
-            shipped, priority = self._shipped(changeset), max(-100, min(priority, 100))
+            with reading_from(self._own_definitions()):
+                shipped, priority = self._shipped(changeset), max(-100, min(priority, 100))
             by, node = self.task.proposer, self.task.node
             self._say(Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node))
         return Proposed(id_, decided)
+
+    def _own_definitions(self) -> tuple[Definition, ...]:
+        """The stored text of all that this node reaches, which includes the code that it can propose."""
+        entry = self._dag(self.task.run, self.task.version).entries.get(self.task.node)
+        return () if entry is None or entry.spec.source is None else entry.spec.source.definitions
 
     def _shipped(self, changeset: Changeset) -> Changeset:
         """Send the new code of a changeset, and return the changeset with references to it."""

@@ -49,6 +49,7 @@ class DefinitionSource(NamedTuple):
     decorators  for a function: the syntax trees of its decorators as bytes, without `@node`
     lookups  what it reaches in other ways than by loading a name
     node     its syntax tree;  lines  those of its file, without line ends
+    is_masked  its text was stored with a mask in place of a secret
     """
 
     tree: bytes
@@ -60,6 +61,7 @@ class DefinitionSource(NamedTuple):
     lookups: Lookups = Lookups()
     node: ast.AST | None = None
     lines: Sequence[str] = ()
+    is_masked: bool = False
 
 
 class _File(NamedTuple):
@@ -138,6 +140,19 @@ def function_in(text: str, code: CodeType) -> DefinitionSource | None:
         return None
     file = _indexed(text.splitlines(keepends=True), module)
     return _read_function(file, code)
+
+
+def functions_named_like(text: str, code: CodeType) -> Iterator[tuple[DefinitionSource, CodeType]]:
+    """Yield each function in a text, at any depth, with the name and parameters of `code`: its source and its code."""
+    module = tree_or_none(text) if code.co_name.strip("<>") in text else None
+    module_code = None if module is None else compiled(module)
+    if module is None or module_code is None:
+        return
+    file = _indexed(text.splitlines(keepends=True), module)
+    for inner in codes_in(module_code):
+        source = _read_function(file, inner) if inner.co_name == code.co_name else None
+        if source is not None and _has_same_parameters(source.node, code):
+            yield source, inner
 
 
 def _compiles_to(module: ast.Module, code: CodeType) -> bool:

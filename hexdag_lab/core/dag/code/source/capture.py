@@ -38,6 +38,7 @@ from ..signature.params import objects_in
 from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, tree_bytes
 from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
 from .literals import Literals, described
+from .stored_texts import stored_source
 
 _TEXTS: WeakKeyDictionary[ast.AST, tuple[str, bool]] = WeakKeyDictionary()
 _TIMED: WeakKeyDictionary[FunctionType, DefinitionSource | None] = WeakKeyDictionary()
@@ -582,7 +583,7 @@ def _has_all_state_in_dict(value: Any) -> bool:
 
 def definition_of(value: FunctionType | type) -> DefinitionSource | None:
     """Return the source of a function or class, from its file or from a notebook's cells; None if it has none."""
-    if (source := source_of(value)) is not None:
+    if (source := stored_source(value) or source_of(value)) is not None:
         return source
     if isinstance(value, type):
         return _class_from_notebook(value)
@@ -646,7 +647,7 @@ def text_of(source: DefinitionSource) -> tuple[str, bool]:
     if node not in _TEXTS:
         text = _lambda_text(node, source.lines) if isinstance(node, ast.Lambda) else _statement_text(node, source.lines)
         safe = masked_code(text)
-        _TEXTS[node] = safe, safe != text
+        _TEXTS[node] = safe, source.is_masked or safe != text
     return _TEXTS[node]
 
 
