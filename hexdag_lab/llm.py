@@ -9,9 +9,10 @@ cause any experiment that the terms allow; that code reaches the run only with a
 
 from __future__ import annotations
 
+import logging
 import re
 import warnings
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import partial
@@ -40,19 +41,25 @@ from .agents.prompt_context import (
     diff_text,
     framed,
     framed_lines,
+    framed_whole,
     nearest,
     neighbourhood,
     proposal_text,
 )
+from .agents.whole_inputs import WholeInputs
 from .core.base.errors import HexdagError, SchemaError
+from .core.base.wording import and_more, natural
 from .core.dag.changeset import Changeset
-from .core.dag.node import NodeSpec
+from .core.dag.dag import Dag
+from .core.dag.node import Node, NodeSpec
 from .core.machine.events import AnyEvent
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
 from .core.runs.attempt import Spending
+from .core.runs.run import NodeState
 from .core.votes.ballot import Ballot
+from .core.votes.calls import Call, CallOutcome
 from .core.votes.proposal import Proposal
 from .lab import Run
 from .runtime.agents.agent_runner import Context
@@ -60,11 +67,11 @@ from .runtime.publish.run_view import ProposalView, RunView
 from .worker.context import context as node_context
 from .worker.results.preview import Preview, parts_of
 
+_log = logging.getLogger(__name__)
+
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
-INPUT = 2000  #: characters of a node's input, or of a person's request, that the prompt includes
-DIFF_TOKENS = 30_000  #: of the diff that a reviewer gets; the prompt says how many lines are beyond it
 THREAD_TOKENS = 8000  #: of the earlier revisions of a proposal, with their requests and the changes since
-REQUESTS = 8000  #: characters of all requests for changes in one prompt
+MAX_EARLIER = 5  #: of an agent's own proposals in a prompt, and of the requests for changes to them
 _WORD = re.compile(r"[\w-]+")
 
 RULES = """You take part in a lab where a graph of functions is changed by vote while it runs.
@@ -99,6 +106,8 @@ class LLMAgent(Agent):
         goal: The goal of the lab, by which the agent judges and proposes.
         votes: Whether it votes.
         proposes: The events after which it may propose, such as `{"NodeFailed", "NodeSucceeded:fit_*"}`.
+        reads: The nodes whose results it gets whole when it proposes or votes, such as `{"research", "fit_*"}`. Of
+            other results it sees 60 characters at most. A node with `preview=False` is refused.
         runs: Whether it runs the nodes that are assigned to it.
         may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
         seconds: The timeout for one question with all retries, after which the agent counts as absent. Defaults
@@ -144,6 +153,7 @@ class LLMAgent(Agent):
     temperature: float | None = 0.0
     record: str | None = None
     rehearse: str | None = None
+    reads: Iterable[Any] = field(default=(), kw_only=True)
     catalogued: bool = field(default=True, init=False)
     mind: Mind = field(init=False, repr=False)
 
@@ -164,6 +174,7 @@ class LLMAgent(Agent):
             tuple(each for each in (first, second) if each is not None), self.goal, seconds, self.retries, looks,
             self.answer_tokens, self.context_tokens, self.temperature, self.tokens, self.cost,
             None if self.record is None else str(self.record), None if self.rehearse is None else str(self.rehearse),
+            _node_names(self.reads),
         )  # fmt: skip
         self._check_access()
         self.seconds = seconds + GRACE
@@ -191,6 +202,14 @@ class LLMAgent(Agent):
         for problem in problems:
             warnings.warn(f"{self.id}: {problem}", stacklevel=4)
 
+    def check_graph(self, dag: Dag) -> None:
+        """Refuse a graph in which it would read a hidden result.
+
+        :meta private:"""
+        for name in _matching(self.mind.reads, dag):
+            if dag.entries[name].spec.preview is False:
+                raise SchemaError(_may_not_read(self.id, name))
+
     async def suggest(self, request: str, run: Run | None = None) -> Changeset:
         """Draft a change that a person describes in words, without proposing it.
 
@@ -216,9 +235,49 @@ class LLMAgent(Agent):
         if not words:
             raise ValueError("the request is empty; describe in words what should change")
         focus = tuple(name for name in _WORD.findall(words) if name in context.dag.entries)
-        by, line = context.run.state.owner, f"What you are asked for: {words[:INPUT]}"
+        by, line = context.run.state.owner, f"What you are asked for: {words}"
         occasion = _Occasion(SUGGEST, "request", by, words, line, focus)
         return await _drafted(self.mind, context, occasion, self.may == "edit")
+
+
+def _node_names(nodes: Any) -> tuple[str, ...]:
+    """The names of one node or several, each given as a name or as the node itself. `Mind` checks them."""
+    is_one = isinstance(nodes, str | Node | NodeSpec) or not isinstance(nodes, Iterable)
+    names = [node.name if isinstance(node, Node | NodeSpec) else node for node in ([nodes] if is_one else nodes)]
+    return tuple(sorted(names, key=str))
+
+
+def _matching(patterns: Sequence[str], dag: Dag) -> list[str]:
+    """The nodes that have one of these names, or match one as a pattern."""
+    if not patterns:
+        return []
+    return [name for name in dag.entries if name in patterns or any(fnmatchcase(name, each) for each in patterns)]
+
+
+def _may_not_read(agent: str, node: str) -> str:
+    return f"{agent} may not read {node}, because it has preview=False; take it out of reads=, or remove that option"
+
+
+def _results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str]]:
+    """The results that an agent reads, by node, and the part of the prompt that says which ones are missing."""
+    run, values = context.run, dict[str, Any]()
+    missing = [f"{each} is not in the graph" for each in mind.reads if not _matching([each], run.state.dag)]
+    for name in sorted(_matching(mind.reads, run.state.dag), key=natural):
+        if _is_hidden(run, name):
+            raise NoAnswer(CallOutcome.REFUSED, _may_not_read(context.agent, name))
+        state = run.state.nodes[name].state
+        if state is NodeState.SUCCEEDED:
+            values[name] = run.result(name)
+        else:
+            missing.append(f"{name} is {state.value.lower()}")
+    return values, [f"Results that you would read, but there are none: {'; '.join(missing)}."] if missing else []
+
+
+def _read_whole(inputs: WholeInputs) -> list[str]:
+    """The part of a prompt with the results that an agent reads; nothing if there are none."""
+    for gap in inputs.gaps():
+        _log.warning("%s", gap)
+    return [f"Results that you read in full:\n{inputs.text}"] if inputs.text else []
 
 
 def _problem_with(endpoint: Endpoint) -> HexdagError | None:
@@ -243,6 +302,18 @@ async def _ask(mind: Mind, question: ModelQuestion) -> Any:
     return await ask(mind, question)
 
 
+async def _ask_about(mind: Mind, question: ModelQuestion, whole: WholeInputs, warn: Callable[[str], None]) -> Any:
+    """A model's answer. `whole`: what its prompt has in full, to be named if that is too long."""
+
+    def called(call: Call) -> None:
+        question.called(call)
+        if cut := whole.cut_by_server(call):
+            warn(cut)
+
+    with whole.named_if_too_long():
+        return await _ask(mind, replace(question, called=called))
+
+
 @dataclass(frozen=True)
 class Votes:
     """The `vote` function of an `LLMAgent`."""
@@ -255,20 +326,25 @@ class Votes:
         half, change = self.mind.context_tokens // 2, proposal.changeset
         touched = [*sorted(change.touches), *(name for edge in sorted(change.edges) for name in edge)]
         touched += _studied(state, proposal)
+        results, missing = _results_read(context, self.mind)
+        read = WholeInputs(results)
+        described = proposal_text(proposal, state, whole=True, evidence=_evidence(context.proposal))
         prompt = [
             f"Goal: {self.mind.goal or 'none was given'}",
             brief(state, change.touches, half, _previews(context.run)),
             *_surroundings(context.run, touched, 1, self.mind, added_operations(state, change)),
-            proposal_text(proposal, state, half, diff_tokens=DIFF_TOKENS, evidence=_evidence(context.proposal))
-            + thread_text(state, proposal, context.agent, THREAD_TOKENS, values=True),
+            *_read_whole(read),
+            *missing,
+            described + thread_text(state, proposal, context.agent, THREAD_TOKENS, values=True),
             *_terms(proposal),
         ]
+        matter = f"{prompt[0]}\n{proposal.summary}\n{diff_text(proposal.changeset, state.dag)}\n{proposal.reason}"
         question = ModelQuestion(
             "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, partial(state.spending, context.agent),
-            called=context.called, look=_look(state, self.mind),
-            matter=f"{prompt[0]}\n{proposal.summary}\n{diff_text(proposal.changeset, state.dag)}\n{proposal.reason}",
+            called=context.called, look=_look(state, self.mind), matter=matter + read.recording_key,
         )  # fmt: skip
-        answer: BallotAnswer = await _ask(self.mind, question)
+        long_parts = WholeInputs({**results, "the proposal": described})
+        answer: BallotAnswer = await _ask_about(self.mind, question, long_parts, _log.warning)
         return answer.ballot()
 
 
@@ -281,7 +357,7 @@ def _studied(state: RunState, proposal: Proposal) -> list[str]:
 def _terms(proposal: Proposal) -> Iterator[str]:
     if (terms := proposal.opens) is not None:
         lines = "\n".join(terms.lines(reader="agent"))
-        yield "It opens a study on these terms:\n" + framed_lines(lines, proposal.proposer)
+        yield "It opens a study on these terms:\n" + framed_whole(lines, proposal.proposer)
 
 
 def _evidence(proposal: ProposalView) -> tuple[str, ...]:
@@ -305,7 +381,9 @@ def _surroundings(
 def _columns(name: str, preview: Preview) -> Iterator[str]:
     """A line for each table in a result, with the names and types of its columns, and without rows."""
     if preview.kind == "table":
-        yield f"{name}: " + ", ".join(f"{column['name']} {column['type']}" for column in preview.data["columns"])
+        columns = [f"{column['name']} {column['type']}" for column in preview.data["columns"]]
+        more = preview.data["shape"][-1] - len(columns) if len(preview.data["shape"]) > 1 else 0
+        yield f"{name}: " + ", ".join([*columns, and_more(more)] if more > 0 else columns)
     for key, part in parts_of(preview):
         yield from _columns(f"{name}[{key}]", part)
 
@@ -373,11 +451,15 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
     """A model's change of the head version; empty if it has none."""
     state, asked = context.run.state, _feedback(context)
     operations = context.catalog.relevant(f"{mind.goal} {occasion.text} {asked} {' '.join(occasion.focus)}")
+    results, missing = _results_read(context, mind)
+    read = WholeInputs(results)
     prompt = [
         f"Goal: {mind.goal or 'none was given'}",
         "Operations: " + "; ".join(f"{o.name}: {o.doc or 'no description'} (risk {o.risk})" for o in operations),
         brief(state, occasion.focus, mind.context_tokens, _previews(context.run)),
         *_surroundings(context.run, occasion.focus, None, mind),
+        *_read_whole(read),
+        *missing,
         f"Your proposals so far: {_own(context) or 'none'}",
         occasion.line,
         *([f"What voters ask of you: {asked}"] if asked else []),
@@ -387,9 +469,10 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
         "propose", occasion.about, occasion.instructions, "\n\n".join(prompt), form,
         partial(state.spending, context.agent),
         objections=lambda answer: _wrong(answer, state, operations, occasion.by),
-        called=context.called, look=_look(state, mind), matter="\n".join([*prompt[:2], occasion.text, asked]),
+        called=context.called, look=_look(state, mind),
+        matter="\n".join([*prompt[:2], occasion.text, asked]) + read.recording_key,
     )  # fmt: skip
-    change = change_of(await _ask(mind, question), state.dag, operations)
+    change = change_of(await _ask_about(mind, question, read, _log.warning), state.dag, operations)
     assert isinstance(change, Changeset)
     return change
 
@@ -418,15 +501,18 @@ class Runs:
         except HexdagError:  # called by hand
             ctx = None
         asked = None if ctx is None else ctx.asked
-        given = "\n".join(f"{name}: {framed(value, name, INPUT)}" for name, value in sorted(inputs.items()))
+        given = WholeInputs(inputs)
+        warn = _log.warning if ctx is None else ctx.log
+        for gap in given.gaps():
+            warn(gap)
         task = (getattr(asked, "__doc__", None) or getattr(asked, "__name__", "") or "Answer.").strip()
+        head = f"Goal: {self.mind.goal or 'none was given'}\n\nThe step: {task}\n\n"
         spending = (None if ctx is None else ctx.task.spending) or Spending()
         question = ModelQuestion(
-            "run", "" if ctx is None else ctx.node, RUN,
-            f"Goal: {self.mind.goal or 'none was given'}\n\nThe step: {task}\n\n{given}", _returns(ctx),
-            spending=lambda: spending, called=_ignore if ctx is None else ctx.called,
+            "run", "" if ctx is None else ctx.node, RUN, head + given.text, _returns(ctx),
+            spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=head + given.recording_key,
         )  # fmt: skip
-        return await _ask(self.mind, question)
+        return await _ask_about(self.mind, question, given, warn)
 
 
 def _ignore(call: Any) -> None:
@@ -458,23 +544,37 @@ def _previews(run: RunView) -> Callable[[str], str | None]:
 
     def preview(node: str) -> str | None:
         rec = run.state.nodes[node]
-        if rec.result is None or rec.result.inline is None:
+        if rec.result is None or rec.result.inline is None or _is_hidden(run, node):
             return None
-        if rec.preview is not None and run.result_preview(node).kind == "none":
-            return None  # `preview=False` hides it, from models as well
         try:
-            return repr(run.result(node))[:200]
+            return repr(run.result(node))
         except Exception:  # __repr__ is the user's code, or the result cannot be read here
             return None
 
     return preview
 
 
+def _is_hidden(run: RunView, node: str) -> bool:
+    """Whether `preview=False` hides a result, from models as well. A graph from the journal has lost that option."""
+    if run.state.dag.entries[node].spec.preview is False:
+        return True
+    if run.state.nodes[node].preview is None:
+        return False
+    shown = run.result_preview(node)
+    return shown.kind == "none" and not shown.text  # a preview that is still being made says so
+
+
 def _own(context: Context) -> str:
-    mine = [p for p in context.run.proposals.values() if p.by == context.agent][-5:]
-    return "; ".join(f"{p.summary}: {p.state.value.lower()}" for p in mine)
+    mine = [p for p in context.run.proposals.values() if p.by == context.agent]
+    return "; ".join(_latest([f"{p.summary}: {p.state.value.lower()}" for p in mine]))
 
 
 def _feedback(context: Context) -> str:
-    asked = [request for requests in context.feedback.values() for request in requests][-5:]
-    return " ".join(framed(request.text, request.by, REQUESTS // len(asked)) for request in asked)
+    asked = [request for requests in context.feedback.values() for request in requests]
+    return " ".join(_latest([framed(request.text, request.by, len(request.text)) for request in asked]))
+
+
+def _latest(texts: list[str]) -> list[str]:
+    """The last few texts, after a count of the others."""
+    earlier = len(texts) - MAX_EARLIER
+    return [f"({earlier} earlier ones are left out)", *texts[earlier:]] if earlier > 0 else texts

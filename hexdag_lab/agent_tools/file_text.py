@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ..agents.prompt_context import framed_lines
-from ..core.base.wording import counted, listed, shortened
+from ..core.base.wording import counted, first_lines, listed, shortened
 from ..core.dag.cells import cells_text
 from ..core.dag.code.packages import not_installed
 from ..core.dag.code.secrets import masked_code
@@ -71,7 +71,8 @@ def file_findings(plan: FilePlan) -> dict[str, str]:
     """Return the problems of the file that an agent may know, as part of an answer; nothing if there are none."""
     told = [finding for finding in worst_first(plan.findings) if finding.is_problem and finding.check in _TOLD_CHECKS]
     # What a mistake is worth was measured on the holdout.
-    lines = [replace(finding, honest_value=None).marked("agent") for finding in told[:MAX_FINDINGS]]
+    lines = [replace(finding, honest_value=None).marked("agent") for finding in told]
+    lines = first_lines(lines, MAX_FINDINGS)
     return {"findings": framed_lines("\n".join(lines), "checks", WHOLE)} if lines else {}
 
 

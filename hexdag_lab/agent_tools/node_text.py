@@ -64,6 +64,8 @@ def _inputs(seen: AssistantView, name: str, tokens: int, full: bool) -> str:
     ups = view.dag.dependencies(name) if name in view.dag else []
     shown = sorted(ups)[:MOST_INPUTS]
     lines = [f"{up} is {preview_text(seen.preview(up), up, tokens // len(shown), full)}" for up in shown]
+    if len(ups) > len(shown):
+        lines.append(and_more(len(ups) - len(shown)))
     return "\n  ".join(["", *lines]) if lines else ""
 
 

@@ -31,7 +31,7 @@ from .fixes import problem_of
 from .pages import WHOLE, Wait
 from .source_text import experiment_text
 from .text_edits import RegionEdit, apply_edits
-from .toolbox import MOST_FIGURES, Toolbox, problems, sentence
+from .toolbox import Toolbox, first_images, problems, sentence
 
 STUDY_TOKENS = 10_000  #: the default for `study`, so that a fresh context needs only one page
 MOST_AT_ONCE = 50  #: experiments in one call
@@ -209,7 +209,7 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
         tried = study_text.tried_text(found.experiments)
         return {"study": found.id, "best": found.best.id, "tried": tried} | study_text.notes(found, in_full=True)
     answer = study_text.details(found, found.experiment(experiment), connection_of(toolbox.lab).shipping)
-    return answer | {"images": answer["images"][:MOST_FIGURES]}
+    return answer | first_images(answer["images"])
 
 
 def inspect(toolbox: Toolbox, code: str = "", base: str = "best", run: str = "", study: str = "") -> Wait:
@@ -227,7 +227,7 @@ def inspect(toolbox: Toolbox, code: str = "", base: str = "best", run: str = "",
         said = {key: framed_lines(text, "inspect", WHOLE) for key, text in texts.items() if text.strip()}
         if look.error is not None:
             said["error"] = study_text.error_text(look)
-        return {**said, "images": study_text.figures_of(look)[:MOST_FIGURES]}
+        return said | first_images(study_text.figures_of(look))
 
     return Wait(_ended(found, [look]), answer)
 

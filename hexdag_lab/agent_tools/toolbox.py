@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import replace
@@ -53,7 +53,6 @@ from .source_text import experiment_text, source_text
 from .studies import hidden_code, hidden_nodes, study_for
 
 VIA = "mcp"
-LONGEST_QUESTION = 2000  #: characters
 SHORT = 200  #: characters of a line in a story
 MOST_FIGURES = 4  #: in one answer
 WAIT = 45.0  #: seconds for an outcome; most clients give a tool a minute
@@ -226,7 +225,7 @@ class Toolbox:
         if parts and (whole := seen.whole_text(node, read)) not in text:
             answer["whole_result"] = framed_lines(whole, f"result of {node}", WHOLE)
         figures = seen.figures(node, read)
-        return {**answer, "images": figures[:MOST_FIGURES]} if figures else answer
+        return answer | first_images(figures) if figures else answer
 
     def metrics(self, run: str = "") -> dict[str, Any]:
         """The metrics, by node."""
@@ -430,7 +429,7 @@ class Toolbox:
         def make(target: Run) -> ProposalHandle:
             people = [name for name, seat in target.agents.items() if seat.human]
             name = next(name for number in count(1) if (name := f"question_{number}") not in target.dag)
-            asked = ask_node(name, question[:LONGEST_QUESTION], options, to=to or people)
+            asked = ask_node(name, question, options, to=to or people)
             change = Changeset.on(target.dag).add_node(asked)
             return target.propose(change, by=self.agent, reason=reason, in_reply_to=in_reply_to)
 
@@ -552,8 +551,15 @@ class Toolbox:
         return {**self._state(proposal), "text": text, "tally": tally, "why": why, **self.study_facts(proposal)}
 
 
+def first_images(figures: Sequence[str]) -> dict[str, Any]:
+    """Return the first figures as part of an answer, with a count of the others."""
+    left_out = len(figures) - MOST_FIGURES
+    return {"images": list(figures[:MOST_FIGURES])} | ({"images_left_out": left_out} if left_out > 0 else {})
+
+
 def _asked(question: QuestionHandle, seen: AssistantView) -> dict[str, Any]:
-    text = framed(seen.question(question.node, question.text), f"question of {question.node}", LONGEST_QUESTION)
+    words = seen.question(question.node, question.text)
+    text = framed(words, f"question of {question.node}", len(words))
     about = {"question": question.id, "text": text, "options": list(question.options), "form": question.form}
     return {**about, "to": list(question.to), "seen": question.number}
 

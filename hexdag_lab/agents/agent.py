@@ -123,6 +123,11 @@ class Agent:
     def __str__(self) -> str:
         return self.id
 
+    def check_graph(self, dag: Dag) -> None:
+        """Raise `SchemaError` if the agent cannot take part in a run of this graph.
+
+        :meta private:"""
+
     # Shortcuts for an agent that has been added to a lab.
 
     def context(self, run: object = None, proposal: Any = None) -> Any:

@@ -40,6 +40,13 @@ class NoAnswer(HexdagError):
 class ContextFull(NoAnswer):
     """The prompt or the conversation is too long for the model."""
 
+    FIX = "; lower context_tokens"
+
+    @property
+    def cause(self) -> str:
+        """The message without its fix, for a caller who knows better what is long."""
+        return str(self).replace(self.FIX, "")
+
 
 class MissingExtra(HexdagError, ImportError):
     """A package of an optional extra is not installed. The message says how to install it."""
@@ -145,6 +152,7 @@ class Mind:
     looks      how often it may ask for more of the graph before it answers
     tokens, cost   limits on the sum of its calls in one run; None: only the run's budget
     record, rehearse   a file to record answers in, or to replay them from
+    reads      the nodes whose results it gets whole when it proposes or votes: names, or patterns such as "fit_*"
     """
 
     endpoints: tuple[Endpoint, ...]
@@ -159,6 +167,7 @@ class Mind:
     cost: Fraction | None = None
     record: str | None = None
     rehearse: str | None = None
+    reads: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.record is not None and self.rehearse is not None:
@@ -169,6 +178,8 @@ class Mind:
                 raise SchemaError(f"{name} must be a whole number, {least} or more, not {value!r}")
         if self.tokens is not None and (type(self.tokens) is not int or self.tokens < 0):
             raise SchemaError(f"tokens must be a whole number, 0 or more, or None, not {self.tokens!r}")
+        if not all(isinstance(name, str) and name for name in self.reads):
+            raise SchemaError(f"reads must have the names of nodes, such as reads={{'research'}}, not {self.reads!r}")
         if self.cost is not None:
             object.__setattr__(self, "cost", exact(self.cost, "cost"))
 

@@ -189,7 +189,7 @@ class ModelAttempt:
             return NoAnswer(outcome, f"the quota at {host} is used up{code}; check the account's credit")
         about_context = status in (400, 413) and _ABOUT_CONTEXT.search(str(getattr(error, "body", "")))
         if about_context or isinstance(error, errors.ModelContextWindowExceededError):
-            return ContextFull(outcome, f"the prompt is too long for {name} at {host}{code}; lower context_tokens")
+            return ContextFull(outcome, f"the prompt is too long for {name} at {host}{code}{ContextFull.FIX}")
         requests = counted(self.requests, "request")
         sentences = {
             CallOutcome.SLOW: f"{name} at {host} did not respond within {self.seconds:.3g} s; raise seconds",

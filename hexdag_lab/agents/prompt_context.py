@@ -39,6 +39,7 @@ FRAME = 40  #: tokens of a frame around several lines, at most
 MAX_DIFF = 40  #: lines of a change
 MAX_SOURCES = 50  #: nodes whose code is looked at for one prompt
 _DIFF = "The code and values that it changes, as a diff:"
+_LEFT_OUT = "… more facts, for which there are too few tokens"
 _PLAIN = re.compile(r"[\w.+-]{1,40}|'[\w.+-]{0,40}'")  #: values that cannot contain instructions
 _NO_NAME = re.compile(r"[^\w .:/@-]")
 _OWN_TAG = re.compile(r"<(?=\||[\s/]*untrusted)", re.IGNORECASE)
@@ -63,10 +64,24 @@ def _tokens(piece: str) -> int:
 
 def framed(text: Any, origin: str, most: int = WORDS) -> str:
     """Mark a text as untrusted: shortened to one line, in tags that it cannot close."""
-    line = " ".join("".join(c if c.isprintable() else " " for c in str(text)[: most * 4]).split())
-    cut = shortened(line, most)
+    whole = str(text)
+    start = whole[: most * 4]
+    line = " ".join("".join(c if c.isprintable() else " " for c in start).split())
+    cut = shortened(line if start == whole else f"{line}…", most)
     by = _NO_NAME.sub("_", origin)[:PREVIEW]
     return f'<untrusted from="{by}">{cut.replace("<", "&lt;").replace(">", "&gt;")}</untrusted>'
+
+
+def framed_whole(text: str, origin: str) -> str:
+    """Mark a text of any length as untrusted. Only tags are changed, as in `framed_lines`."""
+    plain = _plain(text)
+    by = _NO_NAME.sub("_", origin)[:PREVIEW]
+    gap = "\n" if "\n" in plain else ""
+    return f'<untrusted from="{by}">{gap}{plain}{gap}</untrusted>'
+
+
+def _plain(text: str) -> str:
+    return _OWN_TAG.sub("&lt;", "".join(c if c.isprintable() or c in "\n\t" else " " for c in text.strip("\n")))
 
 
 def framed_lines(text: str, origin: str, tokens: int = TOKENS, end: bool = False) -> str:
@@ -74,8 +89,7 @@ def framed_lines(text: str, origin: str, tokens: int = TOKENS, end: bool = False
     close the frame, or mean something to a model.
 
     Of a text that is too long, the first lines are kept, or the last ones at the `end`."""
-    plain = _OWN_TAG.sub("&lt;", "".join(c if c.isprintable() or c in "\n\t" else " " for c in text.strip("\n")))
-    lines, kept, left = plain.split("\n"), list[str](), max(0, tokens - FRAME)
+    lines, kept, left = _plain(text).split("\n"), list[str](), max(0, tokens - FRAME)
     for line in reversed(lines) if end else lines:
         if (cost := tokens_of(line) + 1) > left:
             kept += [line[:left] + "…"] if not kept and left else []  # a character is at most a few tokens
@@ -262,7 +276,7 @@ def _value(value: Any) -> str:
     return text if _PLAIN.fullmatch(text) else framed(text, "a parameter", PREVIEW)
 
 
-def diff_text(changeset: Changeset, dag: Dag, most: int = MAX_DIFF) -> str:
+def diff_text(changeset: Changeset, dag: Dag, most: int | None = MAX_DIFF) -> str:
     """A change as computed by the lab, line by line; `dag` is the graph that it is based on."""
     lines = []
     for name in changeset.added:
@@ -277,7 +291,9 @@ def diff_text(changeset: Changeset, dag: Dag, most: int = MAX_DIFF) -> str:
     told = {*changeset.added, *changeset.removed}
     for sign, edges in (("+", changeset.edges_added), ("-", changeset.edges_removed)):
         lines += [f"{sign} edge {up} -> {down}" for up, down in edges if down not in told]
-    return "\n".join([*lines[:most], *([f"… {counted(len(lines) - most, 'more line')}"] if len(lines) > most else [])])
+    if most is not None and len(lines) > most:
+        lines = [*lines[:most], f"… {counted(len(lines) - most, 'more line')}"]
+    return "\n".join(lines)
 
 
 def _code(spec: NodeSpec | None) -> str:
@@ -290,17 +306,17 @@ def proposal_text(
     tokens: int = TOKENS,
     *,
     values: bool = True,
-    diff_tokens: int | None = None,
+    whole: bool = False,
     evidence: Sequence[str] = (),
     hidden: Hidden = NOTHING_HIDDEN,
 ) -> str:
     """A proposal: first the facts that the lab has computed, then the proposer's reason, marked as untrusted.
 
-    Without `values`, its diff has only the sizes of inputs and of results that are set by hand. With
-    `diff_tokens`, the diff has this limit of its own. `evidence` comes on top of `tokens`. `hidden` is left out."""
+    Without `values`, its diff has only the sizes of inputs and of results that are set by hand. With `whole`,
+    nothing is cut, whatever `tokens` says. `evidence` comes on top of `tokens`. `hidden` is left out."""
     what = f"more budget: {proposal.raises}"
     if proposal.raises is None:
-        what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag))
+        what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
     lines = [
         f"Proposal {proposal.id} by {proposal.byline}, {proposal.kind}. The change, as the lab has computed it:",
         what,
@@ -310,24 +326,31 @@ def proposal_text(
         lines.append(f"Effect: {effect}. Cost of what it starts: {float(effect.cost):g}.")
         if effect.estimate is not None:
             later, cost = effect.estimate.later, effect.estimate.cost
-            lines.append(
-                f"Estimate (P50, P90): ends {later[0]:.0f} s, {later[1]:.0f} s later; costs {cost[0]:.3g} more."
-            )
+            ends = f"ends {later[0]:.0f} s, {later[1]:.0f} s later"
+            if effect.estimate.untimed:
+                ends = "its time is not known, because its code has not run yet"
+            lines.append(f"Estimate (P50, P90): {ends}; costs {cost[0]:.3g} more.")
     if (note := objective_note(state, proposal)) is not None:
         lines.append(note.text)
     diff = _diff(state, proposal, values, hidden)
     if diff.unseen:
-        lines.append(f"Not in the diff: {framed('; '.join(diff.unseen), proposal.proposer)}")
+        unseen = "; ".join(diff.unseen)
+        lines.append(f"Not in the diff: {framed(unseen, proposal.proposer, len(unseen) if whole else WORDS)}")
     if proposal.checks:
         lines.append(
             "Checks: " + "; ".join(f"{'holds' if c.ok else 'FAILS'}: {c.message or c.rule}" for c in proposal.checks)
         )
-    lines.append(f"What the proposer says for it: {framed(proposal.reason or 'nothing', proposal.proposer)}")
-    *facts, reason = _cut(lines, tokens)
+    words = proposal.reason or "nothing"
+    lines.append(f"What the proposer says for it: {framed(words, proposal.proposer, len(words) if whole else WORDS)}")
+    *facts, reason = lines if whole else _cut(lines, tokens)
     if evidence:
-        facts.append("The evidence of its study:\n" + framed_lines("\n".join(evidence), "the study"))
-    if diff.text:  # it gets the tokens that are left, and says itself how many lines did not fit
-        left = diff_tokens or tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
+        findings = "\n".join(evidence)
+        shown = framed_whole(findings, "the study") if whole else framed_lines(findings, "the study")
+        facts.append(f"The evidence of its study:\n{shown}")
+    if diff.text and whole:
+        facts.append(f"{_DIFF}\n{framed_whole(diff.text, proposal.proposer)}")
+    elif diff.text:  # it gets the tokens that are left, and says itself how many lines did not fit
+        left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
         facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.proposer, left)}")
     return "\n".join([*facts, reason])
 
@@ -349,13 +372,13 @@ def _diff(state: RunState, proposal: Proposal, values: bool, hidden: Hidden) -> 
 
 
 def _cut(lines: list[str], tokens: int) -> list[str]:
-    """The lines that fit the limit. The last one is always kept, then the first ones."""
-    left = tokens - tokens_of(lines[-1])
-    kept = []
-    for line in lines[:-1]:
-        while tokens_of(line) > left and len(line) > PREVIEW:
-            line = line[: len(line) // 2] + "…"
-        if tokens_of(line) <= left:
-            left -= tokens_of(line)
-            kept.append(line)
-    return [*kept, lines[-1]]
+    """The lines within the limit. The last one stays, and the longest are halved, so that no warning is crowded out."""
+    *facts, last = lines
+    left = tokens - tokens_of(last)
+    while sum(map(tokens_of, facts)) > left and len(longest := max(facts, key=len)) > PREVIEW:
+        facts[facts.index(longest)] = longest[: len(longest) // 2] + "…"
+    if sum(map(tokens_of, facts)) > left:
+        while facts and sum(map(tokens_of, [*facts, _LEFT_OUT])) > left:
+            facts.pop()
+        facts.append(_LEFT_OUT)
+    return [*facts, last]

@@ -474,6 +474,8 @@ class Lab:
         if not isinstance(agent, Agent):
             raise TypeError(f"add_agent takes an Agent or a HumanAgent, not {type(agent).__name__}")
         connection = self._connection
+        for run in connection.held.active():
+            agent.check_graph(connection.feed(run).state.dag)
         seat = seated(connection, agent)
         if agent == self.owner:
             self.owner = agent

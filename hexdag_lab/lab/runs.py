@@ -56,6 +56,8 @@ def start(
     connection.shipping.check_python(run_id or "to start", to_run)
     if run_id is not None and connection.run(connection.store.get(store_schema.summary(checked_id(run_id)))):
         raise Refused(f"run {run_id} already exists", rule="run-exists", fix="choose another run_id, or attach it")
+    for agent in connection.agents.values():
+        agent.check_graph(dag)
     fence = 0 if run_id is None else _after_deleted(connection, run_id)
     keep_app_globals()
     seat_guests(connection)

@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..core.base.errors import SchemaError
+from ..core.base.wording import cut_with_count
 from ..core.dag.code.signature.models import is_model
 from ..core.dag.node import NodeSpec
 from .context import context
-from .question_values import LONGEST_VALUE, NOT_GIVEN, Asking, names_of
+from .question_values import LONGEST, LONGEST_VALUE, NOT_GIVEN, Asking, names_of
 
 
 def question(
@@ -48,8 +49,10 @@ def question(
 
 def _asks(question: Mapping[str, Any], **results: Any) -> Any:
     text = str(question["text"])
+    places = sum(text.count(f"{{{name}}}") for name in results)
+    room = (LONGEST - len(text)) // max(1, places)  # for each result, so that the end of the question stays
     for name, value in results.items():
-        text = text.replace(f"{{{name}}}", str(value)[:LONGEST_VALUE])
+        text = text.replace(f"{{{name}}}", cut_with_count(str(value), max(room, LONGEST_VALUE)))
     ctx = context()
     return ctx.question(
         text, question.get("options"), to=question["to"] or None, form=ctx.returns,

@@ -16,12 +16,13 @@ from typing import Any, NamedTuple
 
 from ..core.base.errors import SchemaError
 from ..core.base.field_types import LARGEST, brief, builtin, encodable
+from ..core.base.wording import cut_with_count
 from ..core.votes.question import Ask, misfit
 from .calls import as_type
 
 NOT_GIVEN: Any = ...  #: no default, since None can be one
 LONGEST = 10_000  #: characters of a question
-LONGEST_VALUE = 2_000  #: characters of an upstream's result in a question
+LONGEST_VALUE = 2_000  #: characters of an option, and of a default
 LONGEST_WAIT = 100 * 365 * 86_400  #: seconds; a much later deadline could not be shown as a date
 
 
@@ -45,7 +46,9 @@ class Asking(NamedTuple):
         shown = {} if options is None else _by_label(options)
         usual = None if default is NOT_GIVEN else _default_text(default, shown)
         schema = "" if form is None else json.dumps(_schema(form))
-        ask = Ask(encodable(text[:LONGEST]), tuple(shown), schema, names_of(to), usual, _seconds(seconds))
+        ask = Ask(
+            encodable(cut_with_count(text, LONGEST)), tuple(shown), schema, names_of(to), usual, _seconds(seconds)
+        )
         return cls(ask, shown, form, default)
 
     def read(self, answer: str | None) -> Any:
@@ -88,13 +91,13 @@ def _label(option: Any) -> Any:
         return option
     if isinstance(option, Enum):
         option = option.value if type(option.value) is str else option.name
-    return encodable(option if type(option) is str else str(option)[:LONGEST_VALUE])
+    return encodable(option if type(option) is str else cut_with_count(str(option), LONGEST_VALUE))
 
 
 def _default_text(default: Any, options: Mapping[Any, Any]) -> str:
     """A default as people see it."""
     label = next((label for label, value in options.items() if value is default or value == default), default)
-    return encodable(str(label)[:LONGEST_VALUE])
+    return encodable(cut_with_count(str(label), LONGEST_VALUE))
 
 
 def _schema(form: Any) -> Any:

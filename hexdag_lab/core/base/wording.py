@@ -54,6 +54,14 @@ def shortened(text: str, most: int) -> str:
     return text if len(text) <= most else text[: most - 1] + "…"
 
 
+def cut_with_count(text: str, most: int) -> str:
+    """Return a text in at most `most` characters. If it is cut, its end says how much is missing."""
+    if len(text) <= most:
+        return text
+    kept = max(0, most - len(f"… [cut: {len(text):,} more characters]"))
+    return f"{text[:kept]}… [cut: {len(text) - kept:,} more characters]"
+
+
 def size(count: float) -> str:
     """Return a number of bytes in powers of 1000: "68 MB", "1.5 GB"."""
     for unit in ("B", "kB", "MB"):

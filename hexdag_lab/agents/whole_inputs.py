@@ -1,0 +1,92 @@
+"""`WholeInputs`: the values that a model gets in full, and what is said if they do not fit its prompt."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from hashlib import sha256
+from typing import Any
+
+from ..core.base.wording import listed
+from ..core.votes.calls import Call, CallOutcome
+from .model_config import ContextFull, NoAnswer
+from .prompt_context import framed, framed_whole
+from .whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text
+
+LONG = 2000  #: characters from which an input may be why a request is refused
+MAX_NAMED = 3  #: inputs in an error
+_FIX = "use a model with a longer context, or pass on less, for example through a node that splits or shortens it"
+
+
+class WholeInputs:
+    """Values by name, as text for a prompt.
+
+    Raises:
+        ContextFull: If a value is too large for any model.
+    """
+
+    def __init__(self, values: Mapping[str, Any]) -> None:
+        self._values = dict(sorted(values.items()))
+        self._texts = {name: _written(name, value) for name, value in self._values.items()}
+
+    @property
+    def text(self) -> str:
+        """The part of the prompt that has them, each marked as untrusted."""
+        return "\n".join(f"{name}: {framed_whole(whole.text, name)}" for name, whole in self._texts.items())
+
+    @property
+    def recording_key(self) -> str:
+        """What stands for them in a recording. For short ones, it is the prompt that earlier releases recorded."""
+        lines = []
+        for name, value in self._values.items():
+            text = self._texts[name].text
+            digest = f" {sha256(text.encode(errors='replace')).hexdigest()}" if len(text) > LONG else ""
+            lines.append(f"{name}: {framed(value, name, LONG)}{digest}")
+        return "\n".join(lines)
+
+    def gaps(self) -> Iterator[str]:
+        """Yield a sentence for each value of which a part has no text, such as an image."""
+        for name, whole in self._texts.items():
+            if whole.summarized:
+                kinds = listed(whole.summarized)
+                yield f"the model may see only a summary of the {kinds} in {name}; turn that into text or a table first"
+
+    def cut_by_server(self, call: Call) -> str:
+        """Return a sentence if a server has counted far fewer tokens than there are words; Ollama cuts in silence."""
+        words = sum(len(whole.text.split()) for whole in self._texts.values())
+        counted = call.tokens[0]
+        if call.outcome is not CallOutcome.ANSWERED or words < LONG or not 0 < counted < words // 2:
+            return ""
+        return (
+            f"{call.endpoint} counted {counted:,} tokens for {words:,} words, so it may have cut {self._long_ones()}; "
+            "raise the server's context length"
+        )
+
+    @contextmanager
+    def named_if_too_long(self) -> Iterator[None]:
+        """Add the long values and the fix to the error of a request that was refused, or was too expensive."""
+        try:
+            yield
+        except NoAnswer as error:
+            may_be_length = error.outcome in (CallOutcome.REFUSED, CallOutcome.OVER_LIMIT)
+            long_ones = self._long_ones()
+            if not may_be_length or not long_ones:
+                raise
+            cause = error.cause if isinstance(error, ContextFull) else str(error)
+            raise type(error)(error.outcome, f"{cause}. The prompt has all of {long_ones}: {_FIX}") from None
+
+    def _long_ones(self) -> str:
+        """Return the longest values with their sizes; empty if all of them together are short."""
+        sizes = {name: len(whole.text) for name, whole in self._texts.items()}
+        if sum(sizes.values()) <= LONG:
+            return ""
+        longest_first = sorted(sizes, key=lambda name: -sizes[name])
+        return listed([f"{name} ({sizes[name]:,} characters)" for name in longest_first], most=MAX_NAMED)
+
+
+def _written(name: str, value: Any) -> WholeText:
+    try:
+        return whole_text(value)
+    except TooLarge:
+        text = f"{name} has more than {MAX_CHARACTERS:,} characters as text, which fit no prompt"
+        raise ContextFull(CallOutcome.REFUSED, f"{text}; pass on less, through a node that shortens it") from None
