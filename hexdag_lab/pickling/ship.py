@@ -40,6 +40,7 @@ from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 _HEADER = b"hexdag-code-1\n"
 _SOURCE = b"hexdag-source-1\n"  #: the last bytes of code that has its text; unpickling ends before the text
 _MODULES = b"hexdag-modules-1\n"  #: the same for the files of modules, which stand before the text
+_ASYNC = b"hexdag-async-1\n"  #: the same for an async function; it stands between the files and the text
 MOST_SOURCE = 20_000  #: bytes of the text of a function
 _PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
 
@@ -107,7 +108,8 @@ def pack(spec: NodeSpec) -> bytes:
         parts = Loaded(*parts).with_classes(classes)
     if spec.preview is not None or spec.sample is not None:
         parts = Loaded(*parts)._replace(preview=spec.preview, sample=spec.sample)
-    return pack_value(tuple(parts), f"node {spec.name!r}", given=spec.data) + _source_of(spec.fn)
+    mark = _appendix(b"1", _ASYNC) if is_async(spec.fn) else b""
+    return pack_value(tuple(parts), f"node {spec.name!r}", given=spec.data) + mark + _source_of(spec.fn)
 
 
 def function_text(fn: Any) -> str:
@@ -144,7 +146,22 @@ def source_in(data: bytes) -> str:
 
 def modules_in(data: bytes) -> bytes:
     """The files of the own modules in packed code, as `module_files` writes them."""
-    return _last_appendix(data, _MODULES, _last_appendix(data, _SOURCE, len(data))[1])[0]
+    return _last_appendix(data, _MODULES, _async_mark(data)[1])[0]
+
+
+def is_async_code(data: bytes) -> bool:
+    """Whether the function in packed code is async; nothing is unpickled for it."""
+    return bool(_async_mark(data)[0])
+
+
+def _async_mark(data: bytes) -> tuple[bytes, int]:
+    return _last_appendix(data, _ASYNC, _last_appendix(data, _SOURCE, len(data))[1])
+
+
+def is_async(fn: Callable[..., Any]) -> bool:
+    """Whether a function is declared with `async def`. A plain wrapper around one may block, so it does not count."""
+    candidates = (fn, type(fn).__call__)
+    return any(inspect.iscoroutinefunction(each) or inspect.isasyncgenfunction(each) for each in candidates)
 
 
 def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:

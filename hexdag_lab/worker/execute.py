@@ -41,7 +41,10 @@ from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
 from .metrics import Metrics
+from .process.awaiting import Awaiting
 from .process.import_hooks import ImportClock, clock
+from .process.shared_loop import off_the_loop
+from .process.slots import Seat, function_of
 from .process.stdout_capture import Output, printing
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, RunningCall, call_with_timeout, plain_thread
@@ -83,6 +86,7 @@ class Services(NamedTuple):
     recent   keeps large stored results in memory; None: they are fetched for each reader
     threads  limits BLAS and OpenMP; None if the process is not the lab's own
     helper   makes the thread of a node with a timeout
+    seat     the place of this one attempt on its worker; None outside of a pool
     """
 
     worker: str
@@ -96,6 +100,7 @@ class Services(NamedTuple):
     recent: Recent | None = None
     threads: ThreadLimits | None = None
     helper: Helper = plain_thread
+    seat: Seat | None = None
 
 
 def execute(
@@ -134,6 +139,7 @@ def execute(
                 if loaded.has_safe_points:
                     points.reach(None)
 
+                @off_the_loop()
                 def save(state: Any, bookmark: Bookmark | None) -> None:
                     printed.flush()
                     if state is UNCHANGED:
@@ -272,9 +278,9 @@ def _called(
         enter(ctx)
         if loaded.when is not None and not running.result(call_callback(loaded.when, loaded.fn, arguments)):
             raise Skip(skip_reason(loaded.when))
-        return running.result(driven(loaded.fn, loaded.fn(*positional, **named), ctx))
+        return running.result(driven(loaded.fn, loaded.fn(*positional, **named), ctx), of_node=True)
 
-    return validated_output(loaded, task, _in_time(task, call, world))
+    return validated_output(loaded, task, _in_time(task, call, world, ctx.log))
 
 
 def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services) -> Any:
@@ -289,11 +295,14 @@ def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunCont
             call_callback(on_error, loaded.fn, named_arguments(loaded, task, arguments), task.failure)
         )
 
-    return validated_output(loaded, task, _in_time(task, call, world))
+    return validated_output(loaded, task, _in_time(task, call, world, ctx.log))
 
 
-def _in_time(task: Task, call: Callable[[RunningCall], Any], world: Services) -> Any:
+def _in_time(
+    task: Task, call: Callable[[RunningCall], Any], world: Services, log: Callable[[str], None] = lambda _: None
+) -> Any:
     run, imports = copy_context().run, clock.get()
+    running = RunningCall(Awaiting(world.seat or Seat(function_of(task)), task.label or task.node, log))
 
     def on_its_thread(running: RunningCall) -> Any:
         if world.threads is not None:
@@ -301,9 +310,9 @@ def _in_time(task: Task, call: Callable[[RunningCall], Any], world: Services) ->
         return run(call, running)
 
     if task.timeout is None:
-        return on_its_thread(RunningCall())
+        return on_its_thread(running)
     importing = imports.seconds if imports else float
-    return call_with_timeout(task.timeout, on_its_thread, world.stray, importing, helper=world.helper)
+    return call_with_timeout(task.timeout, on_its_thread, world.stray, importing, helper=world.helper, running=running)
 
 
 # -- results

@@ -14,7 +14,6 @@ from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 from itertools import accumulate
-from pathlib import Path
 from typing import Any, Literal
 
 from ..core.machine.messages import PreviewMade
@@ -24,6 +23,7 @@ from .cell.capture import Cell, Keep, NoCell
 from .context import Say
 from .metrics import Metrics, numbers_to_json
 from .process.open_figures import pyplot_state
+from .process.stacks import starved
 from .process.timeout import RunningCall, Stopped
 from .results import values
 from .results.original import Handle, Original
@@ -176,11 +176,3 @@ class Background:
         """Interrupt the call at its next line of Python, without waiting for that."""
         if self._thread.is_alive():
             self._running.stop(self._thread)
-
-
-def starved(thread: threading.Thread) -> float:
-    """Return the seconds for which a thread has waited for a processor. Only Linux counts them; elsewhere, 0."""
-    try:
-        return int(Path(f"/proc/self/task/{thread.native_id}/schedstat").read_bytes().split()[1]) / 1e9
-    except (OSError, ValueError, IndexError):
-        return 0.0

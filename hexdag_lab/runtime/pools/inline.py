@@ -30,10 +30,12 @@ from ...core.machine.messages import Failed, Lost, PoolChanged, PreviewMade, Suc
 from ...core.runs.attempt import AttemptId, Task
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.worker import Worker, WorkerState
+from ...pickling.ship import is_async_code
 from ...ports import Blobs, Put, ReadCode
 from ...worker.context import Say
 from ...worker.dask.resources import UNLIMITED, offered
 from ...worker.execute import NOTHING, AttemptOutcome, Services
+from ...worker.process.slots import Seat, Slots, function_of
 from ...worker.safepoint import Answers
 from ...worker.sandbox.confine import obstacle
 from ...worker.surroundings.attempt import execute_watched
@@ -77,6 +79,7 @@ class InlinePool:
         self._priorities = Priorities()
         self._busy: dict[AttemptId, str] = {}
         self._answers = Answers()
+        self._slots = Slots(slots)
         self._surroundings: dict[str, Surroundings] = {}  # by run, for confined attempts
         self._nodes, self._keeping = _Threads("hexdag-node", slots), _Threads("hexdag-keep", 1)
 
@@ -208,6 +211,17 @@ class InlinePool:
 
     def _run(self, held: _InlineAttempt) -> None:
         task = held.task
+        is_async = task.confined is None and is_async_code(held.code)
+        lend = partial(self._nodes.replace, threading.current_thread())
+        seat = Seat(function_of(task), is_async, task.run, self._slots, lend)
+        try:
+            self._slots.take(seat, stops_waiting=lambda: self._held.get(task.id) is not held)
+            self._run_seated(held, seat)
+        finally:
+            self._slots.free(seat)
+
+    def _run_seated(self, held: _InlineAttempt, seat: Seat) -> None:
+        task = held.task
         attempt = (task.run, task.node, task.fence)
         if self._held.get(attempt) is not held or not self._take(held):
             return
@@ -227,7 +241,7 @@ class InlinePool:
         upstream = {name: above.outcome or NOTHING for name, above in held.upstream.items()}
         self._busy[attempt] = task.node
         try:
-            outcome = self._execute(held, upstream, say)
+            outcome = self._execute(held, upstream, say, seat)
         finally:
             del self._busy[attempt]
         held.upstream = {}  # otherwise a chain would keep the values of all its upstreams in memory
@@ -241,8 +255,10 @@ class InlinePool:
             self._held.pop(attempt, None)
         self._upstream_ended(below)
 
-    def _execute(self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], say: Say) -> AttemptOutcome:
-        task, world = held.task, self._world()
+    def _execute(
+        self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], say: Say, seat: Seat
+    ) -> AttemptOutcome:
+        task, world = held.task, self._world(seat)
         if task.confined is None:
             # Runs share their globals here: programs for the inline pool count calls in them.
             return execute_watched(task, held.code, upstream, say, world, scope="", alone=False)
@@ -254,10 +270,10 @@ class InlinePool:
         around = self._surroundings.get(task.run)
         return execute_confined(task, held.code, say, world, surroundings=around, wanted=wanted)
 
-    def _world(self) -> Services:
+    def _world(self, seat: Seat) -> Services:
         blobs = self.blobs
         fetch, keep = (blobs.get, blobs.put) if blobs else (_nowhere, None)
-        return Services("inline", fetch, keep, self._dag, self._keeping.do, self._answers)
+        return Services("inline", fetch, keep, self._dag, self._keeping.do, self._answers, seat=seat)
 
     def _dag(self, task: Task, run: str, version: int) -> Dag:
         return self._versions.dag(run, version, task.first_fence)
@@ -273,11 +289,22 @@ class _Threads:
         self._left = set[int]()  # numbers of the unfinished pieces of work
         self._there = queue.SimpleQueue[bool]()  # True for each new piece of work; False: end
         self._ended = False
+        self._started = count_up()
+        self._replaced = set[threading.Thread]()  # they end after their piece of work
 
     def begin(self) -> None:
         """Start the threads."""
-        for number in range(self._count):
-            threading.Thread(target=self._main, name=f"{self._name}-{number}", daemon=True).start()
+        for _ in range(self._count):
+            self._start_one()
+
+    def _start_one(self) -> None:
+        threading.Thread(target=self._main, name=f"{self._name}-{next(self._started)}", daemon=True).start()
+
+    def replace(self, thread: threading.Thread) -> None:
+        """Start another thread in place of one that is at work."""
+        if thread not in self._replaced:
+            self._replaced.add(thread)
+            self._start_one()
 
     def do(self, work: Callable[[], None], priority: Priority = FIRST) -> None:
         """Queue a piece of work. The lowest priority starts first; among equals, the oldest."""
@@ -304,6 +331,9 @@ class _Threads:
             except BaseException:
                 _log.exception("bug in the inline pool: an unexpected error was ignored")
             self._left.discard(number)
+            if threading.current_thread() in self._replaced:
+                self._replaced.remove(threading.current_thread())
+                return
         self._there.put(False)  # ends the next thread
 
 

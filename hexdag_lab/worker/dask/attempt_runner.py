@@ -2,25 +2,31 @@
 
 from __future__ import annotations
 
+import threading
 import time
-from collections.abc import Mapping
-from contextlib import nullcontext
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, nullcontext
 from functools import cache, partial
+from weakref import WeakKeyDictionary
 
 from distributed import Worker
+from distributed.utils import sync
 
 from ...core.machine.messages import Failed
 from ...core.runs.attempt import Task
 from ...pickling.sent_modules import sent_modules
-from ...pickling.ship import modules_in
+from ...pickling.ship import is_async_code, modules_in
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, Services
+from ..process.slots import Seat, Slots, function_of
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 from . import internals
 from .lab_worker import LabWorker, is_wanted
+from .lending import Lending
 
 _process = cache(WorkerProcess)
+_slots: WeakKeyDictionary[Worker, Slots] = WeakKeyDictionary()  # all labs on a worker share them
 labs_here: set[str] = set()  #: the topics of the labs in this process, whose nodes can import the user's own files
 
 
@@ -36,9 +42,40 @@ class AttemptRunner:
         self._board, self._during = (own.board, own.during_attempts) if own else (None, nullcontext())
         self._alone = worker.state.nthreads == 1 and bool(self._folder or worker.nanny)
         self._answered: set[tuple[str, str]] = set()
+        self._slots = _slots.setdefault(worker, Slots(worker.state.nthreads))
+        self.lending = Lending(topic, worker)
+        self._running = 0  # attempts that have the surroundings of this process
+        self._imports_files = False  # whether one of them does
+        self._lock = threading.Lock()
+
+    @contextmanager
+    def seated(self, task: Task, code: bytes, surroundings: str) -> Iterator[Seat]:
+        """Wait until this worker has room for an attempt, and keep that while the context lasts."""
+        key = str(self._worker.get_current_task())
+        is_async = task.confined is None and is_async_code(code)
+        lend = partial(self.lending.offer, key, task.run)
+        seat = Seat(function_of(task), is_async, (self._topic, task.run, surroundings), self._slots, lend)
+        try:
+            self._slots.take(seat, partial(self._runs_beside, task, seat))
+            yield seat
+        finally:
+            self._slots.free(seat)
+            self.lending.end(key)
+
+    def _runs_beside(self, task: Task, seat: Seat) -> bool:
+        """Whether an attempt starts although async ones hold the slot. Dask cannot move it any more, and it must not
+        wait for them while another worker is idle. But it cannot have other surroundings than theirs."""
+        if seat.may_share:
+            return False
+        if self._alone and task.confined is None and not self._slots.is_shared_by(seat.run):
+            return False
+        try:
+            return not all(sync(self._worker.loop, self._worker.scheduler.processing).values())
+        except OSError:  # without a scheduler, nobody waits for the attempt
+            return False
 
     def execute(
-        self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str
+        self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str, seat: Seat
     ) -> AttemptOutcome:
         """Run one attempt. `surroundings` is their name: see `PoolSurroundings`."""
         if self._board is not None and self._board.kills():
@@ -47,28 +84,35 @@ class AttemptRunner:
                 say(Failed(time.time(), task.node, task.fence, 0.0, failure, self._world.worker))
                 return NOTHING
         with self._during:
-            return self._execute(task, code, upstream, say, surroundings)
+            return self._execute(task, code, upstream, say, surroundings, seat)
 
     def _execute(
-        self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str
+        self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str, seat: Seat
     ) -> AttemptOutcome:
         if task.confined is not None:
             return self._confined(task, code, say, surroundings)
-        scope = f"{self._topic}/{task.run}"
+        scope, files = f"{self._topic}/{task.run}", modules_in(code)
         process = _process() if self._alone and self._folder else None
         wanted = saved(self._folder, surroundings) if process and surroundings.startswith(FILE_PREFIX) else None
-        if process is not None and (notice := process.enter(wanted, scope)) is not None:
-            say(notice)
-        if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
-            self._answered.add((task.run, surroundings))
-            say(here(of_main_thread=False).described())
-        has_files = wanted is not None or self._topic in labs_here
+        with self._lock:
+            joins = self._running > 0
+            if process is not None and not joins and (notice := process.enter(wanted, scope)) is not None:
+                say(notice)
+            self._running += 1
+            self._imports_files = bool(files) or (joins and self._imports_files)
         try:
-            with nullcontext() if has_files else sent_modules(scope, modules_in(code)):
-                return execute_watched(task, code, upstream, say, self._world, scope=scope, alone=self._alone)
+            if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
+                self._answered.add((task.run, surroundings))
+                say(here(of_main_thread=False).described())
+            has_files = wanted is not None or self._topic in labs_here
+            world = self._world._replace(seat=seat)
+            with nullcontext() if has_files else sent_modules(scope, files):
+                return execute_watched(task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins)
         finally:
-            if process is not None:
-                process.leave(imports_files=bool(modules_in(code)))
+            with self._lock:
+                self._running -= 1
+                if process is not None and not self._running:
+                    process.leave(imports_files=self._imports_files)
 
     def _confined(self, task: Task, code: bytes, say: Say, surroundings: str) -> AttemptOutcome:
         from ..sandbox.attempt import execute_confined  # most workers never need it

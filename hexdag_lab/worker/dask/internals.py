@@ -27,7 +27,7 @@ from tornado.ioloop import IOLoop
 
 from ..process.timeout import THREAD_NAME
 
-TRIED = ("2026.8.0",)  #: releases of dask and distributed that have all parts
+TRIED = ("2026.8.0", "2026.11.0")  #: releases of dask and distributed that have all parts
 
 ORDER = "start tasks in the lab's order"
 STREAMS = "send messages without a delay"
@@ -36,6 +36,7 @@ PAUSE = "keep workers paused whatever their memory use"
 ERRORS = "say why Dask could not run a task"
 SHORTCUTS = "save time on each task in its own processes"
 SLOTS = "let a node with a timeout free its slot while it waits for Dask"
+SHARING = "let async nodes share a slot"
 
 BATCH_WINDOW = 0.001  #: seconds in which the client collects messages before it sends them
 _batched: Any = distributed.batched
@@ -93,9 +94,19 @@ def _check_slots() -> None:
     _pool.ThreadPoolExecutor(1)._threads.clear()
 
 
+def _check_sharing() -> None:
+    from distributed.worker_state_machine import SecedeEvent, WorkerState
+
+    _check_slots()
+    _pool.ThreadPoolExecutor(1)._max_workers += 1
+    SecedeEvent(key="", compute_duration=0.0, stimulus_id="")
+    state = WorkerState()
+    state.ready.peek, state.constrained.peek  # noqa: B018
+
+
 CHECKS: dict[str, Callable[[], None]] = {
     ORDER: _check_order, STREAMS: _check_streams, CLOCK: _check_clock, PAUSE: _check_pause, ERRORS: _check_errors,
-    SHORTCUTS: _check_shortcuts, SLOTS: _check_slots,
+    SHORTCUTS: _check_shortcuts, SLOTS: _check_slots, SHARING: _check_sharing,
 }  # fmt: skip
 
 
@@ -231,6 +242,35 @@ def helper_thread(run: Callable[[], None]) -> Iterator[threading.Thread]:
             if helper in executor._threads:
                 executor._threads ^= {owner, helper}
             _pool.thread_state.proceed = owner in executor._threads  # otherwise a new thread has the slot
+
+
+def next_keys(worker: Any) -> list[object]:
+    """The keys of the tasks that a worker would start next: one that needs resources, and one that does not."""
+    return [queue.peek().key for queue in (worker.state.ready, worker.state.constrained) if queue]
+
+
+def add_thread(worker: Any, key: str) -> None:
+    """On the worker's loop: start other tasks in place of a running one, which keeps its resources.
+
+    Unlike `distributed.secede`, this needs no help from the task's thread, and the task may still secede itself."""
+    from distributed.worker_state_machine import SecedeEvent
+
+    with _pool.threads_lock:
+        worker.executor._max_workers += 1
+    task = worker.state.tasks.get(key)
+    if task in worker.state.executing:
+        now = time.time()
+        seconds = max(0.0, now - (task.start_time or now))
+        worker.handle_stimulus(SecedeEvent(key=key, compute_duration=seconds, stimulus_id=f"secede-{now}"))
+
+
+def remove_thread(worker: Any) -> None:
+    """On the thread of a task: undo `add_thread`. This thread ends after its task."""
+    with _pool.threads_lock:
+        worker.executor._max_workers -= 1
+        worker.executor._threads.discard(threading.current_thread())
+        _pool.thread_state.proceed = False
+        worker.executor._adjust_thread_count()
 
 
 def unsent(worker: Any) -> list[Any] | None:

@@ -86,8 +86,8 @@ def pause(dask_worker: Worker) -> None:
 
 
 def executing(dask_worker: Worker) -> int:
-    """Called on a worker: the number of running tasks, including those of others."""
-    return int(dask_worker.state.executing_count)
+    """Called on a worker: the number of running tasks, including those of others and those that share a slot."""
+    return len(dask_worker.state.all_running_tasks)
 
 
 def is_wanted(worker: Worker, key: Any) -> bool:

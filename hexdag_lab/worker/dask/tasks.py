@@ -30,6 +30,8 @@ from ...core.machine.messages import Failed, Lost, Skipped, Started, Succeeded, 
 from ...core.runs.attempt import Task
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import failure_of
+from ..process.shared_loop import off_the_loop
+from ..process.slots import Seat
 from ..results.recent import SHARE, Recent
 from ..safepoint import Answers
 from ..versions import OVER, Versions, VersionWanted
@@ -104,6 +106,19 @@ def _attempt(
     surroundings: str,
     hurry: bool = True,
 ) -> AttemptOutcome:
+    with reporter.runner.seated(task, code, surroundings) as seat:  # first, because its run may be paused meanwhile
+        return _seated_attempt(reporter, task, code, upstream, surroundings, hurry, seat)
+
+
+def _seated_attempt(
+    reporter: _Reporter,
+    task: Task,
+    code: bytes,
+    upstream: Sequence[AttemptOutcome | Outcomes],
+    surroundings: str,
+    hurry: bool,
+    seat: Seat,
+) -> AttemptOutcome:
     say = reporter.sayer(task, hurry)
     if held.take((reporter.topic, task.run, task.node, task.fence)):
         say(Unbegun(time.time(), task.node, task.fence))
@@ -115,7 +130,7 @@ def _attempt(
             return NOTHING
         wanted = [wanted for wanted in task.inputs if wanted.from_pool]
         given = {w.up: picked(outcome, w.up, w.fence) for w, outcome in zip(wanted, upstream, strict=True)}
-        outcome = reporter.runner.execute(task, code, given, say, surroundings)
+        outcome = reporter.runner.execute(task, code, given, say, surroundings, seat)
     except Exception as error:  # a bug, or a report that cannot be encoded
         say(Failed(time.time(), task.node, task.fence, 0.0, failure_of(error), reporter.world.worker))
         outcome = NOTHING
@@ -146,18 +161,25 @@ def probe(url: str, theirs: str) -> str:
 
 class _Tasks(WorkerPlugin):
     """Calls `begins()` on the worker's loop before a task of a lab starts, and `ended()` after it has ended, right
-    before the worker reports that to the scheduler. Calls `closes()` when the worker closes."""
+    before the worker reports that to the scheduler. Calls `changed()` after each change of a task, and `closes()` when
+    the worker closes."""
 
     def __init__(
-        self, topic: str, begins: Callable[[], None], ended: Callable[[], None], closes: Callable[[], None]
+        self,
+        topic: str,
+        begins: Callable[[], None],
+        ended: Callable[[], None],
+        changed: Callable[[], None],
+        closes: Callable[[], None],
     ) -> None:
         self._mark, self._begins, self._ended = f"-{topic}_", begins, ended
-        self._closes = closes
+        self._changed, self._closes = changed, closes
 
     def teardown(self, worker: Worker) -> None:
         self._closes()
 
     def transition(self, key: Any, start: str, finish: str, **more: Any) -> None:
+        self._changed()
         if type(key) is not str or self._mark not in key:
             return
         if start in ("executing", "long-running"):
@@ -209,7 +231,9 @@ class _Reporter:
             sync(
                 self.worker.loop,
                 self.worker.plugin_add,
-                plugin=_Tasks(self.topic, self._begins, self._ended, self.remove_fetched),
+                plugin=_Tasks(
+                    self.topic, self._begins, self._ended, self.runner.lending.look_soon, self.remove_fetched
+                ),
                 name=self._plugin,
             )
         except (AttributeError, TypeError, RuntimeError):
@@ -317,7 +341,8 @@ class _Reporter:
         return bool(begun)
 
     def _dag(self, task: Task, run: str, version: int) -> Dag:
-        return self._versions.dag(run, version, task.first_fence)
+        with off_the_loop():  # it may have to ask the lab
+            return self._versions.dag(run, version, task.first_fence)
 
     def _fetch_version(self, run: str, version: int) -> Dag | Changeset:
         """Request a version from the lab, and wait for it."""

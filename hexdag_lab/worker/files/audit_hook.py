@@ -35,6 +35,7 @@ _LOADERS = (
     "linecache", "pkgutil", "pkg_resources",
 )  # fmt: skip
 _WORKERS = ("hexdag_lab", "distributed")  #: packages whose background threads read nothing for a node
+_SHARED_THREADS = ("hexdag-node", "hexdag-loop")  #: an async attempt may start them, but they work for others
 LARGEST = 2**20  #: bytes; a larger pickle holds data, and reading it would slow the node down
 
 
@@ -124,7 +125,8 @@ class Accesses:
         self.scratch.add(_absolute(path))
 
     def _thread(self, _: FrameType, thread: threading.Thread) -> None:
-        _threads[thread] = self
+        if not thread.name.startswith(_SHARED_THREADS):
+            _threads[thread] = self
 
     def _program(self, _: FrameType, executable: Any, arguments: Any, folder: Any, environment: Any) -> None:
         self._hand(os.path.join(folder or "", os.fsdecode(argument)) for argument in arguments)

@@ -12,12 +12,16 @@ import ctypes
 import inspect
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
+from functools import partial
 from typing import Any
 
+from .awaiting import Awaiting
+from .shared_loop import LoopCall, NotBegun
+
 GRACE = 2.0  #: seconds that a call has to end after it was stopped; not shorter, because a stray costs a worker restart
-MOST_IMPORTING = 60.0  #: seconds that imports can add to a timeout, because an import may hang
+MAX_EXCUSED = 60.0  #: seconds that imports and other attempts can add to a timeout, because they may hang
 THREAD_NAME = "hexdag-attempt"
 
 
@@ -26,26 +30,68 @@ class Stopped(BaseException):
 
 
 class RunningCall:
-    """A running call, which another thread can stop."""
+    """A running call, which another thread can stop. Without `awaiting`, it awaits on a loop of its own."""
 
-    def __init__(self) -> None:
-        self._task: asyncio.Task[Any] | None = None
+    def __init__(self, awaiting: Awaiting | None = None) -> None:
+        self._awaiting = awaiting
+        self._cancel: Callable[[], object] | None = None  # while it awaits
+        self._on_shared_loop: LoopCall | None = None
+        self._is_stopped = False
+        self._lock = threading.Lock()  # keeps `Stopped` out of the code that drives a loop
 
-    def result(self, value: Any) -> Any:
-        """The result of a function; an awaitable is awaited."""
-        return asyncio.run(self._awaited(value)) if inspect.isawaitable(value) else value
+    def result(self, value: Any, *, of_node: bool = False) -> Any:
+        """The result of a function; an awaitable is awaited. `of_node`: the node's own function has returned it.
 
-    async def _awaited(self, value: Any) -> Any:
-        self._task = asyncio.current_task()
-        return await value
+        While it waits, the attempt shares its slot if the node's function is async: see `Seat.may_share`."""
+        if not inspect.isawaitable(value):
+            return value
+        try:
+            return self._awaited(value, of_node)
+        finally:
+            self._cancel = self._on_shared_loop = None
+            if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
+                value.close()  # it was stopped before its first line, and would warn of that
+
+    def _awaited(self, awaitable: Awaitable[Any], of_node: bool) -> Any:
+        awaiting = self._awaiting
+        if awaiting is not None:
+            if of_node:
+                awaiting.seat.note_awaitable()
+            if awaiting.may_use_shared_loop(awaitable):
+                with suppress(NotBegun):
+                    return self._await_on_shared_loop(awaitable, LoopCall(awaiting))
+            awaiting.note_own_loop()
+        return asyncio.run(self._await_on_own_loop(awaitable))
+
+    def _await_on_shared_loop(self, awaitable: Awaitable[Any], call: LoopCall) -> Any:
+        with self._lock:
+            self._cancel, self._on_shared_loop = call.cancel, call
+            call.start(awaitable)
+        return call.result()
+
+    async def _await_on_own_loop(self, awaitable: Awaitable[Any]) -> Any:
+        task = asyncio.current_task()
+        assert task is not None
+        with self._lock:
+            if self._is_stopped:  # while it waited for the shared loop
+                raise Stopped
+            self._cancel, self._on_shared_loop = partial(task.get_loop().call_soon_threadsafe, task.cancel), None
+        return await awaitable
+
+    def stalled(self) -> float:
+        """The seconds for which other attempts have held up what it awaits."""
+        call = self._on_shared_loop
+        return 0.0 if call is None else call.stalled()
 
     def stop(self, thread: threading.Thread) -> None:
         """Stop the call, which runs in `thread`."""
-        if self._task is not None:
-            with suppress(RuntimeError):  # the loop is closed, so the call has just ended
-                self._task.get_loop().call_soon_threadsafe(self._task.cancel)
-        elif thread.ident is not None:
-            ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(Stopped))
+        with self._lock:
+            self._is_stopped = True
+            if (cancel := self._cancel) is not None:
+                with suppress(RuntimeError):  # the loop is closed, so the call has just ended
+                    cancel()
+            elif thread.ident is not None:
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(Stopped))
 
 
 _strays: list[threading.Thread] = []
@@ -75,12 +121,14 @@ def call_with_timeout(
     importing: Callable[[], float] = float,
     *,
     helper: Helper = plain_thread,
+    running: RunningCall | None = None,
 ) -> Any:
-    """The result of a call. Raises TimeoutError after `seconds`, without those that it has spent `importing`.
+    """The result of a call. Raises TimeoutError after `seconds`, without those that it has spent `importing`, or in
+    which other attempts have blocked the event loop.
 
     `stray` is called if the thread has not stopped `GRACE` seconds later. It returns a sentence for the error."""
     results: list[tuple[bool, Any]] = []
-    running = RunningCall()
+    running = running or RunningCall()
 
     def run() -> None:
         with suppress(Stopped):
@@ -89,11 +137,9 @@ def call_with_timeout(
             except BaseException as error:
                 results.append((False, error))
 
-    end = time.monotonic() + seconds - importing()
     with helper(run) as thread:
         thread.start()
-        while thread.is_alive() and (left := end + min(importing(), MOST_IMPORTING) - time.monotonic()) > 0:
-            thread.join(min(left, threading.TIMEOUT_MAX))
+        _join(thread, seconds, lambda: importing() + running.stalled())
         if thread.is_alive():
             raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray)}")
     ok, value = results[0]
@@ -102,10 +148,20 @@ def call_with_timeout(
     return value
 
 
+def _join(thread: threading.Thread, seconds: float, excused: Callable[[], float]) -> None:
+    """Wait for a thread for some seconds, and for as many more as `excused` grows meanwhile."""
+    end, before = time.monotonic() + seconds, excused()
+    while thread.is_alive():
+        left = end + min(max(0.0, excused() - before), MAX_EXCUSED) - time.monotonic()
+        if left <= 0:
+            return
+        thread.join(min(left, threading.TIMEOUT_MAX))
+
+
 def _stop(thread: threading.Thread, running: RunningCall, stray: Callable[[], str]) -> str:
     """Stop a call after its timeout. Returns a sentence for the error."""
     running.stop(thread)
-    thread.join(GRACE)
+    _join(thread, GRACE, running.stalled)
     if not thread.is_alive():
         return "it was stopped"
     with _strays_lock:

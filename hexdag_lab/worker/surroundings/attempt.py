@@ -38,11 +38,13 @@ def execute_watched(
     *,
     scope: str,
     alone: bool,
+    joins: bool = False,
 ) -> AttemptOutcome:
-    """Like `execute`. Runs with the same `scope` share globals. `alone`: no other code runs in this process.
+    """Like `execute`. Runs with the same `scope` share globals. `alone`: no other code runs in this process, except
+    for attempts of the same run that share a slot. `joins`: some of those are running.
 
     An attempt of a notebook that is alone leaves no changed globals to the next one."""
-    draws, variables = DrawWatch(alone), VariableWatch()
+    draws, variables = DrawWatch(alone and not joins), VariableWatch()
 
     def watch(loaded: Loaded, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, data))

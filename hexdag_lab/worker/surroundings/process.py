@@ -83,7 +83,7 @@ def saved(folder: str, name: str) -> Surroundings:
 
 
 class WorkerProcess:
-    """A process that runs one attempt at a time, so that each can have its own surroundings."""
+    """A process with one slot, so that each attempt can have its own surroundings. Those that share it are alike."""
 
     def __init__(self) -> None:
         self._initial = here()

@@ -213,7 +213,7 @@ class DaskPool:
             upstream = self._upstream(group[0], keys)  # empty for a bundle
             if upstream is None:
                 continue
-            key = self._builder.key(group)
+            key = self._builder.key(group, code)
             alone = len(group) == 1
             build = self._builder
             graph[key] = build.single(group[0], upstream, code) if alone else build.bundle(key, group, code)

@@ -14,7 +14,9 @@ from typing import Any
 from ....core.runs.attempt import Task
 from ....core.runs.bundle import KindMeasure, bundled
 from ....core.runs.surroundings import RunNotice, Surroundings, WorkerSurroundings
+from ....pickling.ship import is_async_code
 from ....ports import ReadCode
+from ....worker.dask.lending import ASYNC, run_mark
 from ....worker.dask.tasks import run_bundle, run_task
 from ....worker.surroundings.process import save
 from .connection import DaskConnection
@@ -30,11 +32,15 @@ class TaskBuilder:
         self._topic, self._connection, self._surroundings = topic, connection, surroundings
         self._code: dict[str, Any] = {}
 
-    def key(self, group: Sequence[Task]) -> str:
+    def key(self, group: Sequence[Task], code: ReadCode) -> str:
         """A Dask key. Its prefix is stable, because the scheduler estimates durations by prefix."""
         task = group[0]
         label = re.sub(r"\W", "_", task.label.rpartition(".")[2]) or "node"
-        return f"{label}{'_bundle' if len(group) > 1 else ''}-{self._topic}_{task.run}_{task.node}_{task.fence}"
+        if len(group) > 1:
+            label += "_bundle"
+        elif task.confined is None and is_async_code(code(task.code)):
+            label += ASYNC
+        return f"{label}{run_mark(self._topic, task.run)}{task.node}_{task.fence}"
 
     def single(self, task: Task, upstream: list[Any], code: ReadCode) -> tuple[Any, ...]:
         """The task of one attempt; `upstream`: the keys or futures of its inputs in the pool."""

@@ -1,0 +1,79 @@
+"""`Lending`: gives Dask the threads of attempts that await, so that it starts more of them.
+
+Dask fills a free thread with any task, and cannot move that task afterwards. So the last attempt of a shared slot keeps
+its thread until the next task on this worker is one that can join it. A node that awaits alone looks like any other.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import Counter
+from typing import NamedTuple
+
+from distributed import Worker
+
+from . import internals
+
+ASYNC = "_async"  #: ends the name in the key of a task whose function is async
+
+
+class _Holder(NamedTuple):
+    """An attempt that awaits, by the parts of its key: the name of its function, and what all keys of its run have."""
+
+    name: str
+    run: str
+
+    def is_joined_by(self, key: object) -> bool:
+        name, found, _ = str(key).partition(self.run)
+        return bool(found) and (name == self.name or name.endswith(ASYNC))
+
+
+def run_mark(topic: str, run: str) -> str:
+    """Return the part of a task's key that follows the name of its function."""
+    return f"-{topic}_{run}_"
+
+
+class Lending:
+    """The threads that the attempts of one lab lend to one worker."""
+
+    def __init__(self, topic: str, worker: Worker) -> None:
+        self._topic, self._worker = topic, worker
+        self._holders: dict[str, _Holder] = {}  # by key, those that Dask still counts
+        self._lent: set[str] = set()
+        self._lock = threading.Lock()
+
+    def offer(self, key: str, run: str) -> None:
+        """The attempt of this task has begun to wait."""
+        if not internals.has(internals.SHARING):
+            return
+        mark = run_mark(self._topic, run)
+        with self._lock:
+            self._holders[key] = _Holder(key.partition(mark)[0], mark)
+        self.look_soon()
+
+    def look_soon(self) -> None:
+        """Call this when the tasks of the worker have changed."""
+        if self._holders:
+            self._worker.loop.add_callback(self._look)
+
+    def _look(self) -> None:
+        with self._lock:
+            counts = Counter(holder.run for holder in self._holders.values())
+            for key, holder in list(self._holders.items()):
+                if counts[holder.run] > 1 or any(map(holder.is_joined_by, internals.next_keys(self._worker))):
+                    counts[holder.run] -= 1
+                    del self._holders[key]
+                    self._lend(key)
+
+    def _lend(self, key: str) -> None:
+        if key not in self._lent:
+            self._lent.add(key)
+            internals.add_thread(self._worker, key)
+
+    def end(self, key: str) -> None:
+        """Call this on the thread of a task when an attempt has ended."""
+        with self._lock:
+            self._holders.pop(key, None)
+            if key in self._lent:
+                self._lent.remove(key)
+                internals.remove_thread(self._worker)

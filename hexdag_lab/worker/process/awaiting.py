@@ -1,0 +1,51 @@
+"""`Awaiting`: how an attempt awaits. That is on the shared loop, unless its function needs a loop of its own."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from .slots import Seat
+
+#: Code with one of these names takes the loop for its own: it would cancel, await or run the tasks of other attempts.
+_OWNS_THE_LOOP = frozenset({"all_tasks", "nest_asyncio", "nest_asyncio2", "run_until_complete", "set_default_executor"})
+_FIX = "use an async client, or `await asyncio.to_thread(…)`"
+
+
+class Awaiting:
+    """The `Caller` of the shared loop for one attempt. `log` adds a line to the node's log."""
+
+    def __init__(self, seat: Seat, function: str, log: Callable[[str], None]) -> None:
+        self.seat, self._function, self._log = seat, function, log
+        self._has_lent = self._is_named = False
+
+    def may_use_shared_loop(self, awaitable: Awaitable[object]) -> bool:
+        """Return whether an awaitable can run beside those of other attempts."""
+        code = getattr(awaitable, "cr_code", None)
+        if code is not None and not _OWNS_THE_LOOP.isdisjoint(code.co_names):
+            return False
+        return not self.blocks()
+
+    def blocks(self) -> bool:
+        # With nest_asyncio, any library may run the loop again from inside a step.
+        return self.seat.blocks or hasattr(asyncio, "_nest_patched")
+
+    def note_blocking(self, place: str) -> None:
+        self.seat.note_blocking()
+        where = f" in {place}" if place else ""
+        self._name(f"blocked the event loop for a second{where}, so other async nodes had to wait")
+
+    def note_own_loop(self) -> None:
+        """The attempt is about to run on a loop of its own."""
+        if self.seat.blocks:
+            self._name("has blocked the event loop before")
+
+    def note_waiting(self) -> None:
+        if not self._has_lent and self.seat.may_share:
+            self._has_lent = True
+            self.seat.share()
+
+    def _name(self, fault: str) -> None:
+        if not self._is_named:
+            self._is_named = True
+            self._log(f"{self._function} {fault}. Each further attempt takes a whole slot; to share one, {_FIX}")
