@@ -8,7 +8,7 @@ from typing import Any
 from ..core.base.encoding import composed
 from ..core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
 from ..core.base.limits import large_graph
-from ..core.dag.dag import Dag
+from ..core.dag.dag import Dag, unbound_params
 from ..core.dag.formats.untyped import argument, fitted
 from ..core.dag.node import NodeSpec
 from ..core.dag.wiring import MANY
@@ -34,10 +34,11 @@ def check_inputs(dag: Dag, inputs: Mapping[str, Any]) -> None:
     """Raise `UnboundParameter` for inputs that match nothing, and for required parameters that get no value."""
     if inputs:
         _check_names(dag, inputs)
-    for name, param in dag.unbound():
-        if param not in inputs and f"{name}.{param}" not in inputs:
-            text = f"input {param!r} is missing: {name} needs it"
-            raise UnboundParameter(f"{text}; start(dag, inputs={{{param!r}: …}})")
+    missing = [(name, param) for name, entry in dag.entries.items() for param in unbound_params(entry, inputs)]
+    if missing:
+        name, param = min(missing)
+        text = f"input {param!r} is missing: {name} needs it"
+        raise UnboundParameter(f"{text}; start(dag, inputs={{{param!r}: …}})")
 
 
 def _check_names(dag: Dag, inputs: Iterable[str]) -> None:
@@ -60,7 +61,7 @@ def _read_input(dag: Dag, key: str, text: str) -> Any:
     node, dot, param = key.partition(".")
     names = [node] if dot else [name for name in dag if key in _free(dag, name)]
     value, param = argument(text), param if dot else key
-    found = {name: fitted({param: value}, dag.nodes[name].fn, name)[param] for name in names if name in dag}
+    found = {name: _fitted_to(dag.nodes[name], param, value) for name in names if name in dag}
     first, *others = found.values() or fitted({param: value}, None, "no node").values()
     if any((type(other), other) != (type(first), first) for other in others):
         said = ", ".join(f"--input {name}.{param}=… ({type(value).__name__})" for name, value in found.items())
@@ -68,9 +69,14 @@ def _read_input(dag: Dag, key: str, text: str) -> Any:
     return first
 
 
+def _fitted_to(spec: NodeSpec, param: str, value: Any) -> Any:
+    annotated = None if param == spec.each else spec.fn  # a map's annotation is that of one item
+    return fitted({param: value}, annotated, spec.name)[param]
+
+
 def _free(dag: Dag, node: str) -> set[str]:
     """The parameters of a node that no upstream fills."""
-    return set(dag.nodes[node].code.names()) - {wire.param for wire in dag.wires(node)}
+    return set(dag.nodes[node].wiring.names) - {wire.param for wire in dag.wires(node)}
 
 
 def inputs_of(

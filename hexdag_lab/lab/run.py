@@ -59,6 +59,7 @@ from ..runtime.publish.results_shown import Comparison, comparison, nodes_compar
 from ..runtime.publish.run_view import NodeView, RunView, diff_in
 from ..runtime.publish.tracing import TracedSpans
 from ..worker.calls import as_model
+from ..worker.maps.source import each_of
 from ..worker.results.preview import Preview
 from ..worker.source import SourceText
 from . import runs
@@ -702,7 +703,7 @@ class Run:
         *,
         in_reply_to: ProposalHandle | str = "",
     ) -> ProposalHandle:
-        """Propose to run a failed or cancelled node again.
+        """Propose to run a failed or cancelled node again. A map repeats only the items that have no result.
 
         Args:
             node: The node's name or function. Defaults to all such nodes.
@@ -723,6 +724,8 @@ class Run:
     ) -> ProposalHandle:
         """Propose to run a finished node again. Downstream results are kept and marked stale.
 
+        A map repeats all its items.
+
         Args:
             node: The node's name or function.
             by: The proposer. Defaults to the lab's owner.
@@ -735,7 +738,8 @@ class Run:
         Example:
             >>> run.rerun("fit").wait()
         """
-        return self.proposed(by, other_results.rerun(self.state, [self._known(node)]), reason, in_reply_to=in_reply_to)
+        change = other_results.rerun_from_scratch(self.state, self._known(node))
+        return self.proposed(by, change, reason, in_reply_to=in_reply_to)
 
     def run_stale(
         self, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
@@ -774,7 +778,8 @@ class Run:
         name, who, shipping = self._known(node), name_of(by or self._connection.owner), self._connection.shipping
         spec = self.dag.nodes[name]
         if spec.out_model is not None:
-            value = as_model(shipping.node_code(spec).out_model, value, f"{name}: the value to be set")
+            validate = partial(as_model, shipping.node_code(spec).out_model, what=f"{name}: the value to be set")
+            value = validate(value) if spec.each is None else each_of(validate, value, f"{name}: the value to be set")
         kept = shipping.keep(value)
         text = "" if kept.codec == "json" and kept.inline is not None else whole_value(value)
         return self.proposed(

@@ -53,6 +53,17 @@ def call_callback(fn: Callable[..., Any], node: Callable[..., Any], arguments: M
     return fn(*first, **{name: available[name] for name in named if name in available})
 
 
+def call_condition_of_map(loaded: Loaded, node: str, arguments: Mapping[str, Any]) -> Any:
+    """Call the `when` of a map, which decides for all items at once."""
+    assert loaded.when is not None
+    for name, param in parameters_of(loaded.when).items():
+        own = loaded.parameters.get(name)
+        if own is not None and own.default is own.empty and param.default is param.empty and name not in arguments:
+            text = f"{node}: when decides for the whole map, so it cannot take the item {name!r}"
+            raise SchemaError(f"{text}; filter the items in a node above")
+    return call_callback(loaded.when, loaded.fn, arguments)
+
+
 def sample_of(loaded: Loaded, task: Task, arguments: Mapping[str, Any]) -> dict[str, Any]:
     """The arguments with what the node's `sample` makes of them: a dict of new values, or that of its one parameter."""
     assert loaded.sample is not None

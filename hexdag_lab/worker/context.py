@@ -10,13 +10,14 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
+from copy import copy
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from math import isnan
 from typing import Any, NoReturn
 
 from ..core.base.codec import record
-from ..core.base.errors import DagError, HexdagError, SchemaError
+from ..core.base.errors import DagError, HexdagError, NoRetry, SchemaError
 from ..core.base.field_types import brief, builtin, checked_as, encodable
 from ..core.base.limits import long_reason
 from ..core.dag.changeset import Changeset, NodeChange
@@ -134,6 +135,7 @@ class RunContext:
         values: The values of the node's parameters.
         asked: For a node that is assigned to an agent, the node's own function, which describes the task.
         returns: The pydantic model of the node's result, if it has one.
+        item: In a map, the position of the item, or its key in a dict. None in any other node.
 
     Example:
         >>> ctx = hx.context()
@@ -156,10 +158,20 @@ class RunContext:
     saved: list[Any] = field(default_factory=list, repr=False)  # the last state given to `checkpoint`, if any
     goes_on: bool = field(default=False, repr=False)  # whether the node has read `restored`
     metrics: Metrics = field(default_factory=Metrics, repr=False)
+    item: Any = None
+    _item_failures: int | None = field(default=None, repr=False)  # None outside of an item
     _earlier: EarlierCalls = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
         self._earlier = EarlierCalls(self.task)
+
+    def of_item(self, key: Any, values: Mapping[str, Any], failures: int) -> RunContext:
+        """Return the context of one item of a map, which has failed this many times.
+
+        :meta private:"""
+        ctx = copy(self)
+        ctx.item, ctx.values, ctx._item_failures = key, values, failures
+        return ctx
 
     @property
     def restored(self) -> Any:
@@ -183,8 +195,8 @@ class RunContext:
 
     @property
     def attempt(self) -> int:
-        """The number of this attempt, from 1."""
-        return self.task.attempt
+        """The number of this attempt, from 1. In a map, the retries of the item count too."""
+        return self.task.attempt + (self._item_failures or 0)
 
     @property
     def version(self) -> int:
@@ -288,6 +300,7 @@ class RunContext:
         Returns:
             The final state, such as "APPLIED".
         """
+        self._refuse_in_item("wait_for", "wait in a node above or below the map")
         self._refuse_in_study("wait for a proposal")
         id_ = checked_as(str, getattr(proposal, "id", proposal), "the id of the proposal to wait for")
         decided = (self.task.decisions or {}).get(id_)
@@ -324,6 +337,7 @@ class RunContext:
         Example:
             >>> target = hx.context().question("Which column?", ["price", "rent"])
         """
+        self._refuse_in_item("question", "ask in a node above or below the map")
         self._refuse_in_study("ask a question")
         self._asked += 1
         asking = Asking.of(text, options, to, form, default, seconds)
@@ -343,6 +357,7 @@ class RunContext:
         Args:
             why: The reason that screens show.
         """
+        self._refuse_in_item("skip", "return None for the item, or skip the whole node with when=")
         raise Skip(_text(why)[:MAX_MESSAGE] or "it skipped itself")
 
     def checkpoint(self, state: Any = UNCHANGED) -> None:
@@ -355,6 +370,7 @@ class RunContext:
             state: The state to save. Without it, this only checks for another worker: call it like this right
                 before a side effect that must not happen twice.
         """
+        self._refuse_in_item("checkpoint", "each finished item is saved by itself")
         has_history = self._proposed or self.task.questions or self.task.proposals
         self._save(state, self._earlier.bookmark(resumed=self.goes_on) if has_history else None)
         if state is not UNCHANGED:
@@ -405,13 +421,17 @@ class RunContext:
         """Journal a call of this node to a language model. Its cost counts towards the run's budget."""
         self._say(Called(time.time(), self.task.proposer, checked_as(Call, call, "a call of a model")))
 
+    def _refuse_in_item(self, method: str, fix: str) -> None:
+        if self._item_failures is not None:
+            raise NoRetry(HexdagError(f"an item of a map cannot call {method}(); {fix}"))
+
     def _refuse_in_study(self, action: str) -> None:
         if self.task.confined is not None:
             raise HexdagError(f"a node cannot {action} while it runs in a study; compute its result from its inputs")
 
     def _note(self, text: str, fraction: float | None = None, metric: tuple[Any, ...] = ()) -> None:
         now, task = time.time(), self.task
-        self._say(Note(now, task.node, task.fence, text, fraction, self.attempt, metric=metric))
+        self._say(Note(now, task.node, task.fence, text, fraction, task.attempt, metric=metric))
 
 
 def _text(value: Any) -> str:

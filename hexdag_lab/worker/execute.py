@@ -16,7 +16,6 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ..core.base.errors import HexdagError, SchemaError
-from ..core.dag.dag import Dag
 from ..core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from ..core.dag.wiring import MANY
 from ..core.machine import messages as ms
@@ -29,6 +28,7 @@ from ..pickling.ship import Loaded, load, parameters_of
 from .agent_node import Given
 from .calls import (
     call_callback,
+    call_condition_of_map,
     named_arguments,
     sample_of,
     skip_reason,
@@ -40,18 +40,19 @@ from .cell.capture import Cell, NoCell
 from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
+from .maps.attempt import MapAttempt, earlier_outcomes
+from .maps.outcomes import Outcome
 from .metrics import Metrics
 from .process.awaiting import Awaiting
 from .process.import_hooks import ImportClock, clock
 from .process.shared_loop import off_the_loop
 from .process.slots import Seat, function_of
 from .process.stdout_capture import Output, printing
-from .process.thread_limits import ThreadLimits
-from .process.timeout import Helper, RunningCall, call_with_timeout, plain_thread
+from .process.timeout import RunningCall, call_with_timeout
 from .results import stored, values
-from .results.original import Handle, Original, original
-from .results.recent import Recent
-from .safepoint import Answers, Displaced, SafePoints, driven
+from .results.original import Handle, Original
+from .safepoint import Displaced, SafePoints, driven
+from .services import Services as Services
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
 from .unnamed_code import offer_helpers
@@ -73,34 +74,6 @@ class AttemptOutcome(NamedTuple):
 
 
 NOTHING = AttemptOutcome(False)
-
-
-class Services(NamedTuple):
-    """The services of a process for its attempts.
-
-    fetch    read a blob by its SHA-256;  keep  write a blob; None if this process cannot
-    dag      get the graph of a version of a task's run;  later  run a function in the background
-    answers  the lab's answers to attempts at safe points; None: they always continue
-    stray    called when a thread does not stop after its timeout; returns a sentence on what happens with it
-    hold     takes the value that a node has returned into the pool
-    recent   keeps large stored results in memory; None: they are fetched for each reader
-    threads  limits BLAS and OpenMP; None if the process is not the lab's own
-    helper   makes the thread of a node with a timeout
-    seat     the place of this one attempt on its worker; None outside of a pool
-    """
-
-    worker: str
-    fetch: Callable[[str], bytes]
-    keep: Callable[[bytes], str] | None
-    dag: Callable[[Task, str, int], Dag]
-    later: Callable[[Callable[[], None]], None]
-    answers: Answers | None = None
-    stray: Callable[[], str] = lambda: "it continues until it ends"
-    hold: Callable[[Any], Original | Handle] = original
-    recent: Recent | None = None
-    threads: ThreadLimits | None = None
-    helper: Helper = plain_thread
-    seat: Seat | None = None
 
 
 def execute(
@@ -133,6 +106,7 @@ def execute(
                     loaded, params, classes = _prepared(loaded, task, world)
                 with imports, made_of(classes):
                     arguments, restored = _arguments(task, params, upstream, world), _restored(task, world)
+                    earlier = {} if task.each is None else earlier_outcomes(task.each, world.fetch)
                 metrics = _earlier_metrics(task, world)
                 if sampled:
                     arguments = sample_of(loaded, task, arguments)
@@ -153,7 +127,10 @@ def execute(
                     asked=asked, returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
                 with imports, watch:
-                    value = _called(loaded, task, arguments, ctx, world, watch)
+                    if task.each is None:
+                        value = _called(loaded, task, arguments, ctx, world, watch)
+                    else:
+                        value = _mapped(loaded, arguments, earlier, ctx, points, world, watch)
                 took = seconds()
                 files = watch.files()
                 made = _original(value, world)
@@ -169,7 +146,7 @@ def execute(
                 )
             )
             return NOTHING
-        del value, params, arguments, ctx  # a node may return one of its inputs, and `apart` counts references to it
+        del value, params, arguments, earlier, ctx  # a node may return an input, and `apart` counts references to it
         outcome = _finished(task, made.apart(), took, showing.preview, say, world, sampled, files, showing.output())
         showing.follow(task.node, say)
         return outcome
@@ -281,6 +258,32 @@ def _called(
         return running.result(driven(loaded.fn, loaded.fn(*positional, **named), ctx), of_node=True)
 
     return validated_output(loaded, task, _in_time(task, call, world, ctx.log))
+
+
+def _mapped(
+    loaded: Loaded,
+    arguments: dict[str, Any],
+    earlier: Mapping[str, Outcome],
+    ctx: RunContext,
+    points: SafePoints,
+    world: Services,
+    watch: Watch,
+) -> Any:
+    """The results of a map's items. `earlier` has the outcomes that other attempts have left."""
+    watch.expect(loaded.fn, arguments)
+    offer_helpers(loaded.fn)
+
+    def call(running: RunningCall) -> Any:
+        enter(ctx)
+        if loaded.when is not None:
+            named = named_arguments(loaded, ctx.task, arguments)
+            if not running.result(call_condition_of_map(loaded, ctx.task.node, named)):
+                raise Skip(skip_reason(loaded.when))
+        attempt = MapAttempt(loaded, ctx, arguments, earlier, points=points, accesses=watch, world=world)
+        running.result(attempt.run())
+        return attempt.result()
+
+    return _in_time(ctx.task, call, world, ctx.log)
 
 
 def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunContext, world: Services) -> Any:

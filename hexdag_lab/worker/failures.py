@@ -33,8 +33,18 @@ MAX_CAUSES = 5  #: chained exceptions that are shown
 MAX_WAIT = 1e9  #: seconds of a `Retry-After`
 
 
+class ItemsFailed(Exception):
+    """Ends the attempt of a map, with the failure that names its failed items."""
+
+    def __init__(self, failure: Failure) -> None:
+        self.failure = failure
+        super().__init__(failure)
+
+
 def failure_of(error: BaseException) -> Failure:
     """An exception as data, with the traceback of the user's own lines."""
+    if isinstance(error, ItemsFailed):
+        return error.failure
     final = isinstance(error, NoRetry)
     if isinstance(error, NoRetry) and error.error is not None:
         error = error.error if error.error.__traceback__ else error.error.with_traceback(error.__traceback__)

@@ -18,6 +18,7 @@ from typing import Any, Protocol
 from ..core.base.errors import HexdagError
 from ..core.machine.messages import Checkpointed
 from ..core.runs.attempt import AttemptId, Task
+from ..core.runs.items import ItemReport
 from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
 
@@ -33,11 +34,11 @@ class Answers:
     """The lab's answers to the attempts of this process at their safe points; thread-safe."""
 
     def __init__(self) -> None:
-        self._waiting: dict[tuple[AttemptId, int], list[bool]] = {}
+        self._waiting: dict[tuple[AttemptId, int], list[int]] = {}
         self._changed = threading.Condition()
         self._ended = False
 
-    def give(self, attempt: AttemptId, number: int, go_on: bool) -> None:
+    def give(self, attempt: AttemptId, number: int, go_on: int) -> None:
         """Answer an attempt at a safe point. Ignored if it does not wait there."""
         with self._changed:
             answer = self._waiting.get((attempt, number))
@@ -45,8 +46,8 @@ class Answers:
                 answer.append(go_on)
                 self._changed.notify_all()
 
-    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None]) -> bool:
-        """Report a safe point repeatedly until there is an answer. Returns whether to continue."""
+    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None]) -> int:
+        """Report a safe point repeatedly until there is an answer, and return that: see `Answer.go_on`."""
         key, deadline = (attempt, number), time.monotonic() + TIMEOUT
         with self._changed:
             answer = self._waiting[key] = []
@@ -80,17 +81,24 @@ class SafePoints:
     def reach(self, saved: Kept | None, bookmark: Bookmark | None = None) -> None:
         """Save a state at the next safe point and wait for the answer; None: no new state. Raises `Displaced` and
         `HexdagError`."""
-        self._number += 1
         self.saved = saved or self.saved
+        if not self._ask(saved=saved, bookmark=bookmark):
+            raise Displaced
+
+    def report(self, items: ItemReport) -> int:
+        """Report the items of a map, and return how many may start. Raises `HexdagError`."""
+        return self._ask(items=items)
+
+    def _ask(self, **news: Any) -> int:
+        self._number += 1
         if self._answers is None:
-            return
+            return True
         task, number = self._task, self._number
 
         def say() -> None:
-            self._say(Checkpointed(time.time(), task.node, task.fence, number, saved, self._worker, bookmark))
+            self._say(Checkpointed(time.time(), task.node, task.fence, number, worker=self._worker, **news))
 
-        if not self._answers.ask((task.run, task.node, task.fence), number, say):
-            raise Displaced
+        return self._answers.ask((task.run, task.node, task.fence), number, say)
 
 
 def _generates(fn: Callable[..., Any]) -> bool:

@@ -45,6 +45,9 @@ class Handling:
     finished: str = "refuse"
 
 
+FROM_SCRATCH = Handling("restart", "rerun")  #: of a map that runs again: it repeats its finished items too
+
+
 @dataclass(frozen=True, slots=True)
 class NodeChange:
     """A node's content hash before (None: absent) and its spec after (None: removed)."""

@@ -60,7 +60,15 @@ def spec_key(spec: NodeSpec) -> bytes:
     condition = () if spec.when is None else (spec.when.code.digest,)  # it decides whether the node is skipped
     files = (("files", spec.files),) if spec.files else ()  # a result without them was not compared with them
     order = (("order", spec.order),) if spec.order else ()
-    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files, *order))
+    each = (("each", spec.each),) if spec.each else ()
+    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files, *order, *each))
+
+
+def item_key(spec: NodeSpec) -> str:
+    """The digest of what the result of a map's item depends on besides its arguments, hexadecimal."""
+    models = tuple(m and (m.name, m.fields, m.digest) for m in (spec.in_model, spec.out_model))
+    unseen = None if spec.code.known else spec.blob  # the digest may have missed an edit
+    return hash_of(("item/1", spec.code.digest, unseen, models, spec.files, spec.agent)).hex()
 
 
 def under_first_scheme(spec: NodeSpec) -> NodeSpec:

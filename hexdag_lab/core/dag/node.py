@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import MISSING, dataclass, field, fields, replace
 from functools import update_wrapper
 from hashlib import sha256
-from inspect import Signature, signature
+from inspect import Signature, isasyncgenfunction, isgeneratorfunction, signature
 from operator import attrgetter
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cast, get_overloads, overload
@@ -19,10 +19,11 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cas
 from ..base.canon import canonical, joined, order_of
 from ..base.encoding import composed
 from ..base.errors import InvalidName, SchemaError, UnboundParameter
+from ..base.field_types import brief
 from ..base.frozen import FrozenDict
 from ..base.limits import check_params
 from .code.identity.definition_source import source_of
-from .code.identity.function_code import Code, Param, code_of
+from .code.identity.function_code import Code, Param, Shape, code_of
 from .code.identity.reading import Reading
 from .code.signature.callback import Callback
 from .code.signature.models import Model
@@ -103,6 +104,7 @@ class NodeSpec:
     always: bool = False
     sample: Any = field(default=None, repr=False)
     files: Any = ()  # as sorted text
+    each: Any = field(default=None, kw_only=True)  # as a name
     outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
     source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
@@ -142,6 +144,8 @@ class NodeSpec:
             put(self, "retry_on", names_of_errors(self.retry_on, self.name))
         if self.files != ():
             put(self, "files", patterns_of(self.files, self.name))
+        if self.each is not None:
+            put(self, "each", source_name(self.each, self.name))
         if self.version is not None and type(self.version) is not str:
             put(self, "version", str(self.version))
         put(self, "cost", exact(self.cost, f"{self.name}: cost"))
@@ -165,14 +169,34 @@ class NodeSpec:
             if value is not DEFAULTS[name] and not fits(value):
                 raise SchemaError(f"{self.name}: {name} must be {expected}, not {value!r}")
         for name in self.params:
-            if not self.code.accepts(name):
+            if not self.code.accepts(name) and name != self.each:
                 internal = TEXT_PARAMS if self.code.module == TEXT_MODULE else ()
                 takes = ", ".join(one for one in self.code.names() if one not in internal) or "nothing"
                 raise UnboundParameter(f"{self.name}: {self.code.name}() has no parameter {name!r}; it takes {takes}")
         for name in CALLBACKS:
             callback = getattr(self, name)
             if callback is not None:
-                callback.check(name, self.name, self.code)
+                callback.check(name, self.name, self.code, self.each)
+        if self.each is not None:
+            self._check_map()
+
+    def _check_map(self) -> None:
+        if self.each == self.name:
+            raise SchemaError(f"{self.name}: each names the node itself; name the node or input that has the items")
+        if isgeneratorfunction(self.fn) or isasyncgenfunction(self.fn):
+            text = f"{self.name}: each needs a function that returns the result of one item, and this one yields"
+            raise SchemaError(f"{text}; use return")
+
+    @property
+    def wiring(self) -> Shape:
+        """The parameters as wiring needs them. What a map goes over is one, whether its function names it or not.
+
+        :meta private:"""
+        shape = self.code.shape
+        if self.each is None or self.each in shape.required:
+            return shape
+        names = shape.names if self.each in shape.names else (*shape.names, self.each)
+        return Shape(names, (*shape.required, self.each), shape.collector)
 
     @property
     def digest(self) -> bytes:
@@ -280,7 +304,10 @@ class NodeSpec:
     def required(self) -> tuple[Param, ...]:
         """The parameters that need an upstream or an input of the graph."""
         collector = self.code.collector
-        return tuple(p for p in self.code.params if p.required and p.name not in self.params and p.name != collector)
+        own = tuple(p for p in self.code.params if p.required and p.name not in self.params and p.name != collector)
+        if self.each is None or self.each in self.params or self.each in self.code.shape.required:
+            return own
+        return (*own, Param(self.each, True))
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, NodeSpec):
@@ -474,6 +501,7 @@ def node(
     name: str | None = None,
     params: Mapping[str, Any] | None = None,
     deps: Iterable[NodeRef] = (),
+    each: NodeRef | None = None,
     outputs: Iterable[str] = (),
     requires: Iterable[str] = (),
     retries: int = 0,
@@ -508,6 +536,9 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         name: The node's name. Defaults to the function's.
         params: Values for its parameters: plain data, dates, paths, enums, dataclasses, pydantic models.
         deps: Upstream nodes besides those that its parameters name.
+        each: A node or an input with a list, a dict or a table. The function is then called for each item, and the
+            result is a list, or a dict with the same keys. `retries`, `timeout`, `on_error`, `cost`, `concurrency` and
+            the models are then for each item.
         outputs: Names for the parts of the tuple or dict that it returns. Parameters with these names get the parts.
         requires: Capabilities that a worker must have, such as `{"gpu"}`.
         retries: How many times a failure is retried.
@@ -528,7 +559,8 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         on_error: A function of the failure and some of the parameters. Its return value replaces the missing result.
         optional: Whether the run can succeed if this node fails.
         always: Whether it cleans up: it runs when nothing above it is left to do, even after a failure.
-        concurrency: How many nodes of the same function may run at once in a run.
+        concurrency: How many nodes of the same function may run at once in a run. With `each`, how many items: by
+            default 16 of an async function, 4 of another, and one with `requires` or `exclusive`.
         preview: False shows nothing of the result. A function shows what it returns for a copy of the result.
         sample: A function that reduces the node's parameters, for a trial before the vote.
         metric: The metric that is shown on the node. If only one function names one, it is the run's objective.
@@ -647,6 +679,17 @@ def name_of(value: Any) -> str:
     if isinstance(value, FunctionType):
         return value.__name__
     raise InvalidName(f"expected a node name, not {value!r}")
+
+
+def source_name(each: Any, node: str) -> str:
+    """Return the name of the node or input that the option `each` of a node stands for."""
+    try:
+        name = name_of(each)
+        check_name(name)
+    except InvalidName:
+        text = f"{node}: each must be the name of a node or an input, not {brief(each)}"
+        raise SchemaError(f'{text}; write each="papers", and give the items as inputs={{"papers": …}}') from None
+    return name
 
 
 def names_of(values: Any) -> tuple[str, ...]:

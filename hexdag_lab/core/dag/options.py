@@ -145,7 +145,7 @@ RULES: tuple[tuple[str, Callable[[Any], bool], str], ...] = (
 #: the fields of a spec that many nodes of a graph share
 SHARED = attrgetter(
     "requires", "retries", "backoff", "timeout", "version", "agent", "in_model", "out_model", "cache", "effects",
-    "durable", "exclusive", "when", "on_error", "optional", "concurrency", "retry_on", "always", "files",
+    "durable", "exclusive", "when", "on_error", "optional", "concurrency", "retry_on", "always", "files", "each",
 )  # fmt: skip
 
 
@@ -154,7 +154,7 @@ def shared_identity(code: bytes, options: tuple[Any, ...]) -> bytes:
     """Canonical bytes of the fields that many nodes of a graph share: all but names and parameters."""
     (
         requires, retries, backoff, timeout, version, agent, in_model, out_model, cache, effects, durable, exclusive,
-        *later, files,
+        *later, files, each,
     ) = options  # fmt: skip
     models = tuple([m and (m.name, m.fields, m.digest) for m in (in_model, out_model)])
     # 2 and 2.0 are the same number of seconds
@@ -162,7 +162,7 @@ def shared_identity(code: bytes, options: tuple[Any, ...]) -> bytes:
     return canonical(
         (
             _SCHEME, code, requires, retries, seconds, version, agent, models, cache, effects, durable, exclusive,
-            *_later_options(*later), *([("files", files)] if files else []),
+            *_later_options(*later), *([("files", files)] if files else []), *([("each", each)] if each else []),
         )
     )  # fmt: skip
 

@@ -4,12 +4,15 @@
 2. If exactly one upstream and exactly one required parameter are left, that upstream fills it.
 3. `**kw`, or a required parameter named `inputs`, takes all remaining upstreams as name -> value.
 4. Any other upstream only sets the order.
+
+A map gets its items by name only, and rule 2 never takes the parameter that is left for the item.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
 from functools import lru_cache
+from types import GenericAlias
 from typing import Any, NamedTuple
 
 from ..base.codec import namedtuple
@@ -46,7 +49,7 @@ def wire(
 
     With `by_name`, nodes of the graph with the name of a parameter fill it. `new` makes a wire, or reuses one.
     """
-    names, required, collector = spec.code.shape
+    names, required, collector = spec.wiring
     wires = list(present)
     explicit = set(ups)
     filled = set(spec.params)
@@ -65,8 +68,8 @@ def wire(
         wires.append(new(name, name))
         filled.add(name)
     if explicit:
-        unfilled = [name for name in required if name not in filled]
-        if len(explicit) == 1 and len(unfilled) == 1:
+        unfilled = [name for name in required if name not in filled and name != spec.each]
+        if len(explicit) == 1 and len(unfilled) == 1 and not needs_item_parameter(spec):
             param: str | None = unfilled[0]
         else:
             param = MANY if collector and collector not in filled else None
@@ -75,10 +78,15 @@ def wire(
     return tuple(wires)
 
 
+def needs_item_parameter(spec: NodeSpec) -> bool:
+    """Whether a node is a map whose item goes to the one required parameter that nothing fills."""
+    return spec.each is not None and spec.each not in spec.code.names()
+
+
 def rewire(spec: NodeSpec, old: Iterable[Wire], exists: Callable[[str], bool]) -> tuple[Wire, ...]:
     """Wires of a node with new code. A wire is kept if its parameter still exists and has no value."""
     old = tuple(old)
-    names = set(spec.code.names()) - set(spec.params)
+    names = set(spec.wiring.names) - set(spec.params)
     collects = spec.code.collector is not None
     stay = [w for w in old if (w.param in names) or (w.param == MANY and collects)]
     return wire(spec, (*(w.up for w in old), *spec.deps), exists, stay)
@@ -87,7 +95,7 @@ def rewire(spec: NodeSpec, old: Iterable[Wire], exists: Callable[[str], bool]) -
 def check_wires(spec: NodeSpec, wires: Iterable[Wire]) -> None:
     """Raise `UnboundParameter` if a wire fills a parameter that does not exist, or if one is filled twice."""
     filled = dict.fromkeys(spec.params, "its params")
-    names, _, collector = spec.code.shape
+    names, _, collector = spec.wiring
     for up, param in wires:
         if param is None:
             continue
@@ -102,9 +110,17 @@ def check_wires(spec: NodeSpec, wires: Iterable[Wire]) -> None:
         filled[param] = repr(up)
 
 
+def no_item_parameter(node: str, source: str) -> UnboundParameter:
+    """The error for a map whose parameters all have a value or a default."""
+    text = f"{node}: no parameter is left for an item of {source!r}"
+    return UnboundParameter(f"{text}; add one without a default, and name it {source!r} or like no node or input")
+
+
 def check_models(spec: NodeSpec, wires: Iterable[Wire], upstream: Callable[[str], NodeSpec]) -> None:
     """Raise `TypeMismatch` if the result of an upstream does not fit a node, by its models or else its annotations."""
-    if spec.in_model is not None:
+    if spec.each is not None:
+        wires = _wires_of_map(spec, tuple(wires))
+    elif spec.in_model is not None:
         _check_in_model(spec, [w for w in wires if w.param is not None], upstream)
         return
     wanted = demands(spec.fn)
@@ -123,11 +139,22 @@ def check_models(spec: NodeSpec, wires: Iterable[Wire], upstream: Callable[[str]
             raise TypeMismatch(f"{up} -> {spec.name}: {up} returns {shown(given)}, but {takes}")
 
 
+def _wires_of_map(spec: NodeSpec, wires: tuple[Wire, ...]) -> list[Wire]:
+    """Return the wires of a map whose types can be checked. Raises `UnboundParameter` if they leave the item none."""
+    filled = {spec.each, *spec.params, *(w.param for w in wires)}
+    if needs_item_parameter(spec) and filled.issuperset(spec.code.shape.required):
+        raise no_item_parameter(spec.name, spec.each)
+    if spec.in_model is not None:  # it describes one item, as the annotation of the item's parameter does
+        return []
+    return [w for w in wires if w.param != spec.each]
+
+
 def gives(up: NodeSpec) -> Any:
     """The type of a node's result, or `UNKNOWN`."""
-    if up.out_model is not None:
-        return up.out_model.cls or UNKNOWN
-    return returned(up.fn)
+    one = returned(up.fn) if up.out_model is None else up.out_model.cls or UNKNOWN
+    if up.each is None:
+        return one
+    return GenericAlias(list, one) | GenericAlias(dict, (Any, one))
 
 
 def _check_in_model(spec: NodeSpec, wires: list[Wire], upstream: Callable[[str], NodeSpec]) -> None:
@@ -137,7 +164,7 @@ def _check_in_model(spec: NodeSpec, wires: list[Wire], upstream: Callable[[str],
     alone = len(needed) == 1 and spec.code.collector is None
     for up, param in filling:
         given = upstream(up).out_model
-        if given is not None:
+        if given is not None and upstream(up).each is None:
             why = misfit(given, wanted) if alone else misfit_in_dict(given, str(param), wanted)
         elif alone and len(spec.code.names()) > 1:
             why = None  # an input of the run may fill another parameter, and then this is one item of a dict

@@ -18,7 +18,7 @@ from . import effects as ef
 from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
-from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control
+from .execution import attempt_failures, attempts, changed_files, locks, lost_results, maps, run_control
 from .proposals import advice, agent_suspension, apply_proposal, outcomes, proposals, signatures
 from .questions import questions
 from .questions.questions import unanswered
@@ -247,7 +247,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Lost: attempt_failures.lost,
     ms.Unbegun: run_control.unbegun,
     ms.Suspended: attempts.suspended,
-    ms.Checkpointed: run_control.checkpointed,
+    ms.Checkpointed: maps.at_safe_point,
     ms.ResultKept: attempts.result_kept,
     ms.PreviewMade: attempts.preview_made,
     ms.LookedUp: reuse.looked_up,

@@ -34,13 +34,13 @@ class Hold(NamedTuple):
 
 class Answer(NamedTuple):
     """Answer an attempt that waits at the safe point of that number. If it may not continue, its node runs
-    elsewhere."""
+    elsewhere. For a map, `go_on` is the number of items that it may start."""
 
     worker: str
     node: str
     fence: int
     number: int
-    go_on: bool
+    go_on: int
 
 
 class Forget(NamedTuple):

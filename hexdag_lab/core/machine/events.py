@@ -15,6 +15,7 @@ from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
 from ..dag.dag import Dag
 from ..runs.files import Files
+from ..runs.items import ItemReport
 from ..runs.region import Reach
 from ..runs.reuse import Made
 from ..runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
@@ -461,6 +462,22 @@ class NodeCheckpointed(_OfNode):
 
 
 @record
+class ItemsReported(_OfNode):
+    """A running map reached a safe point.
+
+    Attributes:
+        number: The number of the safe point, from 0.
+        report: The items that have ended since the last one.
+        allowed: How many items it may start now. They are charged here.
+    """
+
+    fence: int
+    number: int
+    report: ItemReport
+    allowed: int = 0
+
+
+@record
 class NodeMoving(_OfNode):
     """A running node will move at its next safe point.
 
@@ -804,6 +821,7 @@ AnyEvent = (
     | AgentCalled | AgentSuspended | AttemptsSubmitted | AttemptsWithdrawn | LeaseAwaited | LeaseHeld | LeasesClaimed
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
+    | ItemsReported
     | AdviceGiven | StudySlept | ExperimenterCharged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
@@ -817,6 +835,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
+    ItemsReported,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
     NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,

@@ -17,10 +17,12 @@ from ..runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
 from ..votes.budget import budget_of
 from ..votes.question import Question
 from . import events as ev
+from .budget.item_costs import expected_cost
 from .budget.limits import charge, clocked
 from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_rest
 from .execution.concurrency import queued, taken_out
 from .execution.evolve_execution import (
+    items_reported,
     lease_awaited,
     lease_held,
     leases_claimed,
@@ -400,7 +402,7 @@ def _node_tried(state: RunState, e: ev.NodeTried) -> RunState:
     trial = replace(trial, nodes=FrozenDict({**trial.nodes, e.node: e.tried}))
     if e.tried.state is NodeState.RUNNING:  # it counts on the budget as any attempt does
         new = state.proposals[e.proposal].changeset.nodes[e.node].new
-        state = state._replace(paid=state.paid + (new.cost if new else 0), begun=state.begun + 1)
+        state = state._replace(paid=state.paid + (expected_cost(state, new) if new else 0), begun=state.begun + 1)
     return state._replace(trials=FrozenDict({**state.trials, e.proposal: trial}))
 
 
@@ -450,6 +452,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodeFailed: _node_failed,
     ev.NodesBlocked: _nodes_blocked,
     ev.NodeCheckpointed: node_checkpointed,
+    ev.ItemsReported: items_reported,
     ev.NodeMoving: node_moving,
     ev.NodeMoved: node_moved,
     ev.NodeSkipped: _node_skipped,

@@ -17,6 +17,7 @@ from ..runs.change_summary import ChangeSummary
 from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
 from ..runs.files import Files, Stamp
+from ..runs.items import ItemReport
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
@@ -506,12 +507,14 @@ class Checkpointed(_OfAttempt):
     number  counts its safe points: 0 before its function is called, to say that it will have some
     saved   what it wants back if it resumes elsewhere; None: nothing new
     bookmark  the answers and proposals that `saved` accounts for; None if the node has none
+    items   what a map has done, in place of `saved`
     """
 
     number: int
     saved: Kept | None = None
     worker: str = ""
     bookmark: Bookmark | None = None
+    items: ItemReport | None = None
 
 
 @record

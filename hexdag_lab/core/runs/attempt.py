@@ -9,6 +9,7 @@ from ..base.canon import hash_of
 from ..base.speedups import wide
 from ..dag.changeset import Changeset
 from .files import Site
+from .items import Each
 from .run import Bookmark, Failure
 from .sandbox import Confined
 from .value import Kept
@@ -79,6 +80,7 @@ class Task(NamedTuple):
     spending: Spending | None = None  # of the agent that runs it
     first_fence: int = 0  # of its run, which tells that from a deleted run with the same id
     memory: int = 0  # the bytes that its worker should be allowed; it runs on a smaller one only if there is no other
+    each: Each | None = None  # for a map
 
     @property
     def id(self) -> AttemptId:

@@ -15,7 +15,7 @@ def taken(entry: Entry, inputs: Mapping[str, Kept]) -> list[str]:
     if not inputs:
         return []
     filled, found = {*entry.spec.params, *(wire.param for wire in entry.wires)}, []
-    for param in entry.spec.code.names():
+    for param in entry.spec.wiring.names:
         if (own := f"{entry.spec.name}.{param}") in inputs:
             found.append(own)
         elif param in inputs and param not in filled:

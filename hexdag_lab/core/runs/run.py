@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import field
 from enum import StrEnum
 from typing import NamedTuple
@@ -12,6 +12,7 @@ from ..base.frozen import FrozenDict
 from ..base.safe_text import safe
 from ..base.speedups import wide
 from .files import Files
+from .items import NO_ITEMS, ItemRecord
 from .reuse import UNUSED, Reuse
 from .value import Kept
 
@@ -143,6 +144,7 @@ class NodeRecord(NamedTuple):
     files      the files that its result was made of; None: they are not watched
     changed_file  how these files had changed when they were last compared: "data/a.csv changed"
     output     what its attempt printed and displayed, for its cell in a notebook
+    items      of a map: its progress, and the results of its finished items
     """
 
     state: NodeState = N.WAITING
@@ -186,6 +188,7 @@ class NodeRecord(NamedTuple):
     files: Files | None = None
     changed_file: str = ""
     output: Kept | None = None
+    items: ItemRecord = NO_ITEMS
 
     def is_new(self, fence: int, repeat: int) -> bool:
         """Whether an execution of one of its last submissions has not been counted yet."""
@@ -237,6 +240,19 @@ class Outcome:
     changed_file: str = ""
     output: Kept | None = None
     text: str = ""
+
+
+LONGEST_WAIT = 86_400.0  #: seconds that a server can ask a retry to wait
+
+
+def is_final(failure: Failure, retry_on: Iterable[str] | None) -> bool:
+    """Whether no further attempt is made, however many are left."""
+    return failure.final or (retry_on is not None and set(retry_on).isdisjoint(failure.types))
+
+
+def retry_delay(failure: Failure, seconds: float, failures: int) -> float:
+    """Seconds until the retry after this many failures: the backoff, or longer if a server has asked for that."""
+    return max(backoff(seconds, failures), min(failure.retry_after or 0.0, LONGEST_WAIT))
 
 
 def backoff(seconds: float, failures: int) -> float:

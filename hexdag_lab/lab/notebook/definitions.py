@@ -166,7 +166,7 @@ class Definitions:
             earlier = [defined for defined in by_cell.values() if not self._is_idea(defined.spec.fn)]
             if is_covered and earlier:
                 nodes.setdefault(name, earlier[-1])
-        taken = {param for defined in nodes.values() for param in (*defined.spec.code.names(), *defined.spec.deps)}
+        taken = {param for defined in nodes.values() for param in (*defined.spec.wiring.names, *defined.spec.deps)}
         return {name: defined for name, defined in found.items() if name in taken} | nodes  # her own nodes need these
 
     def _is_idea(self, value: object) -> bool:

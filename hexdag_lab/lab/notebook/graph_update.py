@@ -149,8 +149,7 @@ def _wired(
             deps, present = (spec.deps, ()) if fresh else ((), head.wires(name))
             wires = wire(spec, [dep for dep in deps if dep in names], names.__contains__, present)
             entries.append((spec, wires))
-            free = unbound_params(Entry(spec.placed(), wires)) if fresh else ()
-            if missing := [p for p in free if p not in inputs and f"{name}.{p}" not in inputs]:
+            if fresh and (missing := unbound_params(Entry(spec.placed(), wires), inputs)):
                 found[name] = missing[0]
         if not found:
             return Dag.from_entries(entries, head.version), waiting

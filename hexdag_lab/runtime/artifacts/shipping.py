@@ -203,6 +203,8 @@ class Shipping:
                 self.key.check_value(wanted.kept, what)
         if task.saved is not None:
             self.key.check_value(task.saved, f"what {task.node} gave to checkpoint()")
+        for batch in task.each.saved if task.each else ():
+            self.key.check_value(batch, f"a finished item of {task.node}")
 
     def check_python(self, run: str, specs: Iterable[NodeSpec]) -> None:
         """Raises `Refused` if the code of a node is from another minor version of Python, and so cannot run here."""

@@ -20,6 +20,8 @@ from ...core.base.field_types import checked
 from ...core.machine import messages as ms
 from ...core.machine.proposals.signatures import Signable
 from ...core.machine.state import RunState
+from ...core.runs.items import ItemReport
+from ...core.runs.value import Kept
 from ...core.votes.steer import Move
 from ...worker.context import CodeBlob
 from ...worker.failures import with_sources
@@ -50,6 +52,8 @@ def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, 
             return replace(message, failure=replace(message.failure, trace=with_sources(message.failure.trace)))
         case ms.Suspended() | ms.Checkpointed() if message.saved is not None:
             return replace(message, saved=shipping.seal(message.saved))
+        case ms.Checkpointed(items=ItemReport(outcomes=Kept() as outcomes) as report):
+            return replace(message, items=replace(report, outcomes=shipping.seal(outcomes)))
         case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
             return _signed(replace(message, changeset=shipping.sign(message.changeset)), state, item, keys)
         case ms.Propose() | ms.CastBallot() | ms.AnswerQuestion() | ms.TryOut() | ms.SubmitExperiment():

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from ...core.machine.budget.item_costs import expected_cost
 from ...core.machine.explain.work import (
     affected_in,
     current_results,
@@ -33,7 +34,7 @@ def receipt(view: RunView, number: int) -> Receipt:
     objective = objective_in(state, dag, number, records=scored_in(state, number))
     ran = started_in(state, number) & affected
     ended = ended_in(state, number, ran | (affected & objective.nodes) if objective else affected)
-    cost = float(sum(dag.nodes[name].cost for name in ran))
+    cost = float(sum(expected_cost(state, dag.nodes[name]) for name in ran))
     seconds = sum(rec.seconds for name, rec in ended.records.items() if name in ran and not rec.reuse.origin)
     evidence = state.proposals[state.versions[number - 1].proposal or ""].evidence
     if evidence is not None and evidence.adoptable and _is_mean(state, evidence):  # a preview has no mean

@@ -30,6 +30,7 @@ from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState, Version
 from ...core.machine.studies.opening import evidence_now
+from ...core.runs.items import Items
 from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
 from ...core.runs.value import DATA_CODECS, Kept
 from ...core.votes.advice import Advice
@@ -96,6 +97,7 @@ class NodeView(NamedTuple):
             it.
         files_watched: False for a result of an earlier release, or of a worker on another machine.
         outdated: The cause, if it or a node above it is stale; otherwise empty.
+        items: The progress of a map: `total`, `done` and `failed`. None for any other node.
     """
 
     name: str
@@ -117,6 +119,7 @@ class NodeView(NamedTuple):
     files: tuple[str, ...] = ()
     files_watched: bool = True
     outdated: str = ""
+    items: Items | None = None
 
 
 class ProposalView:
@@ -462,6 +465,7 @@ class RunView:
             rec.failure.trace if rec.failure else "", not rec.in_pool,
             rec.reuse.origin or None, rec.reuse.why or None, rec.code, rec.why_stale or None, rec.set_by or None,
             files.paths if files else (), files is not None or not made, outdated,
+            rec.items.progress if entry and entry.spec.each else None,
         )  # fmt: skip
 
     @property

@@ -47,6 +47,7 @@ _FIELDS = (
     "retry_on",
     "always",
     "files",
+    "each",
 )
 
 

@@ -143,7 +143,7 @@ def picked(outcome: AttemptOutcome | Outcomes, node: str, fence: int) -> Attempt
     return outcome.made.get((node, fence), NOTHING) if isinstance(outcome, Outcomes) else outcome
 
 
-def hear_answers(received: list[tuple[str, str, int, int, bool]]) -> None:
+def hear_answers(received: list[tuple[str, str, int, int, int]]) -> None:
     """Called on a worker with the lab's answers to safe points: (run, node, fence, number, whether to continue)."""
     for run, node, fence, number, go_on in received:
         answers.give((run, node, fence), number, go_on)

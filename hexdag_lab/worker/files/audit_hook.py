@@ -12,7 +12,7 @@ import os
 import pickle
 import sys
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import cache, cached_property, wraps
@@ -69,6 +69,24 @@ class Accesses:
     def __exit__(self, *_: object) -> None:
         _active.discard(self)
         _current.reset(self._token)
+
+    def add(self, other: Accesses) -> None:
+        """Count the accesses of a part of the attempt, such as one item of a map."""
+        for read, before in other.read.copy().items():
+            self.read.setdefault(read, before)
+        self.written |= other.written
+        self.scratch |= other.scratch
+        self.handed.update(other.handed)
+        self.uses_processes |= other.uses_processes
+
+    def files_read(self) -> list[tuple[str, StampKind, str]]:
+        """Return the path, kind and signature of all that it has read and not written."""
+        return [(path, kind, before) for (path, kind), before in self.read.copy().items() if not self.has_written(path)]
+
+    def add_files_read(self, files: Iterable[Sequence[Any]]) -> None:
+        """Count what `files_read` has returned in an earlier attempt."""
+        for path, kind, before in files:
+            self.read.setdefault((path, kind), before)
 
     def has_written(self, path: str) -> bool:
         """Whether the attempt has written a path."""

@@ -162,7 +162,9 @@ def _fit_alone(params: dict[str, Any], _: Code, node: str) -> dict[str, Any]:
     return fitted(params, None, node)
 
 
-_TEXT_FIELDS = frozenset({"name", "version", "agent", "exclusive", "requires", "after", "module", "digest", "edges"})
+_TEXT_FIELDS = frozenset(
+    {"name", "version", "agent", "exclusive", "requires", "after", "each", "module", "digest", "edges"}
+)
 _BOOL_FIELDS = frozenset({"cache", "effects", "durable", "optional"})
 
 

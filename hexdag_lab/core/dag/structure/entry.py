@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from typing import Any, NamedTuple, TypeAlias
 
@@ -11,7 +11,7 @@ from ...base.errors import UnknownNode
 from ...base.persistent.merkle import MerkleMap
 from ...base.persistent.overlay import Overlay
 from ..node import NodeSpec, name_of
-from ..wiring import MANY, Wire
+from ..wiring import MANY, Wire, needs_item_parameter
 
 Edge = tuple[str, str]
 
@@ -58,15 +58,27 @@ def without_downs(downs: Downs, names: Collection[str]) -> Downs:
     return downs.update(dict.fromkeys(names))
 
 
-def unbound_params(entry: Entry) -> list[str]:
-    """The required parameters of a node without a wire or a value."""
+def unbound_params(entry: Entry, inputs: Container[str] = ()) -> list[str]:
+    """The required parameters of a node without a wire, a value or one of these inputs of the run."""
     filled = {w.param for w in entry.wires}
     missing = [p.name for p in entry.spec.required() if p.name not in filled]
     collector = entry.spec.code.collector
     needs_many = any(p.name == collector and p.required for p in entry.spec.code.params)
     if needs_many and collector not in filled and MANY not in filled and collector not in entry.spec.params:
         missing.append(str(collector))
+    missing = [param for param in missing if param not in inputs and f"{entry.spec.name}.{param}" not in inputs]
+    if needs_item_parameter(entry.spec):
+        return _without_item(missing, str(entry.spec.each))
     return missing
+
+
+def _without_item(missing: list[str], source: str) -> list[str]:
+    """Leave out the parameter of a map that gets the item.
+
+    If several are free, the map cannot run, and this only chooses what the error names: `paper` goes with `papers`."""
+    free = [param for param in missing if param != source]
+    likely = [param for param in free if source.startswith(param)] or free
+    return [param for param in missing if param not in likely[:1]]
 
 
 def unknown_node(name: str, names: Iterable[str], why: str = "") -> UnknownNode:

@@ -12,6 +12,7 @@ from ...dag.node import NodeSpec
 from ...runs.run import SETTLED, NodeRecord, NodeState
 from ...votes.budget import Budget
 from ..state import RunState
+from .item_costs import remaining_cost
 
 
 def clocked(state: RunState, stopped: float, since: float | None) -> RunState:
@@ -22,7 +23,8 @@ def clocked(state: RunState, stopped: float, since: float | None) -> RunState:
 
 def charge(state: RunState, name: str, rec: NodeRecord) -> dict[str, Any]:
     """The changes of a run's state when it pays for one more attempt of a node."""
-    cost = state.dag.entries[name].spec.cost
+    spec = state.dag.entries[name].spec
+    cost = spec.cost if spec.each is None else 0  # a map pays as its items start
     changes: dict[str, Any] = {} if rec.started else {"begun": state.begun + 1}
     return {**changes, "paid": state.paid + cost} if cost else changes
 
@@ -46,6 +48,13 @@ class Purse:
         self._cost, self._nodes = cost, nodes
         return True
 
+    def affordable(self, cost: Fraction, wanted: int) -> int:
+        """How many of the items that a map wants to start fit in, at this cost for each."""
+        if not cost or self._limits.cost is None:
+            return wanted
+        fitting = (self._limits.cost - self._cost) // cost
+        return max(0, min(wanted, fitting))
+
 
 def purse(state: RunState) -> Purse | None:
     """The remaining budget of a run; None if nothing limits its submissions."""
@@ -57,8 +66,8 @@ def wanted(state: RunState) -> Budget:
     """The money and nodes that the run will have used when all remaining nodes have run once."""
     cost, nodes = state.paid, state.begun
     for name, rec in state.nodes.items():
-        if rec.state not in SETTLED and rec.state is not NodeState.RUNNING and name not in state.cleanups:
-            cost += state.dag.entries[name].spec.cost
+        if rec.state not in SETTLED and name not in state.cleanups:
+            cost += remaining_cost(state, state.dag.entries[name].spec, rec)
             nodes += not rec.started
     return Budget(None, cost, nodes)
 

@@ -11,9 +11,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import TypeVar
 
-from ...dag.node import NodeSpec
 from ...dag.structure.levels import reached
-from ...runs.run import SETTLED, Failure, NodeRecord, NodeState, backoff
+from ...runs.run import SETTLED, Failure, NodeRecord, NodeState, is_final, retry_delay
 from .. import events as ev
 from .. import messages as ms
 from ..state import RunState
@@ -21,7 +20,6 @@ from ..step import Step
 from .readiness import counted_below, lacks
 
 FAULTS = frozenset({NodeState.FAILED, NodeState.BLOCKED, NodeState.CANCELLED})  #: states that block the downstreams
-LONGEST_WAIT = 86_400.0  #: seconds that a server can ask a retry to wait
 MOST_LOST = 3  #: a node whose attempts are lost more often than this is held to kill its workers
 
 
@@ -44,9 +42,12 @@ def of_current_attempt(handle: Callable[[Step, End, NodeRecord], None]) -> Calla
 def failed(step: Step, m: ms.Failed, rec: NodeRecord) -> None:
     spec = step.state.dag.entries[m.node].spec
     step.take_back_below(m.node, f"upstream {m.node} failed")
-    final = _is_final(spec, m.failure)
+    if spec.each is not None:  # its items have had their retries
+        _give_up(step, m.node, replace(m.failure, final=False), m.seconds)
+        return
+    final = is_final(m.failure, spec.retry_on)
     if rec.failures < spec.retries and rec.rescue is None and not final:
-        wait = max(backoff(spec.backoff, rec.failures + 1), min(m.failure.retry_after or 0.0, LONGEST_WAIT))
+        wait = retry_delay(m.failure, spec.backoff, rec.failures + 1)
         step.emit(
             ev.NodeRetrying, node=m.node, version=step.state.version, failure=m.failure,
             why=f"attempt {rec.failures + 1} of {spec.retries + 1} failed: {m.failure}",
@@ -54,11 +55,6 @@ def failed(step: Step, m: ms.Failed, rec: NodeRecord) -> None:
         )  # fmt: skip
         return
     _give_up(step, m.node, replace(m.failure, final=final and spec.retries > 0), m.seconds)
-
-
-def _is_final(spec: NodeSpec, failure: Failure) -> bool:
-    """Whether no further attempt is made, however many the node has left."""
-    return failure.final or (spec.retry_on is not None and not set(spec.retry_on).intersection(failure.types))
 
 
 @of_current_attempt
@@ -93,8 +89,8 @@ def ended_again(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspen
 
 def _give_up(step: Step, node: str, failure: Failure, seconds: float) -> None:
     """No attempt is left: let `on_error` stand in, once, or let the node fail."""
-    rec = step.state.nodes[node]
-    if step.state.dag.entries[node].spec.on_error is not None and rec.rescue is None:
+    rec, spec = step.state.nodes[node], step.state.dag.entries[node].spec
+    if spec.on_error is not None and spec.each is None and rec.rescue is None:
         why = f"{failure}: on_error stands in"
         step.emit(ev.NodeRetrying, node=node, version=step.state.version, why=why, failure=failure, rescue=True)
         return

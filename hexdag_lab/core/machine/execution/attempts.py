@@ -14,9 +14,10 @@ from typing import Any, NamedTuple
 from ...base.frozen import FrozenDict
 from ...base.speedups import last_answer
 from ...dag.dag import Entry
-from ...dag.keys import reusable
+from ...dag.keys import item_key, reusable
 from ...dag.node import NodeSpec
 from ...runs.attempt import Input, Task, content_of
+from ...runs.items import Each
 from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
 from ...runs.value import Kept
@@ -32,7 +33,7 @@ from ..reuse.reuse import index, index_replaced, to_look_up
 from ..state import RunState, Version
 from ..step import Step
 from .attempt_failures import FAULTS, lost, of_current_attempt, premature
-from .concurrency import MAIN, Queue, Taken, lane_of
+from .concurrency import MAIN, Queue, Taken, is_serial, lane_of
 from .evolve_execution import with_preview
 from .locks import to_claim
 from .lost_results import lost as lost_results
@@ -155,17 +156,20 @@ def _may_go(state: RunState, name: str, last_wave: int | None) -> bool:
 
 
 def _is_gate(state: RunState, spec: NodeSpec) -> bool:
-    """Whether a node goes only when all its upstreams are done: it acts on the world, may have its result already, or
-    would hold a lease, or a place in its lane, that others could use."""
+    """Whether a node goes only when all its upstreams are done: it acts on the world, may have its result already,
+    saves items, or would hold a lease, or a place in its lane, that others could use."""
+    if spec.each is not None:
+        return True
     return spec.effects or reusable(spec) or spec.exclusive is not None or lane_of(state, spec) != MAIN
 
 
 def _hangs_on_doubt(state: RunState, name: str) -> bool:
     """Whether nothing may be chained to some unfinished upstream. If it has side effects, the pool would repeat it when
-    a worker dies. If it has failed before, it may fail again, and everything below it would be taken back."""
+    a worker dies. If it has failed before, it may fail again, and everything below it would be taken back. A map
+    may stop halfway, and the budget that would be reserved below it is better spent on its items."""
     entries, nodes = state.dag.entries, state.nodes
     ups = (w.up for w in entries[name].wires if not nodes[w.up].passed)
-    return any(entries[up].spec.effects or nodes[up].failures for up in ups)
+    return any(entries[up].spec.effects or entries[up].spec.each or nodes[up].failures for up in ups)
 
 
 def capable(state: RunState, requires: Iterable[str]) -> bool:
@@ -184,11 +188,13 @@ def task_of(state: RunState, name: str) -> Task:
     """The data of a node's latest submission for the pool."""
     entry, rec = state.dag.entries[name], state.nodes[name]
     spec, questions = entry.spec, answered(state, name) if rec.decisions else ()
+    each = _each(state, spec, rec)
     return Task(
         run=state.run, node=name, fence=rec.fence, attempt=rec.started + 1, version=state.version,
         sees=rec.sees or state.version, code=spec.blob or "",
         params=spec.data, inputs=(*_given(state, name), *_from_upstream(state, entry)),
-        requires=frozenset(spec.requires), timeout=spec.timeout, durable=spec.durable, priority=state.ranks[name],
+        requires=frozenset(spec.requires), durable=spec.durable, priority=state.ranks[name],
+        each=each, timeout=None if each else spec.timeout,
         label=spec.code.name, proposer=spec.agent or EXECUTOR, saved=rec.saved,
         decision=rec.decision, decisions=rec.decisions, worker=rec.place, leaves=rec.leaves,
         positional=tuple(p.name for p in spec.code.params if p.kind == "positional"), collector=spec.code.collector,
@@ -200,6 +206,27 @@ def task_of(state: RunState, name: str) -> Task:
         bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
         in_notebook=_has_cells(state.versions), first_fence=state.fence,
     )  # fmt: skip
+
+
+def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> Each | None:
+    if spec.each is None:
+        return None
+    concurrency = spec.concurrency
+    if is_serial(state, spec) or (concurrency is None and (spec.requires or spec.exclusive)):
+        concurrency = 1
+    return Each(
+        source=spec.each,
+        code=item_key(spec),
+        concurrency=concurrency,
+        retries=spec.retries,
+        backoff=spec.backoff,
+        retry_on=spec.retry_on,
+        timeout=spec.timeout,
+        is_costly=bool(spec.cost or spec.effects),
+        scope=rec.items.scope,
+        saved=rec.items.saved,
+        reopened_at=rec.items.reopened_at,
+    )
 
 
 @last_answer
@@ -228,7 +255,7 @@ def _shares(spec: NodeSpec, rec: NodeRecord) -> bool:
     """Whether an attempt may share a Dask task with others. Only the first attempt of a node without requirements may,
     so that others wait for its own work only."""
     asks = spec.requires or spec.effects or spec.durable or spec.exclusive or spec.timeout is not None
-    return not (asks or spec.concurrency or rec.place or rec.started or rec.lost or rec.saved)
+    return not (asks or spec.each or spec.concurrency or rec.place or rec.started or rec.lost or rec.saved)
 
 
 def _runner(state: RunState, agent: str | None) -> str | None:

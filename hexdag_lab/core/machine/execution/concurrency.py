@@ -28,7 +28,9 @@ def lane_of(state: RunState, spec: NodeSpec) -> str:
     """The lane in which a node waits; `MAIN` if nothing limits it."""
     if is_serial(state, spec):
         return f"agent {spec.agent}"
-    return MAIN if spec.concurrency is None else kind_of(spec)
+    if spec.concurrency is None or spec.each is not None:  # that of a map limits its items
+        return MAIN
+    return kind_of(spec)
 
 
 def limit_of(state: RunState, spec: NodeSpec) -> int:

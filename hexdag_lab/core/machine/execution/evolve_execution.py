@@ -27,6 +27,15 @@ def node_checkpointed(state: RunState, e: ev.NodeCheckpointed) -> RunState:
     return state._replace(nodes=state.nodes.set(e.node, rec))
 
 
+def items_reported(state: RunState, e: ev.ItemsReported) -> RunState:
+    rec = state.nodes[e.node]
+    rec = rec._replace(movable=True, checkpoints=e.number, items=rec.items.after(e.report, e.allowed))
+    if e.report.outcomes is not None:  # a map that makes progress is not what kills its workers
+        rec = rec._replace(lost=0)
+    paid = state.paid + state.dag.entries[e.node].spec.cost * e.allowed
+    return state._replace(nodes=state.nodes.set(e.node, rec), paid=paid)
+
+
 def _after_all_answers(state: RunState, rec: NodeRecord) -> Bookmark:
     """Earlier releases journaled no bookmarks. Assume that the node had read all its answers."""
     return Bookmark(max((state.questions[id_].number for id_ in rec.decisions if id_ in state.questions), default=0))
@@ -41,6 +50,8 @@ def node_moving(state: RunState, e: ev.NodeMoving) -> RunState:
 def node_moved(state: RunState, e: ev.NodeMoved) -> RunState:
     old = state.nodes[e.node]
     rec = _sent_away(old, e.to)._replace(submitted=False, saved=None if e.afresh else old.saved)
+    if e.afresh:
+        rec = rec._replace(items=rec.items.forgotten())
     if old.submitted:
         rec = rec._replace(state=NodeState.WAITING, why=f"moves to {e.to or 'another worker'}")
     state = state._replace(nodes=state.nodes.set(e.node, rec), outstanding=state.outstanding - old.submitted)

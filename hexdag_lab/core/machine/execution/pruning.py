@@ -104,7 +104,7 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
         yield from version.inputs.values()
         for nodes in (state.nodes if version.number == state.version else version.nodes, version.remade):
             for name, rec in nodes.items():
-                yield from (rec.preview, rec.output, rec.saved)
+                yield from (rec.preview, rec.output, rec.saved, *rec.items.saved, *rec.items.rows)
                 latest, effects = version.number > state.version - keep, version.dag.nodes[name].effects
                 if latest or effects or rec.set_by or rec.decisions:
                     yield rec.result

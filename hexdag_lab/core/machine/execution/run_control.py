@@ -64,10 +64,11 @@ def _move(step: Step, move: Move, proposal: str) -> None:
         due = step.at + move.grace
         step.emit(ev.NodeMoving, node=move.node, version=step.state.version, to=move.to, due=due, proposal=proposal)
     else:
-        _moved(step, move.node, move.to, f"{proposal} says so", afresh=move.restart)
+        move_now(step, move.node, move.to, f"{proposal} says so", afresh=move.restart)
 
 
-def _moved(step: Step, node: str, to: str, why: str, afresh: bool = False) -> None:
+def move_now(step: Step, node: str, to: str, why: str, afresh: bool = False) -> None:
+    """Take the attempt of a node back, so that the next one runs on another worker."""
     step.take_back_below(node, f"upstream {node} moves")
     step.recall([node])
     step.emit(ev.NodeMoved, node=node, version=step.state.version, to=to, why=why, afresh=afresh)
@@ -101,7 +102,7 @@ def checkpointed(step: Step, m: ms.Checkpointed) -> None:
     """An attempt waits at a safe point: journal its state, and let it continue unless its node has to move."""
     rec = step.current(m)
     if rec is None:
-        again = _made_again(step, m)
+        again = is_made_again(step, m)
         return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=again))
     if rec.unmet:  # the state may depend on a result that will never be reported; the attempt asks again soon
         return None
@@ -110,11 +111,11 @@ def checkpointed(step: Step, m: ms.Checkpointed) -> None:
         step.emit(ev.NodeCheckpointed, **about, saved=m.saved, bookmark=m.bookmark)
     moving = None if m.saved is None else step.state.moves.get(m.node)  # work is handed over, not thrown away
     if moving is not None:
-        _moved(step, m.node, moving.to, f"at its safe point {m.number}")
+        move_now(step, m.node, moving.to, f"at its safe point {m.number}")
     return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=moving is None))
 
 
-def _made_again(step: Step, m: ms.Checkpointed) -> bool:
+def is_made_again(step: Step, m: ms.Checkpointed) -> bool:
     """Whether the pool makes a result again that it has lost: nothing new comes of it, but something needs it there."""
     rec = step.record(m.node)
     has_result = rec is not None and (rec.state is NodeState.SUCCEEDED or m.node in step.state.held)
@@ -127,7 +128,7 @@ def moves_due(step: Step) -> None:
         if moving.due <= step.at:
             rec = step.state.nodes[node]
             why = f"{_where(rec)} did not reach its next safe point in time; it resumes from {rec.checkpoints}"
-            _moved(step, node, moving.to, why)
+            move_now(step, node, moving.to, why)
 
 
 def _where(rec: NodeRecord) -> str:

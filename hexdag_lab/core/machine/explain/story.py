@@ -11,6 +11,7 @@ from ...base.safe_text import safe_line
 from ...base.wording import counted, span
 from ...replica.clock import Clock
 from ...replica.order import Happened, OrderPlace, merged
+from ...runs.items import ItemReport
 from ...runs.region import clock
 from ...votes.digits import margin_of, rounded_score
 from ...votes.proposal import Proposal, made_by
@@ -248,6 +249,8 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{name} saved its state at safe point {event.number}"
         case ev.NodeCheckpointed():
             return f"{name} has safe points: it can be moved"
+        case ev.ItemsReported():
+            return f"{name}: {_items_told(event.report)}"
         case ev.NodeMoving():
             return f"{name} will move to {event.to or 'another worker'} at its next safe point"
         case ev.NodeMoved():
@@ -322,6 +325,17 @@ def _named(node: str | None, names: Collection[str], text: str) -> str:
     return f"{_names(names) if node is None else node} {text}"
 
 
+def _items_told(report: ItemReport) -> str:
+    parts = []
+    if report.total is not None:
+        parts.append(f"it has {counted(report.total, 'item')}")
+    if report.done:
+        parts.append(f"{counted(report.done, 'item')} done")
+    if report.failed:
+        parts.append(f"{counted(len(report.failed), 'item')} failed")
+    return ", ".join(parts) or "it asks to go on"
+
+
 def _names(names: Collection[str]) -> str:
     return ", ".join(names) if len(names) <= MOST_NAMES else f"{len(names)} nodes"
 
@@ -390,5 +404,5 @@ def _happened(events: Iterable[ev.AnyEvent]) -> Iterable[Happened]:
 
 REPORTS = (
     ev.NodeStarted, ev.NodeRepeated, ev.ResultHeld, ev.NodeSucceeded, ev.NodeKept, ev.NodeRetrying, ev.NodeFailed,
-    ev.NodeSkipped, ev.NodeCheckpointed, ev.NodeSuspended, ev.NodePreviewed,
+    ev.NodeSkipped, ev.NodeCheckpointed, ev.NodeSuspended, ev.NodePreviewed, ev.ItemsReported,
 )  #: what a region says; all else the controller does  # fmt: skip

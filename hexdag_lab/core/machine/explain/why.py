@@ -39,6 +39,8 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
         return state.gone[node].why if node in state.gone else f"there is no node {node!r} in v{state.version}"
     if rec.state is NodeState.SUCCEEDED and rec.rescue is not None:
         return f"on_error stands in for its result: {rec.rescue}"
+    if rec.state is NodeState.SUCCEEDED and rec.items.rescued and not rec.why_stale:
+        return f"on_error stands in for {rec.items.rescued:,} of its items"
     if rec.state is NodeState.RUNNING and (away := cut_off(state, [LABEL + rec.worker.partition("/")[0]])):
         return f"{away}; nodes that are running there continue"
     if rec.state is NodeState.SUCCEEDED and rec.why_stale:

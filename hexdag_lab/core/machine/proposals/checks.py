@@ -53,10 +53,13 @@ def _unbound(state: RunState, rebased: Changeset) -> list[Check]:
     inputs, found = inputs_after(state.inputs, rebased), []
     for name in sorted(rebased.target if rebased.inputs else touched):
         entry = rebased.target.entries.get(name)
-        for param in unbound_params(entry) if entry else ():
-            if param not in inputs and f"{name}.{param}" not in inputs:
-                fix = f"add an edge that fills it, or params={{{param!r}: …}}"
-                found.append(Check("inputs", False, f"{name}: nothing fills its parameter {param!r}", name, fix))
+        for param in unbound_params(entry, inputs) if entry else ():
+            text = f"{name}: nothing fills its parameter {param!r}"
+            fix = f"add an edge that fills it, or params={{{param!r}: …}}"
+            if entry is not None and param == entry.spec.each:
+                text = f"{name}: there is no node or input {param!r} with its items"
+                fix = f"add a node named {param!r}"
+            found.append(Check("inputs", False, text, name, fix))
     return found or [Check("inputs", True, "every required parameter is filled")]
 
 

@@ -6,12 +6,14 @@ from collections.abc import Mapping
 
 from ...base.frozen import FrozenDict
 from ...base.wording import first_few
+from ...dag.changeset import FROM_SCRATCH
 from ...dag.code.source.pieces import changed_pieces
 from ...dag.code.source.text_nodes import changed_definitions, is_text
 from ...dag.code_change import changed_names
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.inputs import inputs_after, readers
+from ...runs.items import ItemRecord
 from ...runs.rank import rank_changes
 from ...runs.reuse import UNUSED, Reuse, made_again
 from ...runs.run import SETTLED, NodeRecord, NodeState, Outcome
@@ -46,15 +48,17 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
         fresh = _untried(rec)._replace(state=NodeState.WAITING, submitted=False, result=None, why=_why(name, e))
         asked = name in e.changeset.results and not rec.why_stale and not dag.dependencies(name) & reopened
         fresh = fresh._replace(reuse=made_again(rec.reuse) if asked else Reuse(made=rec.reuse.made), place="")
+        fresh = fresh._replace(items=_items_kept(name, rec, e, is_asked=asked))
         nodes = nodes.set(name, fresh._replace(saved=None, waits_for="", decision=None, failure=None))
     for name in e.changeset.changed:
         if name not in reopened and nodes[name].state in (NodeState.WAITING, NodeState.READY, NodeState.BLOCKED):
-            nodes = nodes.set(name, _untried(nodes[name]))
+            nodes = nodes.set(name, _untried(nodes[name])._replace(items=nodes[name].items.reopened().uncounted()))
     for name, outcome in e.changeset.results.items():
         if outcome is not None:
             rec = nodes[name]
             outstanding -= rec.submitted
             left -= rec.state not in SETTLED
+            rec = rec._replace(items=_items_of_outcome(state, name, outcome))
             nodes = nodes.set(name, _with_outcome(rec, outcome, e.version, dag.entries[name].spec.may_fail))
     for name, why in _made_stale(state, dag, e, reopened).items():
         if nodes[name].state in (NodeState.RUNNING, NodeState.SUCCEEDED):
@@ -80,6 +84,25 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
     state = recounted(state, with_downs(dag, touched))
     state = counted_in(state, [name for name in e.changeset.changed if state.nodes[name].submitted])
     return state._replace(wave=min(state.wave, current_wave(state._replace(wave=0)))) if state.wave else state
+
+
+def _items_kept(name: str, rec: NodeRecord, e: ev.VersionCommitted, *, is_asked: bool) -> ItemRecord:
+    """What a map that runs again keeps of its items. `is_asked`: for its own sake, and not for new code or inputs."""
+    is_rerun = name in e.changeset.results and e.changeset.handling.get(name) == FROM_SCRATCH
+    if is_rerun or rec.changed_file or (is_asked and rec.state is NodeState.SUCCEEDED):
+        return rec.items.forgotten()
+    if is_asked:
+        return rec.items.reopened()
+    return rec.items.reopened().uncounted()
+
+
+def _items_of_outcome(state: RunState, name: str, outcome: Outcome) -> ItemRecord:
+    """The items of a node that gets its result from an earlier version, or from a person."""
+    now = state.nodes.get(name) or NodeRecord()
+    if not outcome.version:
+        return now.items.reopened().uncounted()
+    then = state.versions[outcome.version - 1].nodes.get(name) or now
+    return then.items._replace(started=now.items.started)
 
 
 def _unstored(state: RunState, replaced: list[str]) -> tuple[tuple[str, int, int], ...]:

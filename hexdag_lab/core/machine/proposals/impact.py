@@ -17,6 +17,7 @@ from ...runs.estimate import Draws, Pace, Usual, draws_for, load, makespans, spr
 from ...runs.plan import Plan, is_blocked
 from ...runs.run import NodeRecord, NodeState
 from ...votes.proposal import Effect, Estimate, Proposal
+from ..budget.item_costs import expected_cost
 from ..state import RunState
 
 
@@ -36,8 +37,8 @@ def effect_of(state: RunState, rebased: Changeset, made: Plan, seed: str, at: fl
     kept = sum(rec.state in (NodeState.SUCCEEDED, NodeState.RUNNING) for rec in state.nodes.values())
     kept -= len([n for n in (*made.rerun, *made.restart, *made.cancel) if busy(state, n)])
     return Effect(
-        kept, made.start, made.restart, made.cancel, made.rerun, made.losses, _cost(rebased, made), estimate.work[0],
-        lost(state, made, at), (len(state.dag.waves), len(target.waves)), estimate,
+        kept, made.start, made.restart, made.cancel, made.rerun, made.losses, _cost(state, rebased, made),
+        estimate.work[0], lost(state, made, at), (len(state.dag.waves), len(target.waves)), estimate,
     )  # fmt: skip
 
 
@@ -89,12 +90,12 @@ def busy(state: RunState, name: str) -> bool:
     return state.nodes[name].state in (NodeState.SUCCEEDED, NodeState.RUNNING)
 
 
-def _cost(rebased: Changeset, made: Plan) -> Fraction:
+def _cost(state: RunState, rebased: Changeset, made: Plan) -> Fraction:
     """Of one attempt of each node that runs more often than it would have."""
     assert rebased.target is not None
     entries = rebased.target.entries
     more = {*made.rerun, *made.restart, *rebased.added}
-    return sum((entries[name].spec.cost for name in more if name in entries), Fraction(0))
+    return sum((expected_cost(state, entries[name].spec) for name in more if name in entries), Fraction(0))
 
 
 def _spent(rec: NodeRecord, at: float) -> float:

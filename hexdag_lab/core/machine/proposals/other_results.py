@@ -10,7 +10,7 @@ from dataclasses import replace
 from ...base.errors import Refused
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
-from ...dag.changeset import Changeset, Handling
+from ...dag.changeset import FROM_SCRATCH, Changeset, Handling
 from ...runs.inputs import differing
 from ...runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from ...runs.value import Kept
@@ -38,6 +38,14 @@ def retried(state: RunState, node: str | None) -> Changeset:
 def rerun(state: RunState, names: Iterable[str]) -> Changeset:
     """The change by which some nodes run again, on the code that they have."""
     return Changeset.on(state.dag).with_results(dict.fromkeys(sorted(names)))
+
+
+def rerun_from_scratch(state: RunState, name: str) -> Changeset:
+    """The change by which a node runs again. A map repeats its finished items too, which a retry keeps."""
+    change = rerun(state, [name])
+    if state.dag.entries[name].spec.each is None:
+        return change
+    return replace(change, handling=FrozenDict({name: FROM_SCRATCH}))
 
 
 def run_again(state: RunState, names: Iterable[str], finished: bool) -> Changeset:

@@ -18,6 +18,7 @@ from ...votes.proposal import Effect, Judgement, Proposal, ProposalState
 from ...votes.trust import Lesson, Trust
 from .. import events as ev
 from .. import messages as ms
+from ..budget.item_costs import charged_cost
 from ..explain.work import affected_in, current_results, ended_in, objective_in, records_in, scored_in
 from ..state import RunState
 from ..step import Step
@@ -129,7 +130,7 @@ def _turned_out(state: RunState, proposal: Proposal, applied: Mapping[int, Chang
     own = [n for n, digest in changed.items() if n in state.dag and state.dag.entries[n].spec.digest == digest]
     if failed := [name for name in own if state.nodes[name].state is NodeState.FAILED]:
         return False, f"{failed[0]} failed"
-    cost = sum((state.dag.entries[name].spec.cost * state.nodes[name].started for name in own), Fraction(0))
+    cost = sum((charged_cost(state.dag.entries[name].spec, state.nodes[name]) for name in own), Fraction(0))
     if proposal.effect is not None and 0 < proposal.effect.cost * COSTLY < cost:
         return False, f"it cost {float(cost):g}, not {float(proposal.effect.cost):g}"
     if (objective := measured(state, proposal)) is not None:

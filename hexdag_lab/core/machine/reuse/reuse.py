@@ -86,6 +86,8 @@ def _index(step: Step, dag: Dag, name: str, rec: NodeRecord) -> None:
         return
     if rec.decisions or rec.reuse.origin or rec.rescue:  # it is not of code and inputs alone; or is found already
         return
+    if rec.items.rescued:  # what `on_error` returns is never cached
+        return
     if key := made.key:
         code = dag.nodes[name].code
         scheme = 2 if code.own or code.digest != made.code else 1

@@ -206,7 +206,7 @@ def _begin(step: Step, experiment: ExperimentRecord, node: str, key: str) -> int
 
 def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, name: str, fence: int) -> Task:
     """Return the task that evaluates a node."""
-    terms, spec = study_of(state).terms, found.dag.nodes[name]
+    terms = study_of(state).terms
     nodes = Overlay({**found.records, name: NodeRecord(fence=fence)})
     task = task_of(state._replace(dag=found.dag, nodes=nodes, ranks=Overlay({name: 0})), name)
     if terms.plan is not None:
@@ -231,7 +231,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         fit=found.fit,
         first_fold=_first_fold_rule(state, experiment, found.fit, name),
     )
-    timeout = left if spec.timeout is None else min(left, spec.timeout)
+    timeout = left if task.timeout is None else min(left, task.timeout)
     return task._replace(confined=confined, timeout=timeout, shares=False, durable=True, runs=None)
 
 

@@ -91,9 +91,8 @@ def _oversteps(
         choices = f"take only {listed(others)}" if others else "take no inputs"
         for up in sorted({*dag.dependencies(name), *taken(entry, inputs)} - takes - own - given):
             yield "may-take", f"{name} may not take {up}", choices
-        for param in unbound_params(entry):
-            if param not in inputs and f"{name}.{param}" not in inputs:
-                yield "may-take", f"nothing fills the parameter {param!r} of {name}", f"give it a default, or {choices}"
+        for param in unbound_params(entry, inputs):
+            yield "may-take", f"nothing fills the parameter {param!r} of {name}", f"give it a default, or {choices}"
         same_code = name in base and entry.spec.code.digest == base.nodes[name].code.digest
         if entry.spec.effects or not (same_code or is_text(entry.spec)):
             yield "may-change", f"the new code of {name} is not text", "give it as code={…}"
@@ -131,5 +130,5 @@ def _strays(terms: StudyTerms, dag: Dag, change: Changeset, look: str) -> Iterat
             fix = f"give one of {listed(terms.may_change)} a parameter called {name}"
             yield "may-change", f"no node on the way to {terms.objective} takes the new node {name}", fix
         for other in dag:
-            if other not in own and name in dag.nodes[other].code.names():
+            if other not in own and name in dag.nodes[other].wiring.names:
                 yield "may-change", f"{other} has a parameter called {name}", "give the new node another name"

@@ -24,6 +24,7 @@ from ...votes.proposal import Proposal, ProposalState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..budget.item_costs import expected_cost
 from ..evolve import evolve, replayed
 from ..execution.attempts import task_of
 from ..execution.lost_results import lost
@@ -96,7 +97,7 @@ def _lacks(state: RunState, then: RunState, names: tuple[str, ...]) -> Budget | 
     """The missing part of the budget for a trial; None if it is enough."""
     if state.budget is None:
         return None
-    cost = sum((then.dag.entries[name].spec.cost for name in names), state.paid)
+    cost = sum((expected_cost(state, then.dag.entries[name].spec) for name in names), state.paid)
     lacks = Budget(None, cost, state.begun + len(names)).beyond(state.budget)
     return None if lacks.empty else lacks
 
@@ -187,7 +188,8 @@ def report(step: Step, m: Any) -> None:
         if tried.fence == m.fence and tried.state is NodeState.RUNNING
     ]
     if isinstance(m, ms.Checkpointed):
-        return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=bool(found)))
+        go_on = 1 if m.items is None else m.items.full_answer
+        return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=go_on if found else 0))
     if not found or step.state.resting:
         return None
     id_, name, tried = found[0]

@@ -43,7 +43,7 @@ class WorkerCommands:
 
     def __init__(self, connection: DaskConnection, table: WorkerTable, topic: str) -> None:
         self._connection, self._table, self._topic = connection, table, topic
-        self._answers: dict[str, list[tuple[str, str, int, int, bool]]] = {}  # worker -> answers to send next
+        self._answers: dict[str, list[tuple[str, str, int, int, int]]] = {}  # worker -> answers to send next
         self._answering: set[str] = set()
         self.under_way: set[asyncio.Task[Any]] = set()  #: commands that are being sent
 

@@ -23,19 +23,22 @@ class Callback:
             raise SchemaError(f"{what} must be a function, not {fn!r}")
         return cls(code_of(fn), getattr(fn, "__hexdag_fn__", fn))
 
-    def check(self, option: str, node: str, code: Code) -> None:
+    def check(self, option: str, node: str, code: Code, each: str | None = None) -> None:
         """Raise an error if this callback requires a parameter that the node's function does not have.
 
         Args:
             option: "when" or "on_error". The first parameter of `on_error` gets the failure, so the node needs none.
             node: The name of the node.
             code: The code of the node's function.
+            each: What the node goes over, if it is a map. `when` can take that too.
         """
         params = [param for param in self.code.params if param.kind != "many"]  # without `**kw`
         if option == "on_error":
             if not params:
                 raise SchemaError(f"{node}: on_error needs a first parameter for the failure: f(failure)")
             params = params[1:]
+        else:
+            params = [param for param in params if param.name != each]
         for param in params:
             if param.required and not code.accepts(param.name):
                 names = ", ".join(code.names()) or "nothing"

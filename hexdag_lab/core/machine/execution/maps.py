@@ -1,0 +1,75 @@
+"""Decisions about a running map: its finished items are journaled, and it is told how many more may start.
+
+If it may start fewer than it asks for, it lets its running items end, reports them, and stops. Its node then waits
+like any other, and the next attempt goes on with the remaining items.
+"""
+
+from __future__ import annotations
+
+from ...runs.items import ItemReport
+from ...runs.run import NodeRecord, RunStatus
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..budget.limits import purse
+from ..state import RunState
+from ..step import Step
+from . import run_control
+
+
+def at_safe_point(step: Step, m: ms.Checkpointed) -> None:
+    """Decide the safe point of a map, or of any other node."""
+    if m.items is None:
+        run_control.checkpointed(step, m)
+        return
+    rec = step.current(m)
+    is_new = rec is not None and (not rec.movable or m.number > rec.checkpoints)  # it is repeated until it is answered
+    if is_new:
+        _record(step, m, m.items)
+    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=_answer(step, m, m.items)))
+
+
+def _record(step: Step, m: ms.Checkpointed, report: ItemReport) -> None:
+    allowed = _allowed(step.state, m.node, report.starts)
+    about = {"node": m.node, "version": step.state.version, "fence": m.fence, "number": m.number}
+    step.emit(ev.ItemsReported, **about, report=report, allowed=allowed)
+    if report.stops:
+        _stop(step, m.node, step.state.nodes[m.node])
+
+
+def _answer(step: Step, m: ms.Checkpointed, report: ItemReport) -> int:
+    """Return how many items may start. A report that asks for none gets 1 if the map may go on."""
+    rec = step.current(m)
+    if rec is None:
+        return report.full_answer if run_control.is_made_again(step, m) else 0
+    if report.starts:
+        return rec.items.allowed
+    return int(not _is_halted(step.state, m.node))
+
+
+def _allowed(state: RunState, node: str, wanted: int) -> int:
+    if _is_halted(state, node):
+        return 0
+    spec, left = state.dag.entries[node].spec, purse(state)
+    if left is None or spec.always:
+        return wanted
+    return left.affordable(spec.cost, wanted)
+
+
+def _is_halted(state: RunState, node: str) -> bool:
+    """Whether a move or a pause keeps items from starting. A pause for lack of money lets them use what is left."""
+    if node in state.moves:
+        return True
+    if state.status is not RunStatus.PAUSED:
+        return False
+    return state.short is None or state.short.seconds is not None
+
+
+def _stop(step: Step, node: str, rec: NodeRecord) -> None:
+    progress = f"after {rec.items.done:,} of {rec.items.total or 0:,} items"
+    if (moving := step.state.moves.get(node)) is not None:
+        run_control.move_now(step, node, moving.to, progress)
+        return
+    nodes = (node, *step.submitted_below([node]))
+    step.recall(nodes)
+    step.emit(ev.AttemptsWithdrawn, nodes=nodes, why=f"{node} has stopped {progress}")

@@ -1,0 +1,197 @@
+"""The items of a map: what an attempt is told about them, what it reports, and what the run keeps.
+
+A map is a node with `each=`. Its one attempt calls the function for each item, and reports at safe points which items
+have ended and how many it wants to start. The core only counts. The results are opaque to it, and return to the next
+attempt, which finds out which of them still hold.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Literal, NamedTuple
+
+from ..base.codec import record
+from ..base.field_types import check_nested
+from .value import Kept
+
+
+class Each(NamedTuple):
+    """How an attempt runs the items of its map.
+
+    Attributes:
+        source: The name of the argument that has the items.
+        code: The digest of the code that their results depend on, hexadecimal.
+        concurrency: How many run at once; None for the default.
+        is_costly: Whether an item costs money or has effects, so that none may start without the lab's answer.
+        scope: The digest of the code and the other arguments of earlier attempts.
+        saved: The batches of outcomes that they have reported.
+        reopened_at: How many of these are older than the last retry of the node. Only their results still count, and
+            not their failures.
+    """
+
+    source: str
+    code: str
+    concurrency: int | None = None
+    retries: int = 0
+    backoff: float = 1.0
+    retry_on: tuple[str, ...] | None = None
+    timeout: float | None = None
+    is_costly: bool = False
+    scope: str = ""
+    saved: tuple[Kept, ...] = ()
+    reopened_at: int = 0
+
+
+@record
+class FailedItem:
+    """An item without a result: its position in a list or its key in a dict, and its error in one line."""
+
+    key: Any
+    error: str
+
+
+@record
+class ItemReport:
+    """What a map has done since its last safe point.
+
+    Attributes:
+        total: The number of its items. Only the first report of an attempt has it, and counts the kept items too.
+        scope: With `total`, the digest of the code and the other arguments. Items of another scope do not count.
+        done: How many more items have a result.
+        rescued: How many of these have it from `on_error`.
+        failed: The items that have failed.
+        outcomes: The batch that a later attempt gets back.
+        rows: What screens show of these items, and of those that are about to start, as JSON.
+        starts: How many items it wants to start. Each retry of an item counts.
+        unstarted: How many items have not started, including those.
+        stops: Whether the attempt ends here, because it was not allowed to start all items.
+    """
+
+    total: int | None = None
+    scope: str = ""
+    done: int = 0
+    rescued: int = 0
+    failed: tuple[FailedItem, ...] = ()
+    outcomes: Kept | None = None
+    rows: Kept | None = None
+    starts: int = 0
+    unstarted: int = 0
+    stops: bool = False
+
+    @property
+    def full_answer(self) -> int:
+        """The answer that lets the map go on. It is at least 1, because 0 tells any attempt to stop."""
+        return max(1, self.starts)
+
+
+check_nested(FailedItem, ItemReport)
+
+
+ItemState = Literal["running", "done", "rescued", "failed"]
+"""An item is "rescued" if `on_error` has given its result."""
+
+
+class ItemRow(NamedTuple):
+    """What screens show of an item. A later row of the same position replaces an earlier one.
+
+    Attributes:
+        key: Its key in a dict, or else its position.
+        item: The beginning of its value. Like `result`, it is empty if the node has a `preview` option.
+    """
+
+    position: int
+    key: str
+    state: ItemState
+    item: str = ""
+    result: str = ""
+    error: str = ""
+    trace: str = ""
+
+
+class Items(NamedTuple):
+    """The progress of a map.
+
+    Attributes:
+        total: The number of its items; None until it has started, and if its result was not made in this run.
+        done: How many have a result, including those that were kept from an earlier attempt.
+        failed: The error of each failed item, by its position in a list or its key in a dict.
+    """
+
+    total: int | None
+    done: int
+    failed: Mapping[Any, str]
+
+    def __str__(self) -> str:
+        if self.total is None:
+            return "not started"
+        progress = f"{self.done:,} of {self.total:,}"
+        if self.failed:
+            return f"{progress}, {len(self.failed):,} failed"
+        return progress
+
+
+class ItemRecord(NamedTuple):
+    """What a run keeps of the items of one node. `Each` and `ItemReport` describe most fields.
+
+    Attributes:
+        allowed: How many items the latest report was allowed to start, for when that report arrives again.
+        started: How many items were charged, in all attempts.
+    """
+
+    scope: str = ""
+    saved: tuple[Kept, ...] = ()
+    reopened_at: int = 0
+    started: int = 0
+    total: int | None = None
+    done: int = 0
+    rescued: int = 0
+    failed: tuple[FailedItem, ...] = ()
+    rows: tuple[Kept, ...] = ()
+    unstarted: int = 0
+    allowed: int = 0
+
+    @property
+    def progress(self) -> Items:
+        return Items(self.total, self.done, {item.key: item.error for item in self.failed})
+
+    def after(self, report: ItemReport, allowed: int) -> ItemRecord:
+        """Return the record after a report that was allowed to start this many items."""
+        known = self
+        if report.total is not None:
+            known = self._in_scope(report.scope).uncounted()._replace(total=report.total)
+        return known._replace(
+            saved=_appended(known.saved, report.outcomes),
+            started=known.started + allowed,
+            done=known.done + report.done,
+            rescued=known.rescued + report.rescued,
+            failed=known.failed + report.failed,
+            rows=_appended(known.rows, report.rows),
+            unstarted=max(0, report.unstarted - allowed),
+            allowed=allowed,
+        )
+
+    def _in_scope(self, scope: str) -> ItemRecord:
+        if scope == self.scope:
+            return self
+        return ItemRecord(scope, started=self.started)
+
+    def uncounted(self) -> ItemRecord:
+        """Return the record without its progress, for when the list of items may be another one."""
+        return ItemRecord(self.scope, self.saved, self.reopened_at, self.started)
+
+    def reopened(self) -> ItemRecord:
+        """Return the record of a node that runs again: its failed items get new attempts."""
+        return self._replace(reopened_at=len(self.saved), done=self.done - self.rescued, rescued=0, failed=())
+
+    def forgotten(self) -> ItemRecord:
+        """Return the record of a node that repeats all its items."""
+        return ItemRecord(started=self.started)
+
+
+NO_ITEMS = ItemRecord()
+
+
+def _appended(batches: tuple[Kept, ...], batch: Kept | None) -> tuple[Kept, ...]:
+    if batch is None:
+        return batches
+    return (*batches, batch)

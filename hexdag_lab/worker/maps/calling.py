@@ -1,0 +1,154 @@
+"""`ItemCaller`: calls a map's function, or its `on_error`, for one item. Whatever they raise becomes an outcome."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from collections.abc import Awaitable, Callable, Mapping
+from contextvars import copy_context
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from ...core.base.errors import UnboundParameter
+from ...core.base.wording import listed
+from ...core.dag.wiring import no_item_parameter
+from ...core.runs.items import Each
+from ...core.runs.run import Failure
+from ...pickling.ship import Loaded, is_async
+from ..agent_node import Given
+from ..calls import call_callback, named_arguments, validated_input, validated_output, with_positional
+from ..context import RunContext, enter
+from ..failures import failure_of
+from ..files.audit_hook import Accesses
+from ..process.timeout import call_with_timeout
+from ..services import Services
+from .outcomes import Item, Outcome
+from .threads import Threads
+
+
+def item_parameter(loaded: Loaded, node: str, source: str, others: Mapping[str, Any]) -> str:
+    """Return the parameter that gets the item. `others` are the remaining arguments. Raises `UnboundParameter`."""
+    named = [
+        param for param in loaded.parameters.values() if param.kind not in (param.VAR_KEYWORD, param.VAR_POSITIONAL)
+    ]
+    if any(param.name == source for param in named):
+        return source
+    free = [param.name for param in named if param.default is param.empty and param.name not in others]
+    if not free:
+        raise no_item_parameter(node, source)
+    if len(free) > 1:
+        text = f"{node}: {listed(free)} have no value, and only one can get the item"
+        raise UnboundParameter(f"{text}; name that one {source!r}, and fill the others")
+    return free[0]
+
+
+def runs_on_loop(fn: Callable[..., Any]) -> bool:
+    """Return whether calling a function only makes a coroutine, also if an agent runs the node."""
+    return is_async(fn.run if isinstance(fn, Given) else fn)
+
+
+class ItemCaller:
+    """Calls the code of one attempt. Each call must be made in a task of the item's own.
+
+    Args:
+        arguments: Returns the arguments of the function for an item.
+        accesses: Those of the attempt, which get the files of each item.
+    """
+
+    def __init__(
+        self,
+        loaded: Loaded,
+        each: Each,
+        ctx: RunContext,
+        *,
+        arguments: Callable[[Item], dict[str, Any]],
+        threads: Threads,
+        accesses: Accesses,
+        world: Services,
+    ) -> None:
+        self._loaded, self._timeout, self._ctx, self._task = loaded, each.timeout, ctx, ctx.task
+        self._arguments, self._threads, self._accesses = arguments, threads, accesses
+        self._world = world
+
+    async def call(self, item: Item, failures: int) -> Outcome:
+        """Call the function for an item that has failed this many times."""
+
+        def call_function(arguments: dict[str, Any]) -> Any:
+            arguments = validated_input(self._loaded, self._task, arguments)
+            positional, named = with_positional(self._loaded.fn, self._task.positional, arguments)
+            return self._loaded.fn(*positional, **named)
+
+        return await self._outcome(item, failures, call_function, runs_on_loop(self._loaded.fn))
+
+    async def rescue(self, item: Item, failures: int, failure: Failure) -> Outcome:
+        """Return what `on_error` makes of an item's last failure; without one, that failure."""
+        on_error = self._loaded.on_error
+        if on_error is None:
+            return Outcome("failed", failure=failure)
+
+        def call_on_error(arguments: dict[str, Any]) -> Any:
+            arguments = named_arguments(self._loaded, self._task, arguments)
+            return call_callback(on_error, self._loaded.fn, arguments, failure)
+
+        outcome = await self._outcome(item, failures, call_on_error, is_async(on_error))
+        if outcome.failure is None:
+            return outcome._replace(state="rescued", failure=failure)
+        message = f"{outcome.failure.message} (in on_error, after {failure})"
+        return outcome._replace(failure=replace(outcome.failure, message=message))
+
+    async def _outcome(
+        self, item: Item, failures: int, call: Callable[[dict[str, Any]], Any], on_loop: bool
+    ) -> Outcome:
+        arguments = self._arguments(item)
+        enter(self._ctx.of_item(item.key, arguments, failures))
+        accesses = Accesses(own_process=False)
+        try:
+            with accesses:
+                value = await self._result(partial(call, arguments), on_loop)
+            value = validated_output(self._loaded, self._task, value)
+        except BaseException as error:  # the user's code may raise anything
+            if _is_cancelled():
+                raise
+            return Outcome("failed", failure=failure_of(error))
+        finally:
+            self._accesses.add(accesses)
+        return Outcome("done", value, files=accesses.files_read())
+
+    async def _result(self, call: Callable[[], Any], on_loop: bool) -> Any:
+        if on_loop:
+            return await self._in_time(call())
+        value = await self._threads.call(partial(self._on_thread, call))
+        if inspect.isawaitable(value):
+            return await self._in_time(value)
+        return value
+
+    def _on_thread(self, call: Callable[[], Any]) -> Any:
+        def call_with_limits() -> Any:
+            if self._world.threads is not None:
+                self._world.threads.apply()
+            return call()
+
+        if self._timeout is None:
+            return call_with_limits()
+        run = copy_context().run
+        return call_with_timeout(self._timeout, lambda _: run(call_with_limits), self._world.stray)
+
+    async def _in_time(self, awaitable: Awaitable[Any]) -> Any:
+        if self._timeout is None:
+            return await awaitable
+        try:
+            async with asyncio.timeout(self._timeout) as limit:
+                value = await awaitable
+        except TimeoutError:
+            if not limit.expired():  # the user's own
+                raise
+        if limit.expired():  # also if the item has swallowed its cancellation
+            raise TimeoutError(f"no result after {self._timeout:g} s; it was stopped")
+        return value
+
+
+def _is_cancelled() -> bool:
+    """Whether the attempt is being stopped. An item's own `CancelledError` is only its failure."""
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0

@@ -1,0 +1,142 @@
+"""How an item has ended, and how that is written down: for a later attempt, for the journal and for screens."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from reprlib import Repr
+from typing import Any, NamedTuple
+
+from ...core.base.codec import decode, encode
+from ...core.base.errors import SchemaError
+from ...core.base.field_types import brief, builtin, encodable
+from ...core.base.wording import first_few, shortened
+from ...core.runs.items import FailedItem, ItemRow, ItemState
+from ...core.runs.run import Failure
+from ...core.runs.value import Kept
+from ..failures import failure_of
+from ..results import values
+
+MAX_LABEL = 120  #: characters that screens show of an item
+MAX_TEXT = 300  #: characters of its result, or of its error in the journal
+MAX_NAMED = 5  #: failed items that the node's error names
+
+_SHORT = Repr()
+_SHORT.maxstring = _SHORT.maxother = MAX_TEXT
+_SHORT.maxlevel = 3
+
+
+class Item(NamedTuple):
+    """One item of a map. `key` is its key in a dict, or else its position; `id` identifies it across attempts."""
+
+    position: int
+    key: Any
+    id: str
+    value: Any
+
+
+class Outcome(NamedTuple):
+    """How an item has ended.
+
+    Attributes:
+        value: Its result, unless it has failed.
+        failure: Its error, also if `on_error` has stood in.
+        files: The path, kind and signature of each file that its result was made from.
+    """
+
+    state: ItemState
+    value: Any = None
+    failure: Failure | None = None
+    files: Sequence[Sequence[str]] = ()
+
+
+Ended = dict[int, Outcome]
+"""Outcomes by the position of their items."""
+
+
+# -- for a later attempt
+
+
+def encode_batch(items: Sequence[Item], ended: Ended) -> Kept:
+    """Encode some outcomes. In `ended`, one whose value cannot be stored is replaced by a failure."""
+    try:
+        return _encode(items, ended)  # together, so that a class from a notebook is written only once
+    except SchemaError:
+        for position, outcome in ended.items():
+            ended[position] = _storable(outcome)
+    return _encode(items, ended)
+
+
+def _encode(items: Sequence[Item], ended: Ended) -> Kept:
+    rows = []
+    for position, outcome in ended.items():
+        files = [list(file) for file in outcome.files]
+        rows.append([items[position].id, outcome.state, outcome.value, encode(outcome.failure), files])
+    return values.encode(rows)
+
+
+def _storable(outcome: Outcome) -> Outcome:
+    try:
+        values.written(outcome.value)
+    except SchemaError as error:
+        return Outcome("failed", failure=failure_of(error))
+    return outcome
+
+
+def decode_batch(rows: Iterable[Sequence[Any]]) -> dict[str, Outcome]:
+    """Return the outcomes of a batch by the ids of their items."""
+    return {id_: Outcome(state, value, decode(failure), files) for id_, state, value, failure, files in rows}
+
+
+# -- for the journal and for screens
+
+
+def failed_item(item: Item, failure: Failure) -> FailedItem:
+    """Return what the journal says of a failed item."""
+    return FailedItem(_plain_key(item.key), shortened(str(failure), MAX_TEXT))
+
+
+def _plain_key(key: Any) -> Any:
+    """Return a key as the journal can hold it: a date or an object becomes text."""
+    if type(key) is tuple:
+        return tuple(map(_plain_key, key))
+    key = builtin(key)
+    if key is None or type(key) in (bool, float) or (type(key) is int and key.bit_length() < 64):
+        return key
+    return encodable(str(key))
+
+
+def row_of(item: Item, outcome: Outcome, *, shows_values: bool) -> ItemRow:
+    """Return what screens show of an item."""
+    row = ItemRow(item.position, _shown(_plain_key(item.key), MAX_LABEL), outcome.state)
+    if outcome.failure is not None:
+        row = row._replace(error=str(outcome.failure), trace=outcome.failure.trace)
+    if not shows_values:
+        return row
+    if outcome.state in ("done", "rescued"):
+        row = row._replace(result=_shown(outcome.value, MAX_TEXT))
+    return row._replace(item=_shown(item.value, MAX_LABEL))
+
+
+def _shown(value: Any, most: int) -> str:
+    as_text: Callable[[Any], str] = str if type(value) is str else _SHORT.repr
+    try:
+        return encodable(shortened(as_text(value), most))
+    except Exception:  # an int with too many digits
+        return brief(value)
+
+
+def failure_of_map(items: Sequence[Item], ended: Ended) -> Failure | None:
+    """Return the error of the first failed item as that of its node; None if no item has failed."""
+    failures = {position: outcome.failure for position, outcome in ended.items() if outcome.state == "failed"}
+    if not failures:
+        return None
+    names = [brief(_plain_key(items[position].key)) for position in sorted(failures)]
+    first = failures[min(failures)]
+    assert first is not None
+    text = f"item {names[0]} failed"
+    if first.message:
+        text += f": {first.message}"
+    if len(names) > 1:
+        text += f" ({len(names):,} of {len(items):,} items failed: {first_few(names, MAX_NAMED)})"
+    return replace(first, message=text)

@@ -1,0 +1,124 @@
+"""`Reporter`: has the lab journal a map's finished items, and asks it before the next ones start.
+
+One report is under way at a time, and the next has all that has come up since. An item starts when a report that holds
+all earlier results is answered. So a kill costs only the items that were running.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import NamedTuple
+
+from .outcomes import Ended, Outcome
+
+QUICK = 0.01  #: seconds; repeating a quicker item costs less than waiting for the journal
+AHEAD_SHARE = 1000  #: one in this many items may be unsaved if it was quick, so that a long map is not held up
+GATHER = 0.001  #: seconds in which the next item asks to start, so that one report serves both
+
+
+class Pending(NamedTuple):
+    """What one report has to say.
+
+    Attributes:
+        ended: The items that have ended since the last report.
+        starting: The positions of the items that want to start.
+        unstarted: How many items have not started, including those.
+        stops: Whether the attempt ends with this report, although items are left.
+    """
+
+    ended: Ended
+    starting: list[int]
+    unstarted: int
+    stops: bool = False
+
+
+Send = Callable[[Pending], Awaitable[int]]
+"""Sends a report. Returns how many items may start, and 0 if the map has to stop."""
+
+
+class Reporter:
+    """Reports for one attempt, on its event loop. Keep `run` running until `close`.
+
+    Args:
+        send: Sends a report.
+        count: How many items the attempt has to run.
+        is_costly: Whether every item has to ask before it starts.
+    """
+
+    def __init__(self, send: Send, count: int, *, is_costly: bool) -> None:
+        self._send = send
+        self._unstarted = self._unfinished = count
+        self._max_ahead = 0 if is_costly else count // AHEAD_SHARE
+        self._ahead = 0  # how many more items may start without asking
+        self._ended: Ended = {}
+        self._has_slow_item = False  # among those in `_ended`
+        self._asking: list[tuple[int, asyncio.Future[bool]]] = []
+        self._has_news, self._stopping = asyncio.Event(), asyncio.Event()
+        self._is_closed = self._needs_no_answer = False
+
+    def allow_all(self) -> None:
+        """Let items start without asking, because no lab listens."""
+        self._needs_no_answer = True
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the lab has said that no more items may start."""
+        return self._stopping.is_set()
+
+    async def may_start(self, position: int) -> bool:
+        """Wait until an item may start. Return False if it may not."""
+        if self.is_stopping:
+            return False
+        if self._ahead or self._needs_no_answer:
+            self._ahead = max(0, self._ahead - 1)
+            self._unstarted -= 1
+            return True
+        answer: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+        self._asking.append((position, answer))
+        self._has_news.set()
+        return await answer
+
+    def end(self, position: int, outcome: Outcome, seconds: float) -> None:
+        """Add the outcome of an item to the next report."""
+        self._ended[position] = outcome
+        self._unfinished -= 1
+        if seconds >= QUICK:
+            self._has_slow_item, self._ahead = True, 0
+        self._has_news.set()
+
+    async def back_off(self, seconds: float) -> None:
+        """Wait before the retry of an item, but not if the map stops."""
+        self._unstarted += 1
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._stopping.wait(), seconds)
+
+    def close(self) -> None:
+        """Call this when no item runs any more. `run` then ends with a last report."""
+        self._is_closed = True
+        self._has_news.set()
+
+    async def run(self) -> None:
+        """Send the reports."""
+        while not self._is_closed:
+            await self._has_news.wait()
+            await asyncio.sleep(GATHER)
+            if not self._is_closed:
+                await self._report()
+        await self._send(Pending(self._ended, [], self._unstarted, stops=self._unfinished > 0))
+
+    async def _report(self) -> None:
+        ended, asking, were_quick = self._ended, self._asking, not self._has_slow_item
+        self._ended, self._asking, self._has_slow_item = {}, [], False
+        self._has_news.clear()
+        starting = [] if self.is_stopping else [position for position, _ in asking]
+        allowed = await self._send(Pending(ended, starting, self._unstarted))
+        if allowed < max(1, len(starting)):
+            self._stopping.set()
+        allowed = min(allowed, len(starting))
+        self._unstarted -= allowed
+        if ended and were_quick and not self._has_slow_item:
+            self._ahead = max(0, self._max_ahead - len(self._ended))
+        for place, (_, answer) in enumerate(asking):
+            answer.set_result(place < allowed)

@@ -1,0 +1,67 @@
+"""Takes the items out of what a map goes over, and gives its result the same shape."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ...core.base.errors import SchemaError
+
+
+class Source(NamedTuple):
+    """The items of a map. `keys` are those of a dict; None if the items have only positions."""
+
+    values: list[Any]
+    keys: list[Any] | None = None
+
+    def key(self, position: int) -> Any:
+        """Return what an item is called: its key, or else its position."""
+        if self.keys is None:
+            return position
+        return self.keys[position]
+
+    def shaped(self, results: list[Any]) -> list[Any] | dict[Any, Any]:
+        """Return the results of the items as a list, or as a dict with the same keys."""
+        if self.keys is None:
+            return results
+        return dict(zip(self.keys, results, strict=True))
+
+
+def source_of(value: Any, what: str) -> Source:
+    """Return the items of a sequence, a dict's values, or a table's rows as dicts. Raises `SchemaError`."""
+    if isinstance(value, str | bytes | bytearray):
+        text = f"{what} is a string, and each= would go over its characters"
+        raise SchemaError(f"{text}; give it a list, such as text.splitlines() or [text]")
+    if isinstance(value, set | frozenset):
+        raise SchemaError(f"{what} is a set, which has no order for the results; give it sorted(…)")
+    if isinstance(value, Mapping):
+        return Source(list(value.values()), list(value))
+    if (rows := _rows_of(value, what)) is not None:
+        return Source(rows)
+    is_array = bool(getattr(value, "shape", ())) and hasattr(value, "__len__")
+    if isinstance(value, Sequence) or is_array:
+        return Source(list(value))
+    kind = "None" if value is None else f"of type {type(value).__name__}"
+    raise SchemaError(f"{what} is {kind}, and each= needs a list, a dict or a table")
+
+
+def _rows_of(value: Any, what: str) -> list[Any] | None:
+    """Return the rows of a table of pandas, Polars or Arrow; None for any other value."""
+    if hasattr(value, "to_pylist"):
+        return list(value.to_pylist())
+    if hasattr(value, "to_dicts"):
+        return list(value.to_dicts())
+    if not (hasattr(value, "iloc") and value.ndim == 2):
+        return None
+    if not value.columns.is_unique:
+        twice = value.columns[value.columns.duplicated()][0]
+        raise SchemaError(f"{what} has two columns named {twice!r}, and a row is a dict; rename one of them")
+    if value.columns.empty:  # pandas would give no rows
+        return [{} for _ in value.index]
+    return list(value.to_dict("records"))
+
+
+def each_of(convert: Callable[[Any], Any], value: Any, what: str) -> list[Any] | dict[Any, Any]:
+    """Return a value with `convert` applied to each of its items."""
+    source = source_of(value, what)
+    return source.shaped([convert(item) for item in source.values])

@@ -1,0 +1,43 @@
+"""`Services`: what a process offers to its attempts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from ..core.dag.dag import Dag
+from ..core.runs.attempt import Task
+from .process.slots import Seat
+from .process.thread_limits import ThreadLimits
+from .process.timeout import Helper, plain_thread
+from .results.original import Handle, Original, original
+from .results.recent import Recent
+from .safepoint import Answers
+
+
+class Services(NamedTuple):
+    """The services of a process for its attempts.
+
+    fetch    read a blob by its SHA-256;  keep  write a blob; None if this process cannot
+    dag      get the graph of a version of a task's run;  later  run a function in the background
+    answers  the lab's answers to attempts at safe points; None: they always continue
+    stray    called when a thread does not stop after its timeout; returns a sentence on what happens with it
+    hold     takes the value that a node has returned into the pool
+    recent   keeps large stored results in memory; None: they are fetched for each reader
+    threads  limits BLAS and OpenMP; None if the process is not the lab's own
+    helper   makes the thread of a node with a timeout
+    seat     the place of this one attempt on its worker; None outside of a pool
+    """
+
+    worker: str
+    fetch: Callable[[str], bytes]
+    keep: Callable[[bytes], str] | None
+    dag: Callable[[Task, str, int], Dag]
+    later: Callable[[Callable[[], None]], None]
+    answers: Answers | None = None
+    stray: Callable[[], str] = lambda: "it continues until it ends"
+    hold: Callable[[Any], Original | Handle] = original
+    recent: Recent | None = None
+    threads: ThreadLimits | None = None
+    helper: Helper = plain_thread
+    seat: Seat | None = None
