@@ -6,7 +6,7 @@ import sys
 import threading
 from itertools import pairwise
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from IPython.core.interactiveshell import InteractiveShell
@@ -51,8 +51,13 @@ def in_main_thread() -> bool:
 def deaf_in_cells() -> bool:
     """Whether the kernel handles clicks only after the running cell has ended, even if that cell awaits something.
 
-    This is so in ipykernel 6. Later versions have subshells, on which JupyterLab sends clicks beside a busy cell."""
+    This is so in ipykernel 6. Later versions read requests on a thread of their own."""
     return in_kernel() and getattr(sys.modules.get("ipykernel"), "version_info", (7,))[0] < 7
+
+
+NEEDS_IPYKERNEL_7 = (
+    "ipykernel 6 handles buttons only while no cell runs. Upgrade to ipykernel 7 to use them at any time."
+)
 
 
 # -- Keeps the functions of a Panel app usable after the session that defined them has ended.
@@ -77,29 +82,6 @@ def keep_app_globals() -> None:
             sys.modules.pop(name, None)
 
     document.on_session_destroyed(forget)
-
-
-# -- Lets a kernel handle clicks on widgets while a cell runs.
-
-
-NEEDS_IPYKERNEL_7 = (
-    "ipykernel 6 handles buttons only while no cell runs. Upgrade to ipykernel 7 to use them at any time."
-)
-
-
-def heard_beside_cells(widget: Any) -> None:
-    """Handle clicks on a widget and its children on the subshell that the page has chosen.
-
-    ipykernel 7.4 instead uses the shell that last updated the widget. That may be the main shell, which can be busy
-    with a cell. The method replaced here is private, so it may be missing; other versions need no change."""
-    if hasattr(widget.comm, "_reply_subshell_for"):
-        widget.comm._reply_subshell_for = _as_sent
-    for child in getattr(widget, "children", ()):
-        heard_beside_cells(child)
-
-
-def _as_sent(data: Any, subshell: str | None) -> str | None:
-    return subshell
 
 
 # -- Hides plumbing and old names from completion. They keep working.

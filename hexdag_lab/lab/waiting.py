@@ -1,6 +1,6 @@
 """Waiting for a run or a proposal: from a script, from a cell, and with `await`.
 
-A cell that blocks the kernel's main thread also blocks the clicks that would decide, so a wait that only people could
+A cell that blocks the kernel's main thread also blocks the cells that could decide, so a wait that only people could
 end refuses there, and says what to do instead. The same holds for `await` in a cell of ipykernel 6, which hears no
 click before the cell has ended.
 """
@@ -165,7 +165,7 @@ def told_left(say: Callable[[str], None], leave: str) -> Tell:
 
 
 def _would_block(people: str) -> WouldBlock:
-    text = f"only a person can decide now ({people}), and the buttons do not work while a cell is waiting"
+    text = f"only a person can decide now ({people}), and this cell would block the kernel until then"
     fix = "decide before the next cell (ipykernel 7 handles buttons at any time)" if deaf_in_cells() else "use `await`"
     return WouldBlock(
         text, rule="would-block", fix=f"end the cell and {fix}, or do it in code: p.vote(...), question.answer(...)"

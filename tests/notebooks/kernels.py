@@ -130,11 +130,14 @@ class Kernel:
         return [card for card in self.page("decisions") or () if card["needs_you"]]
 
     def vote(self, choice: str, subshell: str | None = None) -> None:
-        """Press a button of the first card, as soon as it is there; over a subshell as JupyterLab does where the kernel
-        has them."""
+        """Press a button of the first card, as soon as it is there. JupyterLab 4.6 does so over a subshell."""
         (card, *_) = self.until(self.waiting, "a card that can be decided")
         act = {"t": "do", "n": 1, "act": "vote", "choice": choice, "proposal": card["id"], "seen": card["seen"]}
         self._send(next(reversed(self.pages)), act, subshell)
+
+    def press(self, button: str) -> None:
+        """Press a button of ipywidgets, by the id of its model."""
+        self._send(button, {"event": "click"})
 
     def _send(self, widget: str, content: dict[str, Any], subshell: str | None = None) -> None:
         data = {"method": "custom", "content": content}

@@ -40,6 +40,15 @@ while p.state == "OPEN" and not Path("enough").exists():
     pass
 print("ended with", p.state)
 """
+BUSY_UNTIL_ENOUGH = "while not Path('enough').exists():\n    time.sleep(0.01)"
+BUTTONS = """
+import ipywidgets
+from hexdag_lab.views.notebook.propose_buttons import AskWidget
+pressed = []
+ours, foreign = AskWidget("Sure?", lambda: pressed.append("ours")), ipywidgets.Button()
+foreign.on_click(lambda _: pressed.append("foreign"))
+print(ours.yes.model_id, foreign.model_id)
+"""
 
 
 @pytest.fixture(scope="module", params=VERSIONS)
@@ -127,9 +136,12 @@ def test_a_task_beside_a_cell_waits_for_a_person_in_any_kernel(kernel: Kernel) -
 # -- busy cells
 
 
-def test_a_click_counts_while_a_cell_never_gives_way_and_the_page_shows_it(kernel: Kernel, version: int) -> None:
+@pytest.mark.parametrize("over_subshell", [False, True], ids=["main shell", "subshell"])
+def test_a_click_counts_while_a_cell_never_gives_way_and_the_page_shows_it(
+    kernel: Kernel, version: int, over_subshell: bool
+) -> None:
     kernel.run(START + PROPOSE)
-    subshell = kernel.subshell() if version == 7 else None
+    subshell = kernel.subshell() if over_subshell and version == 7 else None
     busy = kernel.start(BUSY)
     kernel.until(lambda: busy.text == "busy\n")
     kernel.vote("approve", subshell)
@@ -151,6 +163,39 @@ def test_what_a_cell_shows_of_a_run_is_live_while_another_cell_is_busy(kernel: K
     assert not busy.ended
     (kernel.folder / "enough").touch()
     kernel.ended(busy)
+
+
+def test_a_view_is_live_while_its_own_cell_waits(kernel: Kernel) -> None:
+    busy = kernel.start(f"{START}\ndisplay(run)\nrun.wait()\n{BUSY_UNTIL_ENOUGH}")
+    kernel.until(lambda: kernel.page("run").get("done") == 1, "the view has its first state")
+    (kernel.folder / "go").touch()
+    kernel.until(lambda: kernel.page("run").get("done") == 2, "it goes on")
+    assert not busy.ended
+    (kernel.folder / "enough").touch()
+    kernel.ended(busy)
+
+
+def test_a_click_beside_a_cell_fires_none_of_the_hooks_that_close_its_figures(kernel: Kernel, version: int) -> None:
+    if version == 6:
+        pytest.skip("it hears no click beside a cell")
+    kernel.run(START + PROPOSE)
+    hook = "fired = []\nget_ipython().events.register('post_execute', lambda: fired.append(1))"
+    busy = kernel.start(f"{hook}\n{BUSY}print(fired)")
+    kernel.until(lambda: busy.text == "busy\n")
+    kernel.vote("approve")
+    assert kernel.ended(busy).text.endswith("\n[]\n")
+
+
+def test_a_button_below_a_question_is_heard_beside_a_cell_and_a_foreign_one_waits(kernel: Kernel, version: int) -> None:
+    if version == 6:
+        pytest.skip("it hears no click beside a cell")
+    ours, foreign = kernel.run(BUTTONS).text.split()
+    busy = kernel.start("print('busy')\nwhile not pressed:\n    pass\nprint(pressed)")
+    kernel.until(lambda: busy.text == "busy\n")
+    kernel.press(foreign)
+    kernel.press(ours)
+    assert kernel.ended(busy).text == "busy\n['ours']\n"
+    assert kernel.run("print(pressed)").text == "['ours', 'foreign']\n"
 
 
 # -- interrupts

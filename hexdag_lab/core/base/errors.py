@@ -197,7 +197,7 @@ class InvalidAnswer(Refused, SchemaError):
 
 
 class WouldBlock(Refused):
-    """The wait would never end, because it blocks the click of the person who must decide.
+    """The wait would block the notebook's kernel until a person has decided.
 
     End the cell and use `await`, or vote in code."""
 

@@ -9,8 +9,8 @@ from typing import Any
 import ipywidgets
 
 from ...core.base.errors import HexdagError
-from ...lab.kernel import heard_beside_cells
 from ...lab.proposal import ProposalHandle
+from .clicks import hear_beside_cells
 
 
 class AskWidget(ipywidgets.HBox):  # type: ignore[misc]  # ipywidgets has no types
@@ -29,7 +29,8 @@ class AskWidget(ipywidgets.HBox):  # type: ignore[misc]  # ipywidgets has no typ
         self.yes.on_click(lambda _: self._answer())
         self.no.on_click(lambda _: self._finish(declined))
         super().__init__([self.yes, self.no, self.said])
-        heard_beside_cells(self)
+        hear_beside_cells(self.yes, lambda _: self.yes.click())
+        hear_beside_cells(self.no, lambda _: self.no.click())
 
     def _answer(self) -> None:
         self.yes.disabled = self.no.disabled = True

@@ -5,6 +5,7 @@ A thread of its own sends the updates, so the view stays live while other cells 
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -15,7 +16,7 @@ import traitlets
 
 from ...core.base.errors import HexdagError
 from ...lab import Lab, Run, SharedDraft
-from ...lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells, heard_beside_cells
+from ...lab.kernel import NEEDS_IPYKERNEL_7, deaf_in_cells, in_kernel
 from ...lab.lab import lab_of
 from ..model.drafts import SETTLED, offered
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
@@ -25,6 +26,10 @@ from ..session.proposal_card import ProposalPart
 from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
 from ..session.workbench import SendToPage, Workbench
+from .clicks import hear_beside_cells
+
+#: seconds between the greetings in the name of a page that the kernel cannot hear
+GREETING_PAUSES = (0.5, 1, 2, 4, 8, 16, 32, 64)
 
 
 class BenchWidget(anywidget.AnyWidget):
@@ -46,8 +51,23 @@ class BenchWidget(anywidget.AnyWidget):
         comm_id = uuid4().hex  # it is part of the first state, since a slow page misses later ones
         super().__init__(model_id=comm_id, comm_id=comm_id, **traits)
         self.bench = open_bench(self._put)
-        self.on_msg(lambda _, message, __: heard(self.bench, message))
-        heard_beside_cells(self)
+        self._hand_over = partial(heard, self.bench)
+        self._is_greeted = threading.Event()
+        self.on_msg(lambda _, message, __: self._receive(message))
+        if not hear_beside_cells(self, self._receive) and in_kernel():
+            threading.Thread(target=self._greet_for_page, name="hexdag-greeting", daemon=True).start()
+
+    def _receive(self, message: ToServer) -> None:
+        self._is_greeted.set()
+        self._hand_over(message)
+
+    def _greet_for_page(self) -> None:
+        """The page's hello waits behind the running cell. We repeat ours, since we cannot tell when it is drawn."""
+        for pause in GREETING_PAUSES:
+            if self._is_greeted.wait(pause):
+                return
+            self._hand_over({"t": "hello"})
+            self._hand_over({"t": "graph"})
 
     def _put(self, message: ToPage) -> None:
         if self.comm is None:
@@ -56,6 +76,7 @@ class BenchWidget(anywidget.AnyWidget):
 
     def close(self) -> None:
         """Stop the updates, and remove the widget."""
+        self._is_greeted.set()
         self.bench.stop()
         super().close()
 
@@ -99,9 +120,10 @@ class DraftWidget(anywidget.AnyWidget):
     def __init__(self, draft: SharedDraft) -> None:
         super().__init__(shown=draft_data(draft))
         self._draft = draft
-        self.on_msg(self._heard)
+        self.on_msg(lambda _, message, __: self._heard(message))
+        hear_beside_cells(self, self._heard)
 
-    def _heard(self, _: Any, message: DoChoose | HelloMessage, __: Any) -> None:
+    def _heard(self, message: DoChoose | HelloMessage) -> None:
         self.problem = self._choose(message) if message["t"] == "do" else ""
         self.shown = dict(draft_data(self._draft))
 
