@@ -151,6 +151,7 @@ def _render(value: object, screen: str) -> Any:
     return import_module(".views.screens", __name__).render(value, screen)
 
 
+import_module(".core.base.guarded_parse", __name__)
 import_module(".core.base.moved_modules", __name__)
 import_module(".core.base.screens", __name__).register(_render)  # screens are loaded when something is shown
 import_module(".core.base.typed", __name__).find_kinds_with(
