@@ -34,7 +34,7 @@ ENCODE = "A, B = train[N].copy(), test[N].copy()\ncoder = LabelEncoder()\nfor na
 FAILED, FIXABLE, REMARK, SUSPECTED = "failed", "fixable", "remark", "suspected"
 
 
-def first_result(folder, cells, saved=None):
+def first_result(folder, cells, saved=None, outdated=()):
     random = np.random.default_rng(0)
     table = pd.DataFrame(random.normal(size=(200, 3)), columns=["a", "b", "y"])
     table["y"] += table.a
@@ -45,6 +45,7 @@ def first_result(folder, cells, saved=None):
     notebook["cells"][-1]["outputs"] = [saved] if saved else []
     (folder / "model.ipynb").write_text(json.dumps(notebook))
     request = file_request(folder / "model.ipynb", None, None)
+    request = request._replace(file=request.file._replace(outdated_outputs=outdated))
     with cell_process(partial(enter_private_copy, (), request.directory), run_first, request, False) as process:
         return process.receive()
 
@@ -176,6 +177,18 @@ def test_a_saved_score_keeps_its_size_and_its_sign(tmp_path, saved, shown):
     result = first_result(tmp_path, [SPLIT, SIDES, SCORE], {**SHOWN, "data": {"text/plain": [saved]}})
     [finding] = [finding for finding in result.findings if finding.check == "repeatable"]
     assert f" {shown}, " in finding.text
+
+
+def test_a_saved_score_may_differ_in_its_fourth_digit(tmp_path):
+    value = first_result(tmp_path, [SPLIT, SIDES, SCORE]).score.value
+    third_digit = 10 ** (np.floor(np.log10(abs(value))) - 2)
+    for difference, expected in ((0.9, []), (3, [("warned", 4, 1)])):
+        saved = {**SHOWN, "data": {"text/plain": [f"{value + difference * third_digit:.8f}"]}}
+        assert outcome(first_result(tmp_path, [SPLIT, SIDES, SCORE], saved), "repeatable") == expected
+
+
+def test_a_saved_output_that_the_screen_has_replaced_is_not_compared(tmp_path):
+    assert outcome(first_result(tmp_path, [SPLIT, SIDES, SCORE], SHOWN, outdated=(4,)), "repeatable") == []
 
 
 def test_a_saved_output_may_be_rounded(tmp_path):

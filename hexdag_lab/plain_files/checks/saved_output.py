@@ -6,6 +6,7 @@ import ast
 import json
 import re
 from collections.abc import Iterator
+from math import floor, inf, log10
 from typing import Any
 
 from ...core.dag.cells import is_notebook
@@ -24,7 +25,7 @@ def contradicted_output(checked: CheckedRun, main: SeenEvaluation) -> Finding | 
     """Return a warning if the score's cell shows another number in the place where this run shows the score."""
     run = checked.run
     statement = run.statements[main.score.moment.statement]
-    if not is_notebook(run.file.name) or not run.path.is_file():
+    if not is_notebook(run.file.name) or not run.path.is_file() or statement.cell in run.file.outdated_outputs:
         return None
     outputs = json.loads(run.path.read_bytes())["cells"][statement.cell - 1].get("outputs") or []
     score = main.score.call.score if main.candidate is None else main.candidate.value
@@ -36,12 +37,18 @@ def contradicted_output(checked: CheckedRun, main: SeenEvaluation) -> Finding | 
     saved = list(_printed_instead(printed, value))
     if _is_displayed(checked, main):
         saved += [match["number"] for match in map(_SCALAR.fullmatch, results) if match]
-    if not saved:
+    if not saved or _is_nearly_equal(saved[-1], value):
         return None
     shown = re.sub(r"(\.\d{6})\d+", r"\1", saved[-1])  # at most six decimals
     text = f"The saved notebook shows the score {shown}, but a clean run gives {rounded_as_printed(score)}"
     finding = caution("repeatable", text, "restart the kernel, run all cells, and save the notebook")
     return finding.at(run.file.locate(statement.cell, statement.first))
+
+
+def _is_nearly_equal(number: str, value: float) -> bool:
+    """A difference beyond the third digit is another machine's or library's, and may not show in our sentence."""
+    sizes = [shown for shown in (value, 100 * value) if 0 < shown < inf]
+    return any(abs(abs(float(number)) - shown) < 10.0 ** (floor(log10(shown)) - 2) for shown in sizes)
 
 
 def _result_of(output: dict[str, Any]) -> str:

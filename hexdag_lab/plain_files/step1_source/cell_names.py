@@ -21,12 +21,13 @@ def prompts_of(path: Path, texts: Mapping[int, str], *, runs_here: bool = False)
         return ()
     saved = {number: cell.get("execution_count") for number, cell in enumerate(cells_of(path), 1)}
     # The file is behind the screen if she has run cells since she saved it.
-    latest = _latest_runs() if runs_here else {}
+    latest = latest_runs() if runs_here else {}
     counts = {number: latest.get(text.strip(), saved.get(number)) for number, text in texts.items()}
     return tuple((number, count) for number, count in counts.items() if type(count) is int)
 
 
-def _latest_runs() -> dict[str, int]:
+def latest_runs() -> dict[str, int]:
+    """Return the latest execution count of each text that this kernel has run."""
     history = getattr(current_shell(), "history_manager", None)
     if history is None:
         return {}

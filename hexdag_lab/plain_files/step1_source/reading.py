@@ -17,6 +17,7 @@ from .cell_names import prompts_of
 from .namesakes import find_namesakes
 from .request import FileRequest
 from .running_cell import RunningCell, cells_above, running_notebook
+from .saved_outputs import outdated_outputs
 from .source import PlainFile
 
 MAX_FOLDS = 20
@@ -48,7 +49,8 @@ def file_request(
         texts = cells_above(path, texts, running)
     path = path.resolve()
     cell = int(named[1]) if named[1] else None
-    source = PlainFile(path.name, texts, prompts_of(path, texts, runs_here=file is None))
+    prompts = prompts_of(path, texts, runs_here=file is None)
+    source = PlainFile(path.name, texts, prompts, outdated_outputs(path, texts))
     directory = str(_directory(path, source))
     return FileRequest(source, str(path), directory, cell, named[2], _cell_range(cells), folds)
 

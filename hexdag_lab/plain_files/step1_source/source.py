@@ -46,11 +46,14 @@ class CellStatement(NamedTuple):
 
 
 class PlainFile(NamedTuple):
-    """A notebook's code cells by number, or a script as the cell 1. `prompts` are the cells' execution counts."""
+    """A notebook's code cells by number, or a script as the cell 1. `prompts` are the cells' execution counts.
+
+    `outdated_outputs` are the cells that show something newer on the screen than in the file."""
 
     name: str
     texts: Mapping[int, str]
     prompts: Prompts = ()
+    outdated_outputs: tuple[int, ...] = ()
 
     def statements(self) -> list[CellStatement]:
         """Return the statements in the order in which they run. Raises `Refused` for a script that is not Python."""
