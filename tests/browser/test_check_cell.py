@@ -26,6 +26,8 @@ for name, model in models.items():
     model.fit(X_train, y_train)
     print(name, model.score(X_test, y_test))"""
 SAVE = 'import joblib\njoblib.dump({"scaler": scaler, "model": models["tree"]}, "model.pkl")'
+#: Only our run of the file has no kernel.
+ENDLESS_IN_CHECK = 'import sys, time\nwhile "ipykernel" not in sys.modules:\n    time.sleep(0.1)'
 CELLS = ["# A circle", LOAD, SCALE, COMPARE, SAVE]
 
 
@@ -119,3 +121,23 @@ def test_she_edits_a_cell_runs_all_reads_the_verdict_and_goes_back(opened: Any, 
     book.button("Check again").click()
     view.get_by_text("The restored code is worse").wait_for()
     assert pages.errors == []
+    book.menu("Kernel", "Shut Down Kernel")
+    page.get_by_text("The kernel of this cell has stopped").wait_for()
+
+
+def test_a_check_is_live_while_its_cell_runs_and_no_longer_runs_after_a_restart(opened: Any) -> None:  # noqa: F811
+    book = opened([LOAD, ENDLESS_IN_CHECK, MODEL, SCORE, "import hexdag_lab as hx\nhx.check()"])
+    page, view = book.page, book.view
+    cell = page.locator(".jp-Cell", has_text="hx.check()")
+    book.menu("Run", "Run All Cells")
+    expect(view.locator(".cell-node.is-running")).to_contain_text("[2]", timeout=PATIENCE)
+    expect(view.get_by_role("status")).to_contain_text("Running circle.ipynb")
+    expect(cell.locator(".jp-InputPrompt")).to_have_text("[*]:")
+    screenshot(page, "live 1 running")
+
+    book.restart("Restart Kernel…")
+    page.get_by_text("Nothing is lost: run the cell again").wait_for()
+    expect(cell.get_by_text("Running")).to_have_count(0)
+    expect(view.locator(".is-running")).to_have_count(0)
+    screenshot(page, "live 2 restarted")
+    book.save_until(lambda: "It had not finished" in str(book.saved()[-1]["outputs"]))

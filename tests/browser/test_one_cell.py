@@ -15,7 +15,7 @@ from playwright.sync_api import expect
 from tests.plain_files.samples import notebook_text, write_rows
 from tests.runtime.kit import until
 
-from .conftest import PHONE, JupyterLab, Pages, Start, starting
+from .conftest import PHONE, JupyterLab, Pages, Start, dashboard_of, starting
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 WHEEL = Path(__file__).parents[2] / "extensions" / "wheel"
@@ -249,8 +249,17 @@ def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cel
     improve = book.page.get_by_role("button", name="Improve this notebook")
     improve.click()
     book.button("Review the best now").wait_for()
-    book.restart("Restart Kernel…")
+    with dashboard_of(book.path.parent) as address:
+        board = pages.open(f"{address}&page=Studies")
+        status = board.locator(".title-row")
+        expect(status).to_contain_text("Running", timeout=PATIENCE)
+        book.restart("Restart Kernel…")
+        expect(status).to_contain_text("Interrupted", timeout=PATIENCE)
+        screenshot(board, "7 dashboard")
+        board.close()
     book.page.get_by_text("Nothing is lost: run the cell again").wait_for()
+    expect(book.view).to_contain_text("The search is interrupted.")
+    expect(book.view).not_to_contain_text(re.compile("running|Searching", re.IGNORECASE))
     screenshot(book.page, "7 restarted")
     improve.click()
     book.button("Review the best now").click()

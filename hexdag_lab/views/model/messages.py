@@ -428,6 +428,7 @@ class ShownParts(TypedDict, total=False):
     notice: str
     # the run
     run: dict[str, Any]
+    is_orphaned: bool  # no process leads it
     questions: list[dict[str, Any]]
     decisions: list[dict[str, Any]]
     node: dict[str, Any] | None
@@ -461,9 +462,12 @@ class ShowMessage(TypedDict):
 
 
 class BoardMessage(TypedDict):
-    """What has changed in a study. The message with `seq` 0 has all of it. `error` says why no more changes arrive."""
+    """What has changed in a study. The message with `seq` 0 has all of it. `error` says why no more changes arrive.
+
+    `is_orphaned`: the study has not ended, and no process leads it."""
 
     t: Literal["ledger"]
+    is_orphaned: NotRequired[bool]
     study: str
     seq: int
     rows: list[ExperimentRow]

@@ -60,7 +60,7 @@ class TeamData(TypedDict):
 class StudyHead(TypedDict):
     """A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
 
-    `verdict` is that of its proposal.
+    `verdict` is that of its proposal. Only the page makes a study "interrupted", since its kernel may be gone.
     `extension` is a proposal to extend it that waits for its vote. `dormant` is the time for which it was ended.
     `deadline` is when its search ends; None while its time does not count. `waits_for`: what it does instead."""
 
@@ -68,7 +68,7 @@ class StudyHead(TypedDict):
     run: str
     version: int
     title: str
-    status: Literal["waiting", "refused", "open", "proposing", "ended"]
+    status: Literal["waiting", "refused", "open", "proposing", "interrupted", "ended"]
     why: str
     opening: str
     opener: str

@@ -13,6 +13,7 @@ from ...core.machine.state import RunState
 from ...core.votes.proposal import Proposal
 from ..model import card_model
 from .pictures import HTML, SVG, change_svg, listing
+from .prose import prose_html
 from .terminal import study_lines
 
 SAVED = "The change is shown as it was when the cell ran."
@@ -43,7 +44,7 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     notes += [safe_line(proposal.why)] if proposal.terminal and proposal.why else []
     parts = [
         f"<p><b>{escape(card['title'])}</b> · {escape(card['id'])} · {card['state']}</p>",
-        *(f"<div>{escape(note)}</div>" for note in notes),
+        *(f"<div>{prose_html(note)}</div>" for note in notes),
         _image(svg) if svg else "",
         listing(card["source"] or (), card["unseen"]),
         *(f"<div>{escape(vote)}</div>" for vote in card["votes"]),

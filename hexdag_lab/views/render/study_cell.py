@@ -19,6 +19,7 @@ from ..model.figures import score_column
 from ..model.study_cell import findings_in_cell, latest_proposal, study_cell
 from ..model.study_data import CellEdit, StudyCellData
 from .proposal import card_pictures
+from .prose import prose_html
 from .terminal import study_lines
 
 MAX_ROWS = 8
@@ -33,7 +34,7 @@ def study_cell_pictures(search: Search, *, css_class: str) -> dict[str, str]:
     lines = [] if report is None else report.text.lines("python", "run this cell, and press “Fix it”")
     lines += _cells_line(report)
     lines += [*_summary(data, study), *checklist(findings_in_cell(search), "python")]
-    parts = [f"<p>{escape(line)}</p>" for line in lines]
+    parts = [f"<p>{prose_html(line)}</p>" for line in lines]
     comparison = None if data["report"] is None else data["report"]["edit"]
     if comparison is not None and (diff := comparison["diff"]["source"]):
         parts.append(_fold("Diff", "\n".join(diff)))
@@ -72,7 +73,7 @@ def _summary(data: StudyCellData, study: Study | None) -> Iterator[str]:
         yield " · ".join(filter(None, (plan["headline"], plan["score"], plan["may_change"])))
     if study is None:
         if data["step"]:
-            yield f"{data['step']} …"
+            yield "It had not finished when this was saved. If the kernel is idle, run this cell again."
         elif data["is_in_doubt"]:
             yield "The search had not started when this was saved. Run the cell for “Fix it” or “Search anyway”."
         elif data["is_waiting"]:

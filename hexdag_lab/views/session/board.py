@@ -40,6 +40,8 @@ class BoardSession:
         self._head: StudyHead | None = None
         self._sent: StudyState | None = None
         self._error = ""
+        self._is_orphaned = False
+        self._told_orphaned = False
         self._selected = ("", False)  # the experiment, and whether its diff is against the baseline
         self._detailed: tuple[ExperimentRecord, bool, int] | None = None
 
@@ -69,7 +71,7 @@ class BoardSession:
             updates.stop()
 
     def _do(self, work: Work) -> None:
-        self._updates = self._updates or Updates(lambda _: None, lambda _: self._look(), self._look)
+        self._updates = self._updates or Updates(lambda _: None, lambda _: self._look(), self._refresh)
         self._updates.do(work)
 
     def _hello(self) -> None:
@@ -87,7 +89,16 @@ class BoardSession:
         with self._lock:
             self._asked = True
             self._seq, self._head, self._sent, self._detailed = 0, None, None, None
-            self._look()
+            self._refresh()
+
+    def _refresh(self) -> None:
+        """No event tells that the study's process has ended, so the store is asked now and then."""
+        state = self._sent
+        if self._asked and (state is None or not state.ended or state.proposing):
+            with suppress(HexdagError):  # `_look` reports it
+                rows = self._user.lab.open_studies()
+                self._is_orphaned = any(row.id == self._study.id and not row.led for row in rows)
+        self._look()
 
     def _select(self, id_: str, against_baseline: bool) -> None:
         self._selected = id_, against_baseline
@@ -121,7 +132,9 @@ class BoardSession:
                 is_of_file = self._study.plan is not None
                 message["control"] = _experiment_data(self._study.control, BASELINE, is_of_file=is_of_file)
             message["rows"], self._sent = board.changed_rows(state.study, self._sent), state.study
-        has_news = bool(message["rows"] or message.keys() & {"head", "selected", "control"})
+        if not self._seq or self._is_orphaned != self._told_orphaned:
+            message["is_orphaned"] = self._told_orphaned = self._is_orphaned
+        has_news = bool(message["rows"] or message.keys() & {"head", "selected", "control", "is_orphaned"})
         if not self._seq or has_news or error != self._error:
             self._seq, self._error = self._seq + 1, error
             self._send(message)

@@ -230,6 +230,8 @@ class RunList:
         status, known = RunStatus(row.status), self._read.get(row.id)
         only_waits = status is RunStatus.RUNNING and row.open and row.done == row.nodes
         word = "Waits for a vote" if only_waits else WORDS[status]
+        if status is RunStatus.RUNNING and not only_waits and not row.led:
+            word = "Interrupted"
         return {
             "id": row.id, "status": status.value, "word": word, "version": row.version,
             "orphaned": row.status in GOING_ON and not row.led, "done": row.done, "nodes": row.nodes, "by": row.by,

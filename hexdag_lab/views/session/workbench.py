@@ -322,7 +322,8 @@ class Workbench:
             return self._show(notice=AWAY.format(error))
         except HexdagError as error:
             return self._show(notice=str(error))
-        return self._show(notice=ORPHANED.format(self._place.run) if self._needs_leader() else "")
+        is_orphaned = self._needs_leader()
+        return self._show(notice=ORPHANED.format(self._place.run) if is_orphaned else "", is_orphaned=is_orphaned)
 
     def _needs_leader(self) -> bool:
         if self._run is None:

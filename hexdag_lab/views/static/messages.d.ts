@@ -483,6 +483,7 @@ export interface ShownParts {
   run?: {
     [k: string]: unknown;
   };
+  is_orphaned?: boolean;
   questions?: {
     [k: string]: unknown;
   }[];
@@ -1217,9 +1218,12 @@ export interface FileStudy {
 }
 /**
  * What has changed in a study. The message with `seq` 0 has all of it. `error` says why no more changes arrive.
+ *
+ * `is_orphaned`: the study has not ended, and no process leads it.
  */
 export interface BoardMessage {
   t: "ledger";
+  is_orphaned?: boolean;
   study: string;
   seq: number;
   rows: ExperimentRow[];
@@ -1275,7 +1279,7 @@ export interface MetricFigure {
 /**
  * A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
  *
- * `verdict` is that of its proposal.
+ * `verdict` is that of its proposal. Only the page makes a study "interrupted", since its kernel may be gone.
  * `extension` is a proposal to extend it that waits for its vote. `dormant` is the time for which it was ended.
  * `deadline` is when its search ends; None while its time does not count. `waits_for`: what it does instead.
  */
@@ -1284,7 +1288,7 @@ export interface StudyHead {
   run: string;
   version: number;
   title: string;
-  status: "waiting" | "refused" | "open" | "proposing" | "ended";
+  status: "waiting" | "refused" | "open" | "proposing" | "interrupted" | "ended";
   why: string;
   opening: string;
   opener: string;

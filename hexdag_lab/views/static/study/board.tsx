@@ -17,13 +17,14 @@ import { Terms, Verdict } from "../review/evidence.tsx";
 import { useAction } from "../review/hooks.ts";
 import { counted, whichIsBetter } from "../review/numbers.ts";
 import { ago, duration, now } from "../workbench/format.js";
+import { INTERRUPTED } from "../workbench/interrupted.ts";
 import { Twice, useClock } from "../workbench/parts.js";
 import { Chart } from "./chart.tsx";
 import { Control } from "./control.tsx";
 import { Experiment, type Tab } from "./experiment.tsx";
 import { Experiments } from "./experiments.tsx";
 import { Extend } from "./extend.tsx";
-import { EMPTY, entriesOf, type Entry, type Ledger, received } from "./ledger.ts";
+import { EMPTY, entriesOf, type Entry, interrupted, type Ledger, received } from "./ledger.ts";
 import { Team } from "./team.tsx";
 
 /** The board's connection to its session. `listen` returns a function that ends the listening. */
@@ -31,6 +32,8 @@ export type BoardChannel = {
   say(message: BoardRequest | ExperimentRequest): void;
   listen(hear: (message: BoardMessage) => void): () => void;
   acts: Acts;
+  /** Why Python no longer answers. */
+  gone?: string;
 };
 type Props = {
   channel: BoardChannel;
@@ -53,6 +56,7 @@ const STATUS = {
   refused: ["Not opened", ""],
   open: ["Running", "running"],
   proposing: ["Measuring the test score", "running"],
+  interrupted: [INTERRUPTED, "warn"],
   ended: ["Ended", ""],
 };
 
@@ -81,7 +85,8 @@ export function useLedger(channel: BoardChannel, study: string | undefined): Led
     ask();
     return end;
   }, []);
-  return ledger;
+  const isInterrupted = Boolean(channel.gone) || ledger.isOrphaned;
+  return useMemo(() => (isInterrupted ? interrupted(ledger) : ledger), [ledger, isInterrupted]);
 }
 
 export function Board({ channel, study, go, review, shown, selects, follows }: Props) {
@@ -217,12 +222,16 @@ function Title({ head, go }: { head: StudyHead; go: Go | undefined }) {
         </Link>
         {head.opened_at !== null && `, opened by ${head.opener} ${ago(head.opened_at)}`}.{" "}
         {head.status === "open" && "At a limit it ends, and proposes its best."}
+        {head.status === "interrupted" && `No process works on it. To go on: ${howToGoOn(head)}.`}
         {head.why && `${head.status === "refused" ? "Not opened" : "Ended"}: ${head.why}.`}
         {head.waits_for && ` ${waitOf(head)} …`}
       </p>
     </div>
   );
 }
+
+const howToGoOn = ({ file, run }: StudyHead) =>
+  file ? "run its cell or its command again" : `hexdag-lab attach ${run}`;
 
 /** The proposal that the study waits for or has made. */
 function Decision({ head, go }: { head: StudyHead; go: Go | undefined }) {

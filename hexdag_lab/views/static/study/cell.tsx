@@ -18,9 +18,6 @@ import { NewText, type Update, UpdateOutcome, useUpdate } from "./update.tsx";
 export type CellBench = BoardChannel & {
   go: Go;
   box: HTMLElement;
-  /** Why Python no longer answers. */
-  gone?: string;
-
   acts: Acts &
     ((request: { t: "cell"; ask: "merge"; cells: string[]; proposal: string }) => Promise<CellEdit[] | string>) &
     HistoryBench["acts"] &

@@ -11,6 +11,7 @@ export type Ledger = {
   error: string;
   rows: ExperimentRow[];
   head?: StudyHead;
+  isOrphaned?: boolean;
   selected?: ExperimentData;
   /** The control's error and output, if the sandbox changes the code. */
   control?: ExperimentData;
@@ -25,7 +26,15 @@ export function received(ledger: Ledger, message: BoardMessage): Ledger | undefi
   const rows = message.rows.length ? [...base.rows] : base.rows;
   for (const row of message.rows) rows[row.number] = row;
   const { seq, error, head = base.head, selected = base.selected, control = base.control } = message;
-  return { seq, error, rows, head, selected, control };
+  return { seq, error, rows, head, selected, control, isOrphaned: message.is_orphaned ?? base.isOrphaned };
+}
+
+/** The ledger of a study that no process works on. */
+export function interrupted(ledger: Ledger): Ledger {
+  const { head } = ledger;
+  if (head?.status !== "open" && head?.status !== "proposing") return ledger;
+  const rows = ledger.rows.map((row) => (row.state === "running" ? { ...row, state: "stopped" as const } : row));
+  return { ...ledger, rows, head: { ...head, status: "interrupted", waits_for: "" } };
 }
 
 /** The experiments with their outcomes. Those on the way to the best one are "kept". */

@@ -118,6 +118,8 @@ function statusOf(head: StudyHead, left: number): string {
       return `Searching for up to ${limitsOf(head)} · ${head.waits_for || `${duration(left)} left`}`;
     case "proposing":
       return `The search has ended. ${waitOf(head)} …`;
+    case "interrupted":
+      return "The search is interrupted.";
     case "ended":
       return `The search has ended: ${head.why}. ${head.best === "baseline" ? "No experiment beat your code." : ""}`;
   }

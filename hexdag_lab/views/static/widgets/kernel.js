@@ -7,18 +7,23 @@
  * @typedef {import("./hosts.js").Listener} Listener
  * @typedef {{ comm_id?: string, data?: { method?: string, content?: unknown } }} CommContent
  * @typedef {(kernel: Kernel, event: { direction: string, msg: { content: CommContent } }) => void} Slot
+ * @typedef {{ connect: (slot: () => void) => void, disconnect: (slot: () => void) => void }} Signal
  * @typedef {object} Kernel The part of JupyterLab's `IKernelConnection` that is used here.
  * @property {boolean} isDisposed
  * @property {string} clientId
  * @property {(options: { handleComms: boolean }) => Kernel} clone
  * @property {(message: object) => void} sendShellMessage
  * @property {{ connect: (slot: Slot) => void, disconnect: (slot: Slot) => void }} anyMessage
+ * @property {string} status
+ * @property {Signal} statusChanged
+ * @property {Signal} disposed
  * @property {() => void} dispose
  * @typedef {Model & { widget_manager?: { kernel?: Kernel | null } }} WidgetModel
  */
 
 /** @type {WeakMap<object, Kernel>} */
 const kernels = new WeakMap();
+const ENDS = ["dead", "restarting", "autorestarting"];
 
 /**
  * Remembers a new widget's kernel, which its manager no longer knows once the tab is closed.
@@ -47,6 +52,15 @@ export function connected(model) {
     for (const listener of listeners) listener(content.data.content);
   };
   kernel.anyMessage.connect(receive); // `iopubMessage` lacks those that anywidget has refused
+  // The model tells only of a restart in its own tab, and of no shutdown.
+  /** @type {Set<Listener>} */
+  const endListeners = new Set();
+  const tellIfEnded = () => {
+    if (!kernel.isDisposed && !ENDS.includes(kernel.status)) return;
+    for (const listener of endListeners) listener(undefined);
+  };
+  kernel.statusChanged.connect(tellIfEnded);
+  kernel.disposed.connect(tellIfEnded);
   /** @type {Model} */
   const direct = {
     get: (name) => model.get(name),
@@ -55,11 +69,17 @@ export function connected(model) {
       if (kernel === original) model.send(message);
       else kernel.sendShellMessage(commMessage(kernel, comm, message));
     },
-    on: (event, listener) => (event === "msg:custom" ? listeners.add(listener) : model.on(event, listener)),
+    on(event, listener) {
+      if (event === "comm_live_update") endListeners.add(listener);
+      if (event === "msg:custom") listeners.add(listener);
+      else model.on(event, listener);
+    },
     off: (event, listener) => (event === "msg:custom" ? listeners.delete(listener) : model.off(event, listener)),
   };
   const disconnect = () => {
     kernel.anyMessage.disconnect(receive);
+    kernel.statusChanged.disconnect(tellIfEnded);
+    kernel.disposed.disconnect(tellIfEnded);
     if (kernel !== original) kernel.dispose();
   };
   return [direct, disconnect];

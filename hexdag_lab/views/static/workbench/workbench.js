@@ -24,6 +24,7 @@ import { Pane } from "../run/pane.tsx";
 import { Studies } from "../study/studies.tsx";
 import { STYLES } from "../styles.js";
 import { duration } from "./format.js";
+import { asItStands } from "./interrupted.ts";
 import { suppressShortcuts } from "../review/shortcuts.ts";
 import { Subject } from "./subject.tsx";
 import { Chip, Empty, NoRuns, Tabs, Twice } from "./parts.js";
@@ -172,8 +173,8 @@ function Unanswered({ isRun }) {
     const timer = setTimeout(() => setLate(true), PATIENCE);
     return () => clearTimeout(timer);
   }, []);
-  const why = "Waiting for Python. This view needs a running server or kernel, so it stays empty in a saved page; use run.report(path) for that.";
-  return html`<p class="empty">${!late ? "Loading …" : isRun ? why : "Waiting for Python …"}</p>`;
+  const why = "Waiting for Python, perhaps for the end of a cell. This view needs a running server or kernel, so it stays empty in a saved page; use run.report(path) for that.";
+  return html`<p class="empty">${!late ? "Loading …" : isRun ? why : "Waiting for Python, perhaps for the end of a cell …"}</p>`;
 }
 
 function App({ bench, View }) {
@@ -184,7 +185,7 @@ function App({ bench, View }) {
     bench.say({ t: "hello" });
     return () => { cancelAnimationFrame(due); bench.changed = () => {}; };
   }, []);
-  const { parts } = bench, { me, place, nav, notice } = parts;
+  const parts = asItStands(bench.parts, Boolean(bench.gone)), { me, place, nav, notice } = parts;
   if (!me || (!me.cell && !place)) return html`<${Unanswered} isRun=${!View} />`;
   bench.box.classList.add(me.cell ? "single" : "pages");
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), told = bench.gone || notice || me.warning;
