@@ -23,7 +23,7 @@ test test-slow test-deep: export OMP_WAIT_POLICY := PASSIVE
 test test-slow test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
 .PHONY: help install demo test test-slow test-deep test-training test-stalled local-llm lint docs format notebooks pythons bench soak \
-	screenshots lock clean node-modules bundles extension-check deep-examples deep-slow deep-pythons
+	screenshots lock clean node-modules bundles extension-check deep-examples deep-slow deep-pythons deep-newest
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' Makefile
@@ -56,9 +56,9 @@ test-slow: node-modules ## the tests marked slow, such as those with a browser; 
 
 # The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
 DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)
-DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training deep-pythons
+DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training deep-pythons deep-newest
 test-deep deep-examples deep-slow deep-pythons: export HEXDAG_DEPTH := deep
-test-deep: install ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, a small real model
+test-deep: install ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, the newest releases, a small real model
 	@failed=; for stage in $(DEEP_STAGES); do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
 	[ -z "$$failed" ] || { echo "these stages have failed:$$failed" >&2; exit 1; }
 
@@ -73,6 +73,14 @@ deep-slow: install
 
 deep-pythons: install
 	@sh .ci/pythons tests/core tests/laws tests/pythons tests/worker/test_ship.py
+
+# Not with HEXDAG_DEPTH, which `make test-deep` exports: the point is the libraries, and not more seeds.
+deep-newest: node-modules
+	@sh .ci/packages && sh .ci/newest
+	HEXDAG_DEPTH= .venv-newest/bin/python -m pytest $(call DURATIONS) -p no:cacheprovider --dist worksteal -n logical \
+		-m "(not slow or browser or kernel) and not alone" $(ARGS)
+	HEXDAG_DEPTH= .venv-newest/bin/python -m pytest $(call DURATIONS,-alone) -p no:cacheprovider \
+		-m "alone and (browser or kernel)" $(call tests-with,mark\.alone)
 
 test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
 	@sh .ci/training
