@@ -51,7 +51,7 @@ def effect_now(state: RunState, rebased: Changeset, made: Plan, proposal: Propos
         voted, start=made.start, restart=made.restart, cancel=made.cancel, rerun=made.rerun, losses=made.losses
     )
     same = found == voted and state.measured < proposal.electorate.opened_at
-    found = replace(found, lost=lost(state, made, at), cost=_cost(rebased, made))
+    found = replace(found, lost=lost(state, made, at), cost=_cost(state, rebased, made))
     if voted.estimate is None or same:
         return found  # nothing that the estimate rests on has changed
     gained, _ = gains(state, rebased, made)
