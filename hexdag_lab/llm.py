@@ -53,11 +53,13 @@ from .core.dag.changeset import Changeset
 from .core.dag.dag import Dag
 from .core.dag.node import Node, NodeSpec
 from .core.machine.events import AnyEvent
+from .core.machine.execution.holds import is_about_nodes
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
 from .core.runs.attempt import Spending
 from .core.runs.run import NodeState
+from .core.votes.agent import event_patterns
 from .core.votes.ballot import Ballot
 from .core.votes.calls import Call, CallOutcome
 from .core.votes.proposal import Proposal
@@ -106,6 +108,7 @@ class LLMAgent(Agent):
         goal: The goal of the lab, by which the agent judges and proposes.
         votes: Whether it votes.
         proposes: The events after which it may propose, such as `{"NodeFailed", "NodeSucceeded:fit_*"}`.
+        holds: Whether the nodes below such an event's node wait until it has answered, and its proposal is decided.
         reads: The nodes whose results it gets whole when it proposes or votes, such as `{"research", "fit_*"}`. Of
             other results it sees 60 characters at most. A node with `preview=False` is refused.
         runs: Whether it runs the nodes that are assigned to it.
@@ -181,8 +184,10 @@ class LLMAgent(Agent):
         if self.votes and self.vote is None:
             self.vote = Votes(mind)
         if self.proposes and self.on_event is None:
-            kinds = [self.proposes] if isinstance(self.proposes, str) else self.proposes
-            self.on_event = Proposes(mind, frozenset(kinds), self.may == "edit")
+            kinds = frozenset([self.proposes] if isinstance(self.proposes, str) else self.proposes)
+            self.on_event = Proposes(mind, kinds, self.may == "edit")
+        if self.holds:
+            self.holds = self._events_to_hold()
         if self.runs and self.run is None:
             self.run = Runs(mind)
         if self.experiment is None and self.public_key is None:
@@ -191,6 +196,15 @@ class LLMAgent(Agent):
             self.family = f"{first.host}/{first.name}"
         self.capabilities = frozenset({*self.capabilities, "llm"})
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
+
+    def _events_to_hold(self) -> bool | Iterable[str]:
+        """For `holds=True`, the events about nodes after which the model is asked."""
+        if self.on_event is not None and not (self.holds is True and isinstance(self.on_event, Proposes)):
+            return self.holds
+        asked_after = self.on_event.at if isinstance(self.on_event, Proposes) else ()
+        if events := [each for each in asked_after if is_about_nodes(each)]:
+            return events
+        raise SchemaError(f"{self.id}: holds needs an event about a node; add proposes={{'NodeSucceeded:NAME'}}")
 
     def _check_access(self) -> None:
         """Name a missing key or package now, and not at the first question."""
@@ -410,10 +424,7 @@ class Proposes:
         return None if change.empty else change.because(change.reason, _revised(context, event, change))
 
     def _matches(self, event: AnyEvent) -> bool:
-        return any(fnmatchcase(f"{event.kind}:{event.node or ''}", each) for each in self._patterns())
-
-    def _patterns(self) -> list[str]:
-        return [each if ":" in each else f"{each}:*" for each in sorted(self.at)]
+        return any(fnmatchcase(f"{event.kind}:{event.node or ''}", each) for each in event_patterns(self.at))
 
 
 def _revised(context: Context, event: AnyEvent, change: Changeset) -> str:

@@ -21,7 +21,10 @@ from typing import Any, NamedTuple
 from ..core.base.errors import NotAllowed
 from ..core.dag.changeset import Changeset
 from ..core.dag.dag import Dag
-from ..core.votes.agent import Caps, Role, RoleName, key_of, weight_of
+from ..core.machine.execution.holds import is_about_nodes
+from ..core.votes.agent import Caps, Role, RoleName, event_patterns, key_of, weight_of
+
+ENDS_OF_NODES = ("NodeSucceeded", "NodeReused", "NodeFailed", "NodeSkipped")  #: the events of `holds=True`
 
 
 class Bench(NamedTuple):
@@ -60,6 +63,8 @@ class Agent:
         answer: `answer(question)` returns the answer to a node's question, or None. It can also take the context.
         experiment: `experiment(study)` returns the arguments of `Study.submit` as a dict, or None. In a study that
             names the agent, it is called whenever a worker is free; after None, when the next experiment has ended.
+        holds: Whether the nodes below a node that has ended wait until `on_event` has returned, and its proposal is
+            decided. It can also name the events: `{"NodeSucceeded:research"}`.
 
     Raises:
         ValueError: If a value is invalid, or `public_key` is combined with `vote`, `on_event` or `answer`.
@@ -84,6 +89,7 @@ class Agent:
     bench: Bench | None = field(default=None, repr=False)
     answer: Callable[..., Any] | None = field(default=None, kw_only=True)
     experiment: Callable[..., Any] | None = field(default=None, kw_only=True)
+    holds: bool | Iterable[str] = field(default=False, kw_only=True)
 
     human = False
 
@@ -110,6 +116,29 @@ class Agent:
             function = getattr(self, name)
             if function is not None and not callable(function):
                 raise TypeError(f"{self.id}: {name} must be a function, not {function!r}")
+        self._check_holds()
+
+    def _check_holds(self) -> None:
+        if not isinstance(self.holds, bool):
+            is_many = isinstance(self.holds, Iterable) and not isinstance(self.holds, str)
+            self.holds = tuple(self.holds) if is_many else (self.holds,)  # type: ignore[assignment]  # checked below
+            for each in self.holds:
+                if not (isinstance(each, str) and is_about_nodes(each)):
+                    example = 'True, or events about nodes such as {"NodeSucceeded:research"}'
+                    raise ValueError(f"{self.id}: holds must be {example}, not {each!r}")
+        if self.holds and self.on_event is None:
+            raise ValueError(
+                f"{self.id}: holds needs on_event, whose answer the nodes wait for; add it, or leave holds out"
+            )
+
+    @property
+    def held_events(self) -> tuple[str, ...]:
+        """The events after which it holds nodes, as patterns.
+
+        :meta private:"""
+        if isinstance(self.holds, bool):
+            return event_patterns(ENDS_OF_NODES if self.holds else ())
+        return event_patterns(self.holds)
 
     def __eq__(self, other: object) -> bool:
         """An agent is equal to agents with the same name, and to the name itself."""

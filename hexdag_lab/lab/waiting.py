@@ -19,6 +19,7 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, Refused, WouldBlock
 from ..core.machine.decide import unasked
+from ..core.machine.execution.holds import HeldNodes
 from ..core.machine.explain.needed import describe_wait, needed_for, rejected_by
 from ..core.machine.questions.questions import may_answer, unanswered
 from ..core.machine.state import RunState
@@ -188,7 +189,9 @@ def people_only(state: RunState) -> str:
         return ""
     if any(upto < state.hookable for upto in state.hooks.values()):
         return ""
-    if state.short is None and any(rec.state in (NodeState.READY, NodeState.RUNNING) for rec in state.nodes.values()):
+    held = HeldNodes(state)
+    active = (name for name, rec in state.nodes.items() if rec.state in (NodeState.READY, NodeState.RUNNING))
+    if state.short is None and any(name not in held for name in active):
         return ""  # it waits for a worker, or for `resume`
     waiting = [needed(state, proposal) for proposal in state.open_proposals()]
     waiting += [to_answer(state, question) for question in state.open_questions()]

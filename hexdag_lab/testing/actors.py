@@ -13,7 +13,7 @@ from ..core.base.frozen import FrozenDict
 from ..core.dag.changeset import Changeset
 from ..core.dag.dag import Dag
 from ..core.machine import messages as ms
-from ..core.machine.state import RunState
+from ..core.machine.state import AgentHold, RunState
 from ..core.runs.attempt import Task
 from ..core.runs.run import RunStatus
 from ..core.votes.agent import Seat
@@ -61,6 +61,7 @@ class Actors:
         self.home, self._rng, self._more = home, home.rng, home.more
         self._thoughts = Random(f"{home.seed}/thoughts")
         self._asking = Random(f"{home.seed}/questions")
+        self._holding = Random(f"{home.seed}/holds")
         self._asked: set[int] = set()
         self._known: set[str] = set()
         self._hooking: set[str] = set()
@@ -272,7 +273,29 @@ class Actors:
         self._hooking.discard(agent)
         if self._rng.random() < 0.01:
             self._propose(f"h{upto}", agent)
+        holds = [hold for hold in self.home.state.holds if hold.agent == agent and hold.event <= upto]
+        if holds and self._answer_hold(holds[0], upto):
+            return
         self.home.post(ms.HooksReturned(self.home.now, agent, upto))
+
+    def _answer_hold(self, hold: AgentHold, upto: int) -> bool:
+        """An agent that holds nodes may propose something, be slow, fail or be removed. Returns whether it does."""
+        rng, home, agent = self._holding, self.home, hold.agent
+        returned = partial(ms.HooksReturned, agent=agent, upto=upto)
+        kind = rng.random()
+        if kind < 0.3 and not hold.proposals and (change := crowd.change(rng, home.state.dag, home.names)):
+            moment = crowd.moment(rng, home.names)
+            message = partial(ms.Propose, id=f"held{hold.event}", changeset=change, by=agent, cause=hold.node)
+            home.ask(lambda: message(at=home.now, apply_from=moment), lambda _: home.post(returned(at=home.now)))
+        elif kind < 0.4:
+            home.later(2 * hold.seconds, lambda: home.post(returned(at=home.now)))
+        elif kind < 0.5:
+            home.post(returned(at=home.now, failure="it crashed", broke=True))
+        elif kind < 0.52:
+            home.ask(lambda: ms.Leave(at=home.now, agent=agent, by=crowd.OWNER))
+        else:
+            return False
+        return True
 
     def crashed(self) -> None:
         """After a crash of the controller, hooks have to see their events again."""

@@ -7,6 +7,7 @@
 - A reused result was accepted before for the same code and inputs, from a node that permits it. A study's
   result was made by the node's code, of the accepted results.
 - No change lost much more work of running nodes than its voters were shown.
+- No node is submitted below one that an agent holds, unless a proposal waits for nodes.
 """
 
 from __future__ import annotations
@@ -40,7 +41,33 @@ def differences(a: RunState, b: RunState) -> list[str]:
 
 def audit(events: Iterable[ev.AnyEvent], notes: ResultNotes, sent: Mapping[tuple[str, int], int]) -> list[str]:
     """The errors in a journal as sentences; empty if there are none."""
-    return list(_WorldAudit(notes, sent).walk(events))
+    events = list(events)
+    return [*_WorldAudit(notes, sent).walk(events), *broken_holds(events)]
+
+
+def broken_holds(events: Iterable[ev.AnyEvent]) -> Iterator[str]:
+    """The submissions in a journal of nodes that an agent held, as sentences."""
+    dag, holds = Dag.of(), dict[tuple[str, int], str]()
+    delayed = set[str]()
+    for event in events:
+        match event:
+            case ev.RunStarted():
+                dag = event.dag
+            case ev.VersionCommitted():
+                dag = dag.apply(event.changeset)
+            case ev.ProposalMade() if event.proposal.apply_from != "now":
+                delayed.add(event.proposal.id)
+            case ev.HoldBegan():
+                holds[event.agent, event.event] = event.node
+            case ev.HoldAnswered() if event.proposal in delayed:
+                holds.pop((event.agent, event.event), None)
+            case ev.HoldEnded():
+                holds.pop((event.agent, event.event), None)
+            case ev.RunFinished() | ev.RunEnding():
+                holds.clear()
+            case ev.AttemptsSubmitted():
+                held = dag.below(*(node for node in holds.values() if node in dag))
+                yield from (f"{name} was submitted while an agent held it" for name, _ in event.nodes if name in held)
 
 
 class _WorldAudit:

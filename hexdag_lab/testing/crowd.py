@@ -29,9 +29,12 @@ OWNER = "ann"
 WEIGHTS = (Fraction(0), Fraction(1, 3), Fraction(1, 2), Fraction(4, 5), Fraction(1), Fraction(2))
 CHOICES = (Choice.APPROVE,) * 6 + (Choice.REJECT, Choice.ABSTAIN, Choice.REQUEST_CHANGES)
 
+HELD_EVENTS = (("NodeSucceeded:*",), ("NodeFailed:*", "NodeSkipped:*", "NodeSucceeded:*"), ("NodeSucceeded:*[0-4]",))
 
-def seats(rng: Random) -> tuple[Seat, ...]:
+
+def seats(rng: Random, *, holds: bool = False) -> tuple[Seat, ...]:
     """An owner, two voting agents, another person, an executor, an observer, and an agent with `on_event`."""
+    held = rng.choice(HELD_EVENTS) if holds else ()
     return (
         Seat(OWNER, human=True),
         Seat("bea", weight=rng.choice(WEIGHTS), votes="here", answers="here"),
@@ -39,7 +42,7 @@ def seats(rng: Random) -> tuple[Seat, ...]:
         Seat("dan", weight=rng.choice(WEIGHTS), human=True, otherwise=Choice.ABSTAIN),
         Seat("eve", Role.EXECUTOR, votes="here"),
         Seat("fay", Role.OBSERVER),
-        Seat("hal", Role.EXECUTOR, hooks="here"),
+        Seat("hal", Role.EXECUTOR, hooks="here", holds=held, seconds=10.0 if holds else None),
     )
 
 

@@ -96,6 +96,7 @@ class World:
         second_thoughts: How often other results are proposed: a node runs again, gets a value, or the run is reverted.
         studies: How many studies people try to open. They need the nodes of `study_actors.pipeline`, which is then the
             default graph.
+        holds: Whether an agent holds the nodes below those that end, until it has looked at them.
     """
 
     def __init__(
@@ -112,6 +113,7 @@ class World:
         pace: float = 1.0,
         second_thoughts: int | None = None,
         studies: int = 0,
+        holds: bool = False,
     ) -> None:
         self.seed, self.rng, self.now = seed, Random(seed), START
         self.more = Random(f"{seed}/more")
@@ -128,7 +130,7 @@ class World:
             crowd.policy(rng) if policy is None else policy, lambda own: f"sim {type(own).__qualname__}"
         )
         self.names = sorted(self.dag)
-        self.seats = crowd.seats(rng)
+        self.seats = crowd.seats(rng, holds=holds)
         self.states, self.journal, self.events = {RUN: RunState()}, list[bytes](), list[AnyEvent]()
         self.journals = {RUN: self.journal}
         self.confined: dict[str, ConfinedPool] = {}

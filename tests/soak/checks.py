@@ -16,6 +16,7 @@ import psutil
 
 import hexdag_lab as hx
 from hexdag_lab.lab.tools.storage_admin import audit
+from hexdag_lab.testing.audit import broken_holds
 
 from .people import Acknowledged
 from .stage import MARK
@@ -41,6 +42,7 @@ class Checked:
         Nothing is counted before all is read, so that it can be tried again when the store does not answer."""
         events, found = run.events(), Witness(witness)
         told = [*_lost(events, known), *_results(run, events, found), *_unexplained(run, events, found)]
+        told += broken_holds(events)
         told += [f"the audit: {finding}" for finding in audit(self._store, run.id).findings]
         for text in told:
             print(f"- {run.id}: {text}", file=sys.stderr, flush=True)
@@ -50,6 +52,7 @@ class Checked:
         self.count["executions"] += sum(map(len, found.made.values()))
         self.count["results"] += kinds["NodeSucceeded"]
         self.count["decisions"] += len(set(known))
+        self.count["holds"] += kinds["HoldBegan"]
         self.count["changes"] += kinds["ProposalApplied"]
 
 

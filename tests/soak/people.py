@@ -205,7 +205,7 @@ def _voted(p: hx.ProposalHandle, by: str, choice: str) -> bool:
 
 
 def agents(folder: Path, seed: int) -> list[hx.Agent]:
-    """A scout that adds nodes as results come, and two critics that vote at once."""
+    """A scout that adds nodes as results come and holds those below two layers, and two critics that vote at once."""
     draw = Random(seed)
 
     def looks(event: Any, context: Any) -> Any:
@@ -219,7 +219,7 @@ def agents(folder: Path, seed: int) -> list[hx.Agent]:
         return hx.Ballot("approve" if draw.random() < 0.8 else "reject", "at first sight")
 
     return [
-        hx.Agent("scout", role="executor", on_event=looks),
+        hx.Agent("scout", role="executor", on_event=looks, holds={"NodeSucceeded:n[25]_*"}),
         hx.Agent("critic", vote=votes), hx.Agent("cynic", vote=votes),
         *(hx.HumanAgent(name) for name in PEOPLE[1:]),
     ]  # fmt: skip

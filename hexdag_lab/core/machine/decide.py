@@ -19,7 +19,7 @@ from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, maps, run_control
-from .proposals import advice, agent_suspension, apply_proposal, outcomes, proposals, signatures
+from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
 from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
@@ -58,6 +58,9 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         _HANDLERS[type(message)](step, message)
     if state.resting:
         _wake_if_needed(step)
+    if step.events:
+        holding.begin_holds(step)
+        holding.end_holds(step)
     return step
 
 
@@ -119,6 +122,7 @@ def _join(step: Step, m: ms.Join) -> None:
         step.emit(ev.SeatTaken, seat=m.seat, past=m.past)
         opening.tell_studies(step, m)
         proposals.add_reviewer(step, m.seat)
+        holding.take_back_ahead(step, m.seat)
     return step.reply(m.seat.id)
 
 
@@ -185,10 +189,13 @@ def _tick(step: Step, m: ms.Tick) -> None:
         run_control.moves_due(step)
         proposals.deadlines(step)
         questions.deadlines(step)
+        holding.holds_due(step)
 
 
 def _dispatch(step: Step, m: ms.Dispatch) -> None:
     apply_proposal.land(step)
+    if step.events:
+        holding.end_holds(step)  # before the nodes are chosen: no further step may come
     trials.end_trials(step)
     budget_requests.watch(step)
     attempts.dispatch(step, m)

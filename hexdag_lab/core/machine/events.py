@@ -287,6 +287,35 @@ class AgentSuspended(Event):
     why: str
 
 
+@record
+class _OfHold(_OfNode):
+    """An event about a hold of `agent`. `event` is the seq of the event about `node` that began it."""
+
+    agent: str
+    event: int
+
+
+@record
+class HoldBegan(_OfHold):
+    """The nodes below a node wait for an agent, which has `seconds` to answer an event."""
+
+    seconds: float
+
+
+@record
+class HoldAnswered(_OfHold):
+    """The agent has made a proposal. The nodes wait until it is decided."""
+
+    proposal: str
+
+
+@record
+class HoldEnded(_OfHold):
+    """The nodes below a node no longer wait for an agent."""
+
+    why: str
+
+
 # -- The events about attempts: submitted, begun, ended, moved, waiting for a lock.
 
 
@@ -830,12 +859,13 @@ AnyEvent = (
     | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft | ColumnDecided
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
+    | HoldBegan | HoldAnswered | HoldEnded
     | VoterAdded | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    ItemsReported,
+    ItemsReported, HoldBegan, HoldAnswered, HoldEnded,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
     NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,

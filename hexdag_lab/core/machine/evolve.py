@@ -33,6 +33,7 @@ from .execution.evolve_execution import (
     with_preview,
     without_ended,
 )
+from .execution.holds import HOLDS, with_freed, with_new_time
 from .execution.pruning import results_pruned
 from .execution.readiness import counted_below, lacks, recounted, with_downs
 from .proposals.evolve_agents import AGENTS, seated
@@ -52,6 +53,8 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
         changed = on_their_way(changed)
     if changed.claims:
         changed = without_ended(state, changed)
+    if state.holds:
+        changed = with_freed(state, changed, event)
     if changed.cleanups:
         changed = cleanup_ready(changed)
     works = changed.outstanding > 0 and changed.status is RunStatus.RUNNING
@@ -119,7 +122,7 @@ def _run_attached(state: RunState, e: ev.RunAttached) -> RunState:
     state = clocked(state, state.at, None)  # the run made no progress in between
     state = state._replace(nodes=nodes, left=left, outstanding=0, frontier=None, lanes=FrozenDict(), hooks=hooks)
     state = state._replace(held=FrozenDict(), claims=FrozenDict(), unstored=())
-    state = without_trials(state, "the controller changed")
+    state = with_new_time(without_trials(state, "the controller changed"), e.at)  # its agents are called again
     return _reopened(recounted(state, state.nodes), e.again)
 
 
@@ -144,7 +147,7 @@ def _budget_raised(state: RunState, e: ev.BudgetRaised) -> RunState:
 
 
 def _finished(state: RunState, e: ev.RunFinished) -> RunState:
-    state = without_trials(state, "the run rests")._replace(ending=None)
+    state = without_trials(state, "the run rests")._replace(ending=None, holds=())
     if e.status is not RunStatus.CANCELLED:
         return state._replace(status=e.status)
     return without_rest(state._replace(status=e.status), e.by)._replace(frontier=None, lanes=FrozenDict())
@@ -462,6 +465,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodeResumed: _node_resumed,
     ev.VersionCommitted: version_committed,
     **AGENTS,
+    **HOLDS,
     **PROPOSALS,
     ev.QuestionAsked: _asked,
     ev.QuestionAnswered: _answered,

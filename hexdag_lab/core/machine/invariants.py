@@ -13,6 +13,7 @@ from ..votes.proposal import TERMINAL, ProposalState
 from .execution.attempt_failures import FAULTS
 from .execution.attempts import capable
 from .execution.concurrency import MAIN, lane_of
+from .execution.holds import HeldNodes, holders, may_hold_below
 from .execution.readiness import lacks
 from .state import RunState
 from .studies.ranking import library_margin
@@ -25,7 +26,7 @@ def violations(state: RunState) -> list[str]:
         return []
     if (study := state.study) is not None:  # the nodes of its graph never run
         return [*_experiments(study), *_evaluations(study), *_ending(state, study)]
-    parts = (_nodes, _counts, _queues, _at_work, _order, _claims, _versions, _proposals)
+    parts = (_nodes, _counts, _queues, _at_work, _order, _claims, _holds, _versions, _proposals)
     return [text for part in parts for text in part(state)]
 
 
@@ -79,6 +80,23 @@ def _claims(state: RunState) -> Iterator[str]:
             yield f"{name} is submitted without the lease {claim.name!r}"
 
 
+def _holds(state: RunState) -> Iterator[str]:
+    for hold in state.holds:
+        if state.resting or hold.agent not in state.seats or hold.node not in state.nodes:
+            yield f"{hold.agent} holds the nodes below {hold.node}, but one of them is gone, or the run rests"
+        if state.has_seen(hold) and not state.undecided(hold):
+            yield f"{hold.agent} holds the nodes below {hold.node}, but nothing is left to wait for"
+    for seat in holders(state):
+        watched = [name for name, rec in state.nodes.items() if rec.submitted and may_hold_below(seat, name)]
+        for name in watched:
+            if ahead := sorted(down for down in state.dag.dependents(name) if _is_chained(state, down)):
+                yield f"{ahead[0]} is submitted ahead, though {seat.id} will hold it after {name}"
+
+
+def _is_chained(state: RunState, name: str) -> bool:
+    return state.nodes[name].submitted and state.nodes[name].unmet > 0
+
+
 def _counts(state: RunState) -> Iterator[str]:
     records = state.nodes.values()
     if state.outstanding != sum(rec.submitted for rec in records):
@@ -110,6 +128,7 @@ def _queues(state: RunState) -> Iterator[str]:
         return
     heaps = (state.frontier, *(lane.waiting for lane in state.lanes.values()))
     waiting = {name for heap in heaps for name in items(heap)}
+    held = HeldNodes(state)
     for name, rec in state.nodes.items():
         if (rec.due is not None) != (name in state.dues):
             yield f"{name}: its record and the list of retries do not agree on when it is due"
@@ -118,6 +137,7 @@ def _queues(state: RunState) -> Iterator[str]:
             idle
             and not rec.reuse.asked
             and name not in waiting
+            and name not in held
             and (name not in state.claims or state.claims[name].held)
             and capable(state, state.dag.entries[name].spec.requires)
         ):

@@ -76,6 +76,21 @@ class Moving(NamedTuple):
     due: float
 
 
+class AgentHold(NamedTuple):
+    """The nodes below `node` wait for an agent.
+
+    event      the seq of the event that it has to answer;  proposals  those that it has made in answer
+    since      unix seconds from which its `seconds` count
+    """
+
+    agent: str
+    node: str
+    event: int
+    since: float
+    seconds: float
+    proposals: tuple[str, ...] = ()
+
+
 class Ending(NamedTuple):
     """A run that only has clean-up left, and will then rest with this status; `by`: who ended it."""
 
@@ -117,6 +132,7 @@ class RunState(NamedTuple):
     measured     unix seconds of the last event that told something new of how long nodes take, or how often they fail
     trust        what earlier runs had taught about voters when this one started
     hooks        agent -> seq up to which its `on_event` has returned;  hookable  seq of the last event it is called for
+    holds        the agents that nodes wait for, the oldest hold first
     operations   what the lab's catalogue had when the run started
     calls        agent -> what its calls of models come to;  failing  agent -> how often it has failed in a row
     suspended    agent -> why it is asked nothing more
@@ -189,6 +205,7 @@ class RunState(NamedTuple):
     fence: int = 0
     produced: int = 0
     defined_in: str = ""
+    holds: tuple[AgentHold, ...] = ()
 
     @property
     def started(self) -> bool:
@@ -240,6 +257,18 @@ class RunState(NamedTuple):
             ):
                 yield question
 
+    def undecided(self, hold: AgentHold) -> list[Proposal]:
+        """The proposals whose decision a hold waits for."""
+        return [self.proposals[id_] for id_ in hold.proposals if id_ in self.open]
+
+    def has_seen(self, hold: AgentHold) -> bool:
+        """Whether the agent of a hold has returned from its event."""
+        return self.hooks.get(hold.agent, 0) >= hold.event
+
+    def due_of(self, hold: AgentHold) -> float | None:
+        """When a hold ends without an answer, in unix seconds; None while it waits for a decision."""
+        return None if self.undecided(hold) else hold.since + hold.seconds
+
     def version_of(self, digest: bytes) -> Version | None:
         """The latest version with this content."""
         return next((v for v in reversed(self.versions) if v.digest == digest), None)
@@ -252,6 +281,7 @@ class RunState(NamedTuple):
             return None if self.study.ended else self.study.deadline
         times = [*self.dues.values(), *(moving.due for moving in self.moves.values())]
         times += [question.due for question in self.open_questions() if question.due is not None]
+        times += [due for due in map(self.due_of, self.holds) if due is not None]
         if self.budget is not None and self.budget.seconds is not None and self.since is not None and self.limited:
             times.append(self.since + self.budget.seconds - self.ran)
         for proposal in map(self.proposals.__getitem__, self.open):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import field
 from enum import StrEnum
 from fractions import Fraction
@@ -60,6 +61,7 @@ class Caps:
 
 
 UNCAPPED = Caps(None, None, None)
+ANSWER_SECONDS = 120.0  #: the time that an agent has for one vote or event, by default
 REMIND = 60.0  #: seconds before a deadline at which people get a reminder, by default
 SILENCES = (Choice.ABSTAIN, Choice.REJECT)  #: what a missing vote may count as; only a policy can make it a yes
 
@@ -86,6 +88,7 @@ class Seat:
     experiments   the stored code of its `experiment` function, like `votes`
     only_if_named  that function costs money, so a study does not include the agent by default
     no_foreign_code  that function is this package's, and sends only code of its own making: a built-in agent
+    holds         the events after which the nodes below their node wait for it, as patterns: "NodeSucceeded:fit_*"
     """
 
     id: str
@@ -110,11 +113,17 @@ class Seat:
     experiments: str | None = None
     only_if_named: bool = False
     no_foreign_code: bool = False
+    holds: tuple[str, ...] = ()
 
     @property
     def limits(self) -> Caps:
         """Its caps: those that were set, else the default, which is no limits for a person."""
         return self.caps or (UNCAPPED if self.human else Caps())
+
+
+def event_patterns(events: Iterable[str]) -> tuple[str, ...]:
+    """Patterns for "KIND:NODE", sorted. A kind alone stands for its events about any node."""
+    return tuple(sorted(each if ":" in each else f"{each}:*" for each in events))
 
 
 def key_of(text: Any, who: str) -> str:

@@ -52,6 +52,7 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         experiments=stored_function(agent.experiment, agent.id, shipping),
         only_if_named=getattr(agent.experiment, "only_if_named", False) is True,
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
+        holds=agent.held_events,
         desk=desk if agent.vote or agent.on_event or agent.answer or agent.experiment else "", **_silence(agent),
     )  # fmt: skip
 

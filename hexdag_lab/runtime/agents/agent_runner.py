@@ -31,7 +31,7 @@ from ...core.machine.messages import Message
 from ...core.machine.proposals.advice import reviewer_seats
 from ...core.machine.proposals.proposals import REST
 from ...core.machine.state import RunState
-from ...core.votes.agent import Seat
+from ...core.votes.agent import ANSWER_SECONDS, Seat
 from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of
 from ...core.votes.calls import Call
 from ...core.votes.proposal import Proposal, ProposalState, Request
@@ -45,8 +45,7 @@ from ..publish.run_view import ProposalView, RunView
 from ..thread import on_thread, started
 
 T = TypeVar("T")
-VOTE_SECONDS = 120.0
-HOOK_SECONDS = 120.0
+VOTE_SECONDS = HOOK_SECONDS = ANSWER_SECONDS
 POLL_INTERVAL = 0.5  #: seconds between two checks whether another desk is alive, or a store answers again
 AT_ONCE = 8  #: agents that are called at the same time; one that exceeds its timeout no longer counts
 
@@ -281,6 +280,8 @@ class AgentRunner:
                 seen = seen.then(await self._show_one(run, agent, own, event))._replace(upto=event.seq)
                 if seen.broke:  # the next ones wait until this is recorded: it may be the last that it is shown
                     break
+                if any(hold.agent == agent for hold in self._door.view(run).state.holds):
+                    break  # nodes wait for this answer, and the agent's time for the next event begins with it
             if seen.upto:
                 self._door.put(run, ms.HooksReturned(time.time(), agent, seen.upto, seen.failure, seen.broke))
         del self._queues[run, agent]

@@ -11,6 +11,7 @@ from typing import Any
 from ...core.base.field_types import full_repr
 from ...core.base.wording import duration, natural
 from ...core.machine.events import AnyEvent
+from ...core.machine.execution.holds import held_by
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
@@ -56,6 +57,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     ]
     old = outdated(state)
     chips += [{"text": f"{len(old)} stale", "search": "state:stale", "tone": "stale"}] if old else []
+    chips += _holds(state)
     used, limits = state.used(state.at), state.budget
     best = None
     objective = directed_objective(state.dag, state.nodes)
@@ -72,6 +74,18 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "failures": failures(state) if count[NodeState.FAILED] else [],
         "versions": [{"number": v.number, "at": v.at} for v in state.versions],
     }  # fmt: skip
+
+
+def _holds(state: RunState) -> list[dict[str, str]]:
+    """A chip for each agent that nodes wait for. Its search finds those of the agent's oldest hold."""
+    chips = []
+    for agent in sorted({hold.agent for hold in state.holds}):
+        own = [hold for hold in state.holds if hold.agent == agent]
+        waiting = sum(state.nodes[name].state not in SETTLED for name in held_by(state, own))
+        if waiting:
+            text = f"{waiting} held by {wording.clean(agent, 40)}"
+            chips.append({"text": text, "search": f"{own[0].node}+", "tone": "suspended"})
+    return chips
 
 
 def failures(state: RunState) -> list[dict[str, str]]:

@@ -40,6 +40,9 @@ SENTENCES = [
     (ev.RunStarted(1, 0.0, "r", DAG, FrozenDict(), Majority(), (), "ada", "ada"), "run r started by ada"),
     (ev.RunAttached(1, 0.0, "lab", ("fit",)), "another controller resumes the run"),
     (ev.RunPaused(1, 0.0, "ada"), "paused by ada"),
+    (ev.HoldBegan(2, 0.0, "fit", 1, "scout", 1, 60.0), "the nodes below fit wait for scout"),
+    (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
+    (ev.HoldEnded(4, 0.0, "fit", 1, "scout", 1, "why"), "the nodes below fit no longer wait for scout: why"),
     (ev.RunResumed(1, 0.0, "bob"), "bob resumed the run"),
     (ev.RunFinished(1, 0.0, RunStatus.SUCCEEDED), "the run ended: SUCCEEDED"),
     (ev.RunFinished(1, 0.0, RunStatus.CANCELLED, "ada"), "the run ended: CANCELLED, by ada"),
@@ -199,7 +202,7 @@ def test_every_kind_of_event_has_words_of_its_own() -> None:
     made = {type(event) for event, _ in SENTENCES}
     moved = {kind for kind in vars(ev).values() if isinstance(kind, type) and issubclass(kind, ev._Moved)}
     every = {kind for kind in vars(ev).values() if isinstance(kind, type) and issubclass(kind, ev.Event)}
-    assert every - made - moved == {ev.Event, ev._OfNode, ev._Result}
+    assert every - made - moved == {ev.Event, ev._OfNode, ev._OfHold, ev._Result}
 
 
 def test_with_a_node_only_what_concerns_it() -> None:

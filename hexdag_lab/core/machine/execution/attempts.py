@@ -35,6 +35,7 @@ from ..step import Step
 from .attempt_failures import FAULTS, lost, of_current_attempt, premature
 from .concurrency import MAIN, Queue, Taken, is_serial, lane_of
 from .evolve_execution import with_preview
+from .holds import HeldNodes, holders, may_hold_below
 from .locks import to_claim
 from .lost_results import lost as lost_results
 from .lost_results import make_again, needed
@@ -119,10 +120,10 @@ def _portion(step: Step, room: int, left: Purse | None, last_wave: int | None) -
     sought: dict[str, str] = {}
     missed: dict[str, str] = {}
     claimed: dict[str, str] = {}
-    queue = Queue(step.state, last_wave)
+    queue, held = Queue(step.state, last_wave), HeldNodes(step.state)
     while len(batch) < room and (head := queue.head()) is not None:
         (name, lane), goes = head, False
-        fresh = name not in batch and name not in sought and _may_go(step.state, name, last_wave)
+        fresh = name not in batch and name not in sought and _may_go(step.state, name, last_wave) and name not in held
         if fresh and lane_of(step.state, step.state.dag.entries[name].spec) == lane:  # or it is in another queue by now
             rec, spec = step.state.nodes[name], step.state.dag.entries[name].spec
             key, why = to_look_up(step.state, name)
@@ -166,9 +167,12 @@ def _is_gate(state: RunState, spec: NodeSpec) -> bool:
 def _hangs_on_doubt(state: RunState, name: str) -> bool:
     """Whether nothing may be chained to some unfinished upstream. If it has side effects, the pool would repeat it when
     a worker dies. If it has failed before, it may fail again, and everything below it would be taken back. A map
-    may stop halfway, and the budget that would be reserved below it is better spent on its items."""
+    may stop halfway, and the budget that would be reserved below it is better spent on its items. If an agent
+    holds the nodes below it, the pool would start them before the hold begins."""
     entries, nodes = state.dag.entries, state.nodes
-    ups = (w.up for w in entries[name].wires if not nodes[w.up].passed)
+    ups = [w.up for w in entries[name].wires if not nodes[w.up].passed]
+    if any(may_hold_below(seat, up) for seat in holders(state) for up in ups):
+        return True
     return any(entries[up].spec.effects or entries[up].spec.each or nodes[up].failures for up in ups)
 
 
@@ -280,7 +284,7 @@ def _given(state: RunState, name: str) -> list[Input]:
 
 
 def _complete(state: RunState) -> bool:
-    if state.left or state.open or not state.started or state.status is not RunStatus.RUNNING:
+    if state.left or state.open or state.holds or not state.started or state.status is not RunStatus.RUNNING:
         return False
     return all(upto >= state.hookable for upto in state.hooks.values())
 

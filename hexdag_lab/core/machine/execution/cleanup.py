@@ -80,7 +80,7 @@ def _open_above(state: RunState, node: str) -> str:
 
 def run_ending(state: RunState, e: ev.RunEnding) -> RunState:
     """Cancel everything except clean-up, which still runs."""
-    state = state._replace(status=RunStatus.RUNNING, short=None, ending=Ending(e.status, e.by))
+    state = state._replace(status=RunStatus.RUNNING, short=None, ending=Ending(e.status, e.by), holds=())
     return without_rest(state, e.by, to_clean_up(state))
 
 

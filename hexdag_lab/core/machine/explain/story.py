@@ -251,6 +251,12 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{name} has safe points: it can be moved"
         case ev.ItemsReported():
             return f"{name}: {_items_told(event.report)}"
+        case ev.HoldBegan():
+            return f"the nodes below {event.node} wait for {event.agent}"
+        case ev.HoldAnswered():
+            return f"the nodes below {event.node} wait for the decision on {event.proposal}"
+        case ev.HoldEnded():
+            return f"the nodes below {event.node} no longer wait for {event.agent}: {event.why}"
         case ev.NodeMoving():
             return f"{name} will move to {event.to or 'another worker'} at its next safe point"
         case ev.NodeMoved():

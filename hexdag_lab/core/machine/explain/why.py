@@ -1,7 +1,7 @@
 """Why a node does not move, in one sentence; None while it does.
 
 The first that holds counts, in this order: it has ended or waits for a decision; the run is paused; a retry has its
-time; something upstream, a wave, the workers or a limit keeps it from being submitted.
+time; an agent, something upstream, a wave, the workers or a limit keeps it from being submitted.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from itertools import islice
 
 from ...base.frozen import FrozenDict
 from ...base.safe_text import safe
+from ...base.speedups import last_answer
 from ...dag.node import NodeSpec
 from ...runs.region import LABEL, regions_of
 from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
@@ -18,8 +19,9 @@ from ...votes.proposal import MEANING
 from ..budget.budget_requests import paused
 from ..execution.attempts import capable, cut_off
 from ..execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
+from ..execution.holds import held_by
 from ..execution.readiness import current_wave
-from ..state import RunState
+from ..state import AgentHold, RunState
 
 LONGEST_TEXT = 120  #: characters of a question
 MOST_NAMES = 5  #: that a sentence lists
@@ -55,7 +57,23 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
         return paused(state, fixes)
     if rec.due is not None:
         return f"{rec.why}; next try in {max(0.0, rec.due - state.at):.0f} s"
-    return _held_up(state, node, rec)
+    return _held_by_agent(state, node, rec) or _held_up(state, node, rec)
+
+
+def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:
+    """For a node below one that an agent looks at: that agent, and what it has come to."""
+    hold = _holds_by_node(state).get(node) if state.holds and not rec.submitted else None
+    if hold is None:
+        return ""
+    undecided = state.undecided(hold)
+    doing = _undecided(state, undecided[-1].id) if undecided else "may propose a change"
+    return f"held after {hold.node} by {hold.agent}, which {doing}"
+
+
+@last_answer  # a screen asks for each node
+def _holds_by_node(state: RunState) -> dict[str, AgentHold]:
+    """The oldest hold of each node that has one."""
+    return {node: hold for hold in reversed(state.holds) for node in held_by(state, [hold])}
 
 
 def _held_up(state: RunState, node: str, rec: NodeRecord) -> str | None:

@@ -11,6 +11,7 @@ from ...votes.ballot import Ballot, Choice
 from ...votes.calls import Usage
 from .. import events as ev
 from ..execution.concurrency import requeued
+from ..execution.holds import with_new_time
 from ..state import RunState
 from ..studies.evolve_studies import without_agent
 
@@ -42,6 +43,7 @@ def _hooks_seen(state: RunState, e: ev.HooksSeen) -> RunState:
     if e.agent not in state.hooks:
         return state
     state = state._replace(hooks=FrozenDict({**state.hooks, e.agent: e.upto}))
+    state = with_new_time(state, e.at, e.agent)
     return state if e.failure and not e.broke else _counted(state, e.agent, e.broke)
 
 

@@ -46,6 +46,7 @@ from .apply_proposal import (
 )
 from .checks import CHECKS, cap_checks, examine, landing_check
 from .electorate import electorate_of, may_join
+from .holding import note_answer
 from .other_results import forged
 from .renewal import renewal, renewal_id, with_renewal
 
@@ -89,6 +90,7 @@ def propose(step: Step, m: ms.Propose) -> None:
     else:
         facts = () if m.steers is None else (*steering_checks(state, m.steers), *cap_checks(state, seat, proposal))
         open_vote(step, replace(proposal, checks=facts), wakes)
+    note_answer(step, m)
     if m.in_reply_to and step.state.proposals[m.id].state in _STANDS:
         _take_place(step, m.in_reply_to, m.id, m.by)
     step.reply(m.id)

@@ -1,0 +1,153 @@
+"""Which nodes wait for an agent with `holds=`, and how holds change the state: a part of `evolve`.
+
+A hold begins with an event about a node, and keeps the nodes below it from being submitted. Such a node is dropped when
+it comes out of the frontier, so it is queued again after each event that may free it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import fields
+from fnmatch import fnmatchcase
+from functools import cached_property
+from typing import Any, get_args
+
+from ...base.speedups import last_answer
+from ...runs.run import NodeState
+from ...votes.agent import Seat
+from ...votes.proposal import Proposal, ProposalState
+from .. import events as ev
+from ..state import AgentHold, RunState
+from .concurrency import queued
+
+#: the events that agents see, and that are about a node
+NODE_EVENTS = frozenset(
+    kind.__name__
+    for kind in get_args(ev.AnyEvent)
+    if kind not in ev.UNHOOKED and any(field.name == "node" for field in fields(kind))
+)
+#: after these, a hold may cover fewer nodes
+_FREEING = frozenset({ev.HoldAnswered, ev.ProposalApproved, ev.VersionCommitted})
+
+
+@last_answer
+def _holding(seats: Mapping[str, Seat]) -> tuple[Seat, ...]:
+    return tuple(seat for _, seat in sorted(seats.items()) if seat.holds)
+
+
+def holders(state: RunState) -> list[Seat]:
+    """The agents that hold nodes, and that are called at present."""
+    return [seat for seat in _holding(state.seats) if seat.id in state.hooks]
+
+
+def holds_after(seat: Seat, kind: str, node: str) -> bool:
+    """Whether an event about a node makes the nodes below it wait for an agent."""
+    return kind in NODE_EVENTS and any(fnmatchcase(f"{kind}:{node}", pattern) for pattern in seat.holds)
+
+
+def may_hold_below(seat: Seat, node: str) -> bool:
+    """Whether any event about a node would."""
+    return any(fnmatchcase(node, pattern.partition(":")[2]) for pattern in seat.holds)
+
+
+def is_about_nodes(pattern: str) -> bool:
+    """Whether a pattern such as "NodeSucceeded:fit_*" can match an event about a node."""
+    kinds = pattern.partition(":")[0]
+    return any(fnmatchcase(kind, kinds) for kind in NODE_EVENTS)
+
+
+class HeldNodes:
+    """The nodes that agents hold in one state. They are looked up when the first one is asked for."""
+
+    def __init__(self, state: RunState) -> None:
+        self._state = state
+
+    def __contains__(self, node: str) -> bool:
+        return bool(self._state.holds) and node in self._nodes
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._nodes)
+
+    @cached_property
+    def _nodes(self) -> frozenset[str]:
+        return held_by(self._state, self._state.holds)
+
+
+def held_by(state: RunState, holds: Iterable[AgentHold]) -> frozenset[str]:
+    """The nodes that some holds cover, whatever their states."""
+    plain, waiting = set[str](), set[str]()
+    for hold in holds:
+        if hold.node in state.dag:
+            has_waits = any(_waits(proposal) for proposal in state.undecided(hold))
+            (waiting if has_waits else plain).add(hold.node)
+    held = state.dag.below(*plain)
+    if waiting:
+        held |= state.dag.below(*waiting) - _awaited(state)
+    return frozenset(held)
+
+
+def _waits(proposal: Proposal) -> tuple[str, ...]:
+    """The nodes after which a proposal is to be applied, as far as they are known."""
+    if proposal.state is ProposalState.APPROVED:
+        return proposal.waits
+    kind, _, node = proposal.apply_from.partition(":")
+    return (node,) if kind == "after" else ()
+
+
+def _awaited(state: RunState) -> set[str]:
+    """All that must run before the open proposals are applied. Those of others count, or two could block each other."""
+    dag = state.dag
+    last = {node for id_ in state.open for node in _waits(state.proposals[id_]) if node in dag}
+    awaited = last | dag.above(*last)
+    if state.schedule == "waves" and last:
+        awaited.update(*dag.waves[: max(map(dag.level, last))])
+    return awaited
+
+
+def with_freed(before: RunState, after: RunState, event: ev.AnyEvent) -> RunState:
+    """With the nodes back in the queue that an event may have freed. Those that are still held are dropped again."""
+    if isinstance(event, ev.HoldEnded):
+        above = {event.node}
+    elif type(event) in _FREEING:
+        above = {hold.node for hold in before.holds}
+    else:
+        return after
+    below = before.dag.below(*(node for node in above if node in before.dag))
+    return queued(after, sorted(node for node in below if _is_idle(after, node)))
+
+
+def _is_idle(state: RunState, node: str) -> bool:
+    rec = state.nodes.get(node)
+    return rec is not None and rec.state in (NodeState.WAITING, NodeState.READY) and not (rec.submitted or rec.unsent)
+
+
+def with_new_time(state: RunState, at: float, agent: str | None = None) -> RunState:
+    """With the seconds of one agent, or of all, counted from `at`: it has only now come to its next event."""
+    renewed = (hold._replace(since=at) if agent in (None, hold.agent) else hold for hold in state.holds)
+    return state._replace(holds=tuple(renewed)) if state.holds else state
+
+
+def _began(state: RunState, e: ev.HoldBegan) -> RunState:
+    return state._replace(holds=(*state.holds, AgentHold(e.agent, e.node, e.event, e.at, e.seconds)))
+
+
+def _answered(state: RunState, e: ev.HoldAnswered) -> RunState:
+    def answered(hold: AgentHold) -> AgentHold:
+        return hold._replace(proposals=(*hold.proposals, e.proposal)) if _is_about(e, hold) else hold
+
+    return state._replace(holds=tuple(map(answered, state.holds)))
+
+
+def _ended(state: RunState, e: ev.HoldEnded) -> RunState:
+    return state._replace(holds=tuple(hold for hold in state.holds if not _is_about(e, hold)))
+
+
+def _is_about(e: ev.HoldAnswered | ev.HoldEnded, hold: AgentHold) -> bool:
+    return (hold.agent, hold.event) == (e.agent, e.event)
+
+
+HOLDS: dict[type, Callable[[RunState, Any], RunState]] = {
+    ev.HoldBegan: _began,
+    ev.HoldAnswered: _answered,
+    ev.HoldEnded: _ended,
+}

@@ -1,0 +1,86 @@
+"""When the nodes below a node begin to wait for an agent with `holds=`, and when they go on.
+
+A hold begins in the same step as its event, so nothing is submitted in between. It lasts until the agent has seen the
+event, and what it has proposed is decided. `execution/holds` says which nodes it covers.
+"""
+
+from __future__ import annotations
+
+from ...base.wording import span
+from ...runs.run import SETTLED
+from ...votes.agent import ANSWER_SECONDS, Seat
+from .. import events as ev
+from .. import messages as ms
+from ..execution.holds import holders, holds_after, may_hold_below
+from ..state import AgentHold, RunState
+from ..step import Step
+
+
+def begin_holds(step: Step) -> None:
+    """Begin a hold for each event of this step after which an agent holds nodes."""
+    if step.state.resting or step.state.ending is not None:
+        return
+    for seat in holders(step.state):
+        for event in list(step.events):
+            if event.node and holds_after(seat, event.kind, event.node) and event.node in step.state.nodes:
+                about = {"node": event.node, "version": step.state.version, "event": event.seq}
+                step.emit(ev.HoldBegan, agent=seat.id, seconds=seat.seconds or ANSWER_SECONDS, **about)
+
+
+def take_back_ahead(step: Step, seat: Seat) -> None:
+    """Take back what was submitted ahead before an agent joined: the pool would start it without asking."""
+    if not seat.holds or step.state.resting:
+        return
+    for name in sorted(step.state.nodes):
+        rec = step.state.nodes[name]
+        if rec.submitted and rec.state not in SETTLED and may_hold_below(seat, name):
+            step.take_back_below(name, f"{seat.id} will look at {name} first")
+
+
+def note_answer(step: Step, m: ms.Propose) -> None:
+    """Let the holds that a new proposal answers last until it is decided."""
+    for hold in step.state.holds:
+        is_for_event = not step.state.has_seen(hold) and m.cause in ("", hold.node)
+        if hold.agent == m.by and (is_for_event or m.in_reply_to in hold.proposals):
+            step.emit(ev.HoldAnswered, proposal=m.id, **_about(step.state, hold))
+
+
+def end_holds(step: Step) -> None:
+    """End the holds that have nothing left to wait for."""
+    for hold in step.state.holds:
+        if why := _why_over(step, hold):
+            step.emit(ev.HoldEnded, why=why, **_about(step.state, hold))
+
+
+def holds_due(step: Step) -> None:
+    """End the holds whose agents have not answered in time."""
+    for hold in step.state.holds:
+        due = step.state.due_of(hold)
+        if due is not None and due <= step.at:
+            step.emit(ev.HoldEnded, why=f"no answer within {span(hold.seconds)}", **_about(step.state, hold))
+
+
+def _about(state: RunState, hold: AgentHold) -> dict[str, str | int]:
+    return {"node": hold.node, "version": state.version, "agent": hold.agent, "event": hold.event}
+
+
+def _why_over(step: Step, hold: AgentHold) -> str:
+    """Why a hold ends; empty while it lasts."""
+    state = step.state
+    if hold.agent not in state.seats:
+        return "it was removed"
+    if hold.node not in state.nodes:
+        return f"{hold.node} was removed"
+    if not state.seats[hold.agent].holds:
+        return "it was added again without holds"
+    if state.undecided(hold):
+        return ""
+    if hold.agent in state.hooks and not state.has_seen(hold):
+        return ""
+    if hold.proposals:
+        last = state.proposals[hold.proposals[-1]]
+        return f"{last.id} is {last.state}"
+    if hold.agent not in state.hooks:
+        return "it is no longer called"
+    has_failed = any(isinstance(event, ev.HooksSeen) and event.failure for event in step.events)
+    return "it has failed" if has_failed else "it proposes nothing"

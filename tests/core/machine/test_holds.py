@@ -1,0 +1,175 @@
+"""The nodes below an event's node wait for an agent that holds them, and go on in each way in which a hold ends."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.votes.agent import Role, Seat
+from hexdag_lab.lab.waiting import people_only
+from hexdag_lab.views.model.run_panel import header
+from tests.core.machine.diary import Diary, graph, seats, spec
+
+SCOUT = Seat("scout", Role.EXECUTOR, hooks="here", seconds=30.0, holds=("NodeSucceeded:research",))
+GRAPH = "research > report > mail, other"
+
+
+def held(dag=GRAPH, scout: Seat = SCOUT, **options) -> Diary:
+    """`research` has succeeded in a pool that takes nodes ahead of their turn."""
+    lab = Diary(dag, **options)
+    lab.start(slots=4, lookahead=8, seats=(*lab.options.get("seats", seats()), scout))
+    lab.runs("research")
+    return lab
+
+
+def returns(lab: Diary, **how) -> None:
+    lab.send(ms.HooksReturned(lab.now, "scout", lab.state.hookable, **how))
+
+
+def proposes(lab: Diary, id_: str = "p", node: str = "deeper", **options) -> None:
+    change = lab.change().add_node(spec(node).after("research"))
+    lab.propose(id_, change if "apply_from" in options else change.add_edge(node, "report"), "scout", **options)
+
+
+def ends(lab: Diary) -> list[str]:
+    return [event.why for event in lab.events if event.kind == "HoldEnded"]
+
+
+def test_the_nodes_below_wait_and_are_not_submitted_ahead_while_others_run():
+    lab = held()
+    assert lab.in_pool() == ["other#1"]
+    assert (
+        why(lab.state, "report") == why(lab.state, "mail") == "held after research by scout, which may propose a change"
+    )
+    assert header(lab.state, {})["chips"] == [{"text": "2 held by scout", "search": "research+", "tone": "suspended"}]
+    returns(lab)
+    assert lab.in_pool() == ["mail#1", "other#1", "report#1"]
+    assert ends(lab) == ["it proposes nothing"]
+
+
+def test_an_answer_to_an_earlier_event_ends_nothing():
+    lab = held()
+    lab.send(ms.HooksReturned(lab.now, "scout", lab.state.holds[0].event - 1))
+    assert lab.in_pool() == ["other#1"]
+
+
+@pytest.mark.parametrize(("vote", "state", "first"), [(True, "APPLIED", "deeper#1"), (False, "REJECTED", "mail#1")])
+def test_it_lasts_until_the_proposal_is_decided_however_long_that_takes(vote, state, first):
+    lab = held()
+    proposes(lab, cause="research")
+    returns(lab)
+    lab.tick(3600)
+    assert lab.state.next_due() is None
+    assert why(lab.state, "report").startswith("held after research by scout, which waits for proposal p (open")
+    for voter in ("ada", "bob"):
+        lab.vote("p", voter, vote)
+    assert ends(lab) == [f"p is {state}"]
+    assert lab.in_pool()[0] == first
+
+
+def test_a_revision_takes_the_hold_over_and_a_proposal_about_another_node_does_not():
+    lab = held()
+    proposes(lab, cause="research")
+    proposes(lab, "elsewhere", "more", cause="other")
+    returns(lab)
+    proposes(lab, "revised", "better", in_reply_to="p")
+    assert ends(lab) == []
+    lab.send(ms.Withdraw(lab.now, "revised", "scout"))
+    assert ends(lab) == ["revised is WITHDRAWN"]
+
+
+@pytest.mark.parametrize("schedule", ["ready", "waves"])
+def test_it_never_holds_what_its_proposal_waits_for(schedule):
+    lab = held("research > report > mail > archive, research > chart", schedule=schedule)
+    proposes(lab, cause="research", apply_from="after:mail")
+    returns(lab)
+    for voter in ("ada", "bob"):
+        lab.vote("p", voter)
+    lab.runs("report", *["chart"] * (schedule == "waves"))
+    assert lab.in_pool() == ["mail#1"]
+    lab.runs("mail")
+    assert ends(lab) == ["p is APPLIED"]
+    assert "deeper#1" in lab.in_pool()
+
+
+def test_it_ends_when_the_agents_seconds_pass_which_count_from_its_last_answer():
+    lab = held()
+    lab.tick(20)
+    lab.send(ms.HooksReturned(lab.now, "scout", 1))
+    assert lab.state.next_due() == 50
+    lab.tick(29)
+    assert ends(lab) == []
+    lab.tick(1)
+    assert ends(lab) == ["no answer within 30 s"]
+    assert "report#1" in lab.in_pool()
+
+
+WAYS_TO_GO = {
+    "it has failed": lambda lab: returns(lab, failure="KeyError", broke=True),
+    "it was removed": lambda lab: lab.send(ms.Leave(at=lab.now, agent="scout", by="ada")),
+    "it is no longer called": lambda lab: lab.crash(absent=("scout",)),
+    "it was added again without holds": lambda lab: lab.send(ms.Join(lab.now, replace(SCOUT, holds=()))),
+}
+
+
+@pytest.mark.parametrize("reason", WAYS_TO_GO)
+def test_it_ends_with_its_agent(reason):
+    lab = held()
+    WAYS_TO_GO[reason](lab)
+    assert ends(lab) == [reason]
+    assert "report#1" in lab.in_pool()
+
+
+def test_it_ends_with_its_node_and_with_the_run():
+    lab = held()
+    lab.propose("gone", lab.change().remove_edge("research", "report").remove_node("research", finished="keep"))
+    for voter in ("bob", "cy"):
+        lab.vote("gone", voter)
+    assert ends(lab) == ["research was removed"]
+    assert "report#1" in lab.in_pool()
+
+    lab = held(graph(GRAPH, mail={"always": True}))
+    lab.cancel()
+    assert (lab.state.holds, lab.in_pool()) == ((), ["mail#1"])
+
+
+def test_it_survives_a_crash_after_which_the_agent_has_its_time_again():
+    lab = held()
+    lab.now = 1000
+    lab.crash()
+    lab.tick()
+    assert (lab.in_pool(), lab.state.next_due()) == (["other#2"], 1030)
+    proposes(lab, cause="research")
+    returns(lab)
+    lab.crash()
+    assert lab.in_pool() == ["other#3"]
+
+
+def test_an_agent_that_joins_late_takes_back_what_was_submitted_ahead():
+    lab = Diary(GRAPH)
+    lab.start(slots=4, lookahead=8)
+    lab.begins("research")
+    assert "mail#1" in lab.in_pool()
+    lab.send(ms.Join(lab.now, SCOUT))
+    lab.succeeds("research")
+    assert lab.in_pool() == ["other#1"]
+
+
+def test_a_cleanup_waits_for_an_agent_that_holds_after_a_failure():
+    lab = Diary(graph("research > tidy", tidy={"always": True}))
+    lab.start(seats=(*seats(), replace(SCOUT, holds=("NodeFailed:*",))))
+    lab.begins("research")
+    lab.fails("research")
+    assert lab.in_pool() == []
+    returns(lab)
+    assert lab.in_pool() == ["tidy#1"]
+
+
+def test_a_cell_that_waits_is_told_that_only_a_person_can_free_the_nodes():
+    lab = held("research > report", seats=(Seat("ada", human=True),))
+    proposes(lab, cause="research")
+    returns(lab)
+    assert "ada" in people_only(lab.state)
