@@ -126,6 +126,61 @@ def test_cells_that_her_editor_writes_after_an_approval_are_not_her_edit(lab, fi
     assert [version.by for version in record(lab, file)] == ["dana", "check"]
 
 
+@pytest.mark.parametrize(("own_line", "by", "origin"), [("", "check", "pull"), ("rounds = 3", "check, dana", "edit")])
+def test_an_approved_change_keeps_its_author_if_it_reaches_a_renamed_file_without_a_pull(
+    lab, fixed, own_line, by, origin
+):
+    file, run = fixed
+    renamed = file.rename(file.with_name("renamed.ipynb"))
+    pulls.files.write_version(run.state, run.state.version, renamed, only_modules=False)  # as the editor does
+    write(renamed, [*texts_of(renamed), own_line])
+    record(lab, renamed)
+    write(renamed, [*texts_of(renamed), "depth = 4"])
+    record(lab, renamed)
+    authors = [(version.by, version.origin) for version in hx.history(renamed, lab=lab)]
+    assert authors == [("dana", "edit"), (by, origin), ("dana", "edit")]
+
+
+def test_who_restores_is_not_credited_with_the_edit_that_is_overwritten(lab, fixed):
+    file, _ = fixed
+    write(file, [*texts_of(file), "depth = 4"])
+    hx.history(file, lab=lab).restore(1, by="omar")
+    assert [version.by for version in hx.history(file, lab=lab)] == ["dana", "dana", "omar"]
+
+
+def test_a_revert_of_a_pulled_change_is_only_the_users(lab, fixed):
+    file, run = fixed
+    run.pull(file)
+    run.revert(1).wait(30)
+    run.pull(file)
+    assert [version.by for version in hx.history(file, lab=lab)] == ["dana", "check", "dana"]
+
+
+def test_who_proposes_a_fix_again_is_not_its_author(lab, tmp_path):
+    file = write(tmp_path / "churn.ipynb", LEAKY_CELLS)
+    record(lab, file)
+    rejected = propose(lab, file)
+    rejected.vote("dana", "reject")
+    rejected.wait(30)
+    rejected.propose_again().wait(30)
+    lab.open_run("churn.ipynb").pull(file)
+    assert [version.by for version in hx.history(file, lab=lab)] == ["dana", "check"]
+
+
+@pytest.mark.slow
+def test_a_change_that_is_measured_again_keeps_its_author(lab, tmp_path):
+    file = tmp_path / "moons.py"
+    file.write_text(MOONS.format(1))
+    first = hx.improve(file, lab=lab, agents=[hx.Agent("scout", role="executor")], experiments=1)
+    deeper = {number: text.replace("max_depth=1", "max_depth=6") for number, text in first.cells.items()}
+    first.submit(cells=deeper, by="scout")
+    first.wait(120)
+    study = hx.improve(file, lab=lab, agents=[], experiments=1, again=True)
+    study.wait(120).vote("dana", "approve")
+    study.run.pull(file)
+    assert [version.by for version in hx.history(file, lab=lab)] == ["dana", "scout"]
+
+
 def test_code_of_the_run_for_fixes_is_hers(fixed):
     assert "scaler.transform(test)" in fixed[1].code()
     assert "plain_files" not in fixed[1].code()

@@ -239,7 +239,7 @@ class Attach(_Order):
 @record
 class SubmitExperiment(_Order):
     """Try a change of a study's baseline. `parent`: the experiment that it was made from; `look`: a new node whose
-    preview is wanted instead of a score."""
+    preview is wanted instead of a score; `authors`: who has written it in an earlier study."""
 
     change: Changeset
     parent: str
@@ -247,6 +247,7 @@ class SubmitExperiment(_Order):
     look: str = ""
     proof: Proof | None = None
     summary: ChangeSummary | None = None
+    authors: tuple[str, ...] = ()
 
 
 @record

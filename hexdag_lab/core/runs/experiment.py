@@ -76,6 +76,7 @@ class ExperimentRecord:
     origin   the experiment whose change it repeats for a smaller proposal, outside the study's limits
     time_limit  the seconds that a built-in agent's candidate may take;  rival  the best one when it was submitted
     early_stop  why such a candidate has not run to its end
+    authors  who has written its change in an earlier study, if the owner only submits it again
     """
 
     id: str
@@ -111,6 +112,7 @@ class ExperimentRecord:
     time_limit: float | None = None
     rival: str = ""
     early_stop: EarlyStop | None = None
+    authors: tuple[str, ...] = ()
 
     @property
     def worker_names(self) -> list[str]:

@@ -99,7 +99,7 @@ class Evidence(EvidenceFigures):
     @property
     def authors(self) -> tuple[str, ...]:
         """The authors of the steps."""
-        return tuple(dict.fromkeys(step.by for step in self.steps))
+        return tuple(dict.fromkeys(name for step in self.steps for name in (*step.co_authors, step.by)))
 
     @property
     def possible_leak(self) -> str:

@@ -40,6 +40,7 @@ class Gain:
         noise: The standard error of the gain; None if it is not known.
         summary: What it changes, as a built-in agent has recorded it; else None.
         columns: The newly used columns that it brings in, unless its summary has them.
+        co_authors: Who else has written it, if it repeats several steps of an earlier study.
     """
 
     experiment: str
@@ -50,6 +51,7 @@ class Gain:
     noise: float | None = None
     summary: ChangeSummary | None = None
     columns: tuple[str, ...] = field(default=(), compare=False)  # an audit compares with records that have none
+    co_authors: tuple[str, ...] = ()
 
 
 @record

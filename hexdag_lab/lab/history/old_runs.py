@@ -68,14 +68,14 @@ def studied_files(connection: Connection) -> dict[str, Path]:
             continue
         key = (row.id, row.started)
         if key not in plans:
-            plans[key] = plan_of(state) if (state := _state_of(connection, row.id)) else None
+            plans[key] = plan_of(state) if (state := state_of(connection, row.id)) else None
         if (plan := plans[key]) is not None:
             paths[row.id] = present_path(plan, connection.site)
     return paths
 
 
-def _state_of(connection: Connection, run: str) -> RunState | None:
-    """This reads the journal alone, so that the run is not continued."""
+def state_of(connection: Connection, run: str) -> RunState | None:
+    """Return the state of a run without continuing it; None if it cannot be read."""
     try:
         return connection.run(connection.journal.state(run))[0]
     except SchemaError:
@@ -107,7 +107,7 @@ def _runs_of(connection: Connection, path: Path) -> Iterator[tuple[RunState, Fil
     runs: dict[Path, list[tuple[RunState, FilePlan]]] = {}
     for run, present in files.items():
         is_gone = present.suffix == path.suffix and not present.exists()
-        state = _state_of(connection, run) if present == path or is_gone else None
+        state = state_of(connection, run) if present == path or is_gone else None
         if state is not None and (plan := plan_of(state)) is not None:
             runs.setdefault(present, []).append((state, plan))
     for present, its_runs in runs.items():

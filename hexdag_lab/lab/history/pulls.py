@@ -15,6 +15,7 @@ from ..pull import pull as files
 from ..pull.changed_cells import cells_that_run
 from ..pull.documents import document_of
 from ..source_check import changed_sources, plan_of
+from .authors import versions_missing_in
 from .code import FileCode, is_same_version
 from .log import HistoryLog
 from .outdated import outdated_by
@@ -103,7 +104,7 @@ class _Step:
         return outdated_by(self._before, after)
 
     def _record_pull(self, after: FileCode) -> None:
-        by, title, score = approved_change(self._state, files.versions_to_pull(self._state)[1:])
+        by, title, score = approved_change(self._state, versions_missing_in(self._before, self._state))
         version = record_code(self._log, after, by=by, title=title, origin="pull")
         record_score(self._log, version.number, score if self._is_measured else RecordedScore(), self._state.run)
 

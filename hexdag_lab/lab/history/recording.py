@@ -13,6 +13,7 @@ from ...core.votes.file_history import (
     RecordedScore,
     VersionOrigin,
 )
+from .authors import Credit, credit_for
 from .code import FileCode, is_same_version
 from .log import HistoryLog
 from .titles import FIRST_TITLE, title_of_edit
@@ -33,8 +34,11 @@ def record_code(
         if known is not None and is_same_version(known, code if log.has_secrets_of(number) else code.masked()):
             return _update_text(log, number, known, code)
         number += 1
-        named = title or _title(latest, known, code)
-        return [FileVersionRecorded(time.time(), number, by or log.owner, named, log.shelf.put_code(code), origin)]
+        credit = Credit(by or log.owner, title, origin)
+        if known is not None and by is None and origin == "edit":
+            credit = credit_for(log, known, code)
+        named = title or credit.title or _title(latest, known, code)
+        return [FileVersionRecorded(time.time(), number, credit.by, named, log.shelf.put_code(code), credit.origin)]
 
     log.append(decide)
     return log.versions[number]

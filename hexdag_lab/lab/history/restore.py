@@ -93,7 +93,7 @@ def restore(log: HistoryLog, version: FileVersion, *, by: str | None, open_cells
     edits, pair_notes = with_pair(of_file, path)
     edits += of_modules
     check_editors(Path(edit.document.name) for edit in edits)
-    previous = version if present is None else record_code(log, present, by=by)
+    previous = version if present is None else record_code(log, present)  # who restores has not made it
     if not edits:
         return Restored(version.number, previous)
     is_saved = _save_bytes(log, previous.number, edits)

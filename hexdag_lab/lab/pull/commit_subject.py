@@ -9,6 +9,7 @@ from ...core.dag.dag import Dag
 from ...core.dag.forms import form_of
 from ...core.machine.explain.title import MAX_TITLE_LENGTH, title_of
 from ...core.machine.state import RunState, Version
+from ...core.votes.proposal import Proposal
 
 
 def subject_of(old: Dag, new: Dag) -> str:
@@ -32,6 +33,17 @@ def title_of_versions(state: RunState, versions: Sequence[Version]) -> str:
 def authors_of(state: RunState, version: Version) -> tuple[str, ...]:
     """Return who has made a version: the authors of a study's steps, the fix, or its proposer."""
     proposal = state.proposals.get(version.proposal or "")
-    if proposal is not None and proposal.fix is not None:
-        return (proposal.proposer,)
-    return (version.by,) if proposal is None or proposal.evidence is None else proposal.evidence.authors
+    if proposal is None or proposal.follows:
+        return (version.by,)
+    # Who proposes the change of a study or a fix again has not written it.
+    earlier = (other for other in state.proposals.values() if other.at <= proposal.at and _is_repeat(proposal, other))
+    for original in (proposal, *earlier):
+        if original.fix is not None:
+            return (original.proposer,)
+        if original.evidence is not None:
+            return original.evidence.authors
+    return (version.by,)
+
+
+def _is_repeat(proposal: Proposal, other: Proposal) -> bool:
+    return bool(proposal.changeset.nodes) and proposal.changeset.nodes == other.changeset.nodes

@@ -338,13 +338,18 @@ class Study:
         return self._submit(submission, base=base, reason=reason, by=by, summary=summary)
 
     def submit_again(
-        self, like: Experiment, cells: Mapping[int, str], files: Mapping[str, str], reason: str
+        self,
+        like: Experiment,
+        cells: Mapping[int, str],
+        files: Mapping[str, str],
+        reason: str,
+        authors: tuple[str, ...] = (),
     ) -> Experiment:
         """Try the change of another study's experiment on the baseline. It is tidied as it was there.
 
         :meta private:"""
         submission = Submission(cells=cells, files=files, like=like.dag.nodes[CELLS])
-        return self._submit(submission, base="baseline", reason=reason, by=None)
+        return self._submit(submission, base="baseline", reason=reason, by=None, authors=authors)
 
     @property
     def builder(self) -> ChangeBuilder:
@@ -423,6 +428,7 @@ class Study:
         reason: str,
         by: Agent | str | None,
         summary: ChangeSummary | None = None,
+        authors: tuple[str, ...] = (),
     ) -> Experiment:
         self._catch_up()
         self._reopen_short_search(by)
@@ -436,7 +442,9 @@ class Study:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
         except OSError as error:
             raise Refused(f"its code cannot be stored: {error}", rule="disk", fix="free some space") from error
-        message = ms.SubmitExperiment(time.time(), who, change, parent.id, reason, submission.look, summary=summary)
+        message = ms.SubmitExperiment(
+            time.time(), who, change, parent.id, reason, submission.look, summary=summary, authors=authors
+        )
         id_ = self._command(message)
         return Experiment(self._connection, self.id, id_, self._by)
 

@@ -426,7 +426,9 @@ class _Audit:
         """Name the approval under which an experiment ran, and check that it stayed within it."""
         state, one = self.state, event.experiment
         study = study_of(state)
-        m = ms.SubmitExperiment(one.at, one.by, one.change, one.parent, one.reason, one.look, event.proof, one.summary)
+        m = ms.SubmitExperiment(
+            one.at, one.by, one.change, one.parent, one.reason, one.look, event.proof, one.summary, one.authors
+        )
         seat = state.seats.get(one.by)
         if one.origin and seat is not None and seat.human:  # like her choice of an experiment, it has no signature
             proof, over = "a smaller proposal", None

@@ -63,6 +63,8 @@ def claims(state: RunState, m: Signable) -> Claims:
         change = {"digest": m.change.digest.hex(), "parent": m.parent, "look": m.look}
         if m.summary is not None:  # so that older signatures still match
             change["summary"] = hash_of(signable(m.summary)).hex()
+        if m.authors:
+            change["authors"] = hash_of(signable(m.authors)).hex()
         return {"type": EXPERIMENT, **who, "reason": m.reason, **change}
     if isinstance(m, ms.AnswerQuestion):
         question = state.questions[m.question]

@@ -81,7 +81,7 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     refused = barred(state, m.by) or closed(state, bool(m.look)) or halted(state, m.by)
     refused = refused or long_reason(m.reason) or unfit_summary(m.summary)
     refused = refused or (signatures.refused(state, m, step.at) if m.by in state.seats else None)
-    refused = refused or unfit_change(state, m) or refuse_denied(state, m)
+    refused = refused or _unfit_authors(state, m) or unfit_change(state, m) or refuse_denied(state, m)
     if refused is not None:
         return step.reply(refused)
     if m.by in study.left and m.by != state.owner:
@@ -95,12 +95,19 @@ def submit(step: Step, m: ms.SubmitExperiment) -> None:
     lines = None if m.look else changed_lines(state, m.change)
     new = ExperimentRecord(id_, m.by, m.change, m.parent, m.reason, step.at, m.look, same_as=same_as, lines=lines)
     libraries = () if m.look else study.terms.subject.unlisted_libraries(state.dag, state.dag.apply(m.change))
-    new = _with_handicaps(state, replace(new, code_key=key, summary=m.summary, libraries=libraries))
+    new = _with_handicaps(state, replace(new, code_key=key, summary=m.summary, libraries=libraries, authors=m.authors))
     step.emit(ev.ExperimentSubmitted, experiment=new, proof=m.proof)
     _answer_from_record(step, new)
     if same_as and (why := _repeats_itself(step.state, m.by)):
         step.emit(ev.ExperimenterFinished, agent=m.by, why=why)
     return step.reply(id_)
+
+
+def _unfit_authors(state: RunState, m: ms.SubmitExperiment) -> NotAllowed | None:
+    """An agent must not pass its code off as somebody else's."""
+    if not m.authors or m.by == state.owner:
+        return None
+    return NotAllowed(f"only {state.owner} may name other authors", rule="authors", fix="leave them out")
 
 
 def _with_handicaps(state: RunState, new: ExperimentRecord) -> ExperimentRecord:

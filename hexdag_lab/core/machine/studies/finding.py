@@ -173,10 +173,10 @@ def _steps(state: RunState, chosen: ExperimentRecord, new_columns: Sequence[str]
     for record in study.lineage(chosen.id):
         gain = None if record.score is None else study.terms.gain(last, record.score)
         noise = noise_of(study, record)
-        by = study.author_of(record)
+        *co_authors, by = study.earlier_authors_of(record) or (study.author_of(record),)
         reason = record.reason[:REASON]
         used = tuple(columns.get(record.id, ()))
-        steps.append(Gain(record.id, by, reason, record.score, gain, noise, record.summary, used))
+        steps.append(Gain(record.id, by, reason, record.score, gain, noise, record.summary, used, tuple(co_authors)))
         last = last if record.score is None else record.score
     return tuple(steps)
 

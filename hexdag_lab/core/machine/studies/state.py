@@ -189,6 +189,10 @@ class StudyState(NamedTuple):
         """Return who has written a change. A person only submits the steps of a smaller proposal."""
         return self.experiments[record.origin or record.id].by
 
+    def earlier_authors_of(self, record: ExperimentRecord) -> tuple[str, ...]:
+        """Return who has written a change in an earlier study; empty if it is new in this one."""
+        return self.experiments[record.origin or record.id].authors
+
     def lineage(self, id_: str) -> list[ExperimentRecord]:
         """Return the experiments from the baseline to this one, without the baseline."""
         found = []
