@@ -21,7 +21,8 @@ import psutil
 
 from .. import json_text
 from ..core.base.errors import HexdagError
-from ..core.base.urls import hide_passwords, without_password
+from ..core.base.secrets import masked_foreign_settings
+from ..core.base.urls import without_password
 from .skill import SkillEdit, skill_edit
 
 HostSettings = dict[str, Any]
@@ -29,7 +30,6 @@ _Format = tuple[Callable[[str], dict[str, list[str]]], Callable[[str, "Server"],
 
 
 #: A key of the user's, such as `"Authorization": "Bearer …"`, would be printed as context and saved in the notebook.
-_SECRET = re.compile(r"""(?i)((?:auth|key|passw|secret|token)[\w-]*"?\s*[:=]\s*)(?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*')""")
 
 
 class Server(NamedTuple):
@@ -89,8 +89,7 @@ class SettingsEdit(NamedTuple):
         if self.before == self.after:
             return f"{self.path}: no change"
         lines = unified_diff(self.before.splitlines(), self.after.splitlines(), lineterm="", n=2)
-        shown = hide_passwords("\n".join([f"{self.path}:", *list(lines)[2:]]))  # earlier releases wrote them there
-        return _SECRET.sub(r'\1"***"', shown)
+        return masked_foreign_settings("\n".join([f"{self.path}:", *list(lines)[2:]]))
 
     def __repr__(self) -> str:
         return f"<SettingsEdit of {self.path}>"

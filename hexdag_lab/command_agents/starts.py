@@ -15,6 +15,7 @@ from typing import IO
 
 from ..agent_tools.agent_in_study import INSTRUCTIONS, AgentInStudy
 from ..agent_tools.toolbox import Toolbox
+from ..core.base.secrets import masked_known
 from ..core.base.wording import span
 from ..core.machine.studies.evolve_studies import study_of
 from ..lab.study.study import Study
@@ -164,9 +165,7 @@ class CommandStarts:
             finally:
                 guard.terminate()
                 guard.wait()
-        text = output.text()
-        for secret in filter(None, (token, *dict(provider.secrets).values())):
-            text = text.replace(secret, "***")
+        text = masked_known(output.text(), (token, *dict(provider.secrets).values()), mask="***")
         return read_outcome(ending, text, has_failed=has_failed)
 
     def _watch(self, guard: subprocess.Popen[bytes]) -> str:

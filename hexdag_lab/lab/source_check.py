@@ -6,11 +6,12 @@ import json
 import os
 import re
 import tokenize
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise, zip_longest
 from pathlib import Path
 
+from ..core.base.secrets import is_same_but_for_masks
 from ..core.dag.cells import CELLS, cells_in, files_in, is_notebook, is_run
 from ..core.dag.code.secrets import masked_code
 from ..core.dag.code.syntax import lines_of
@@ -113,16 +114,22 @@ def has_same_code(state: RunState, plan: FilePlan, path: Path) -> bool | None:
         now = _code_lines(map(masked_code, _code_of(path)))
     except (OSError, ValueError, SyntaxError, LookupError, TypeError):
         return None
-    if any(now[: len(then)] == then for then in _tidied_versions(state, plan)):
+    if any(begins_with(now, then) for then in _tidied_versions(state, plan)):
         return True
-    if not set(_code_lines([plan.context.below])) <= set(now):
+    missing = set(_code_lines([plan.context.below])) - set(now)
+    if not all(any(is_same_but_for_masks(line, other) for other in now) for line in missing):
         return False
     above = _code_lines([plan.context.above])
     for version in state.versions:
         then = above + _cell_lines(cells_in(version.dag.nodes.get(CELLS)), plan.context.gaps)
-        if now[: len(then)] == then:
+        if begins_with(now, then):
             return True
     return False
+
+
+def begins_with(lines: Sequence[str], first: Sequence[str]) -> bool:
+    """Return whether some lines begin with others, whichever release has masked their secrets."""
+    return len(lines) >= len(first) and all(map(is_same_but_for_masks, lines, first))
 
 
 def _tidied_versions(state: RunState, plan: FilePlan) -> Iterator[list[str]]:

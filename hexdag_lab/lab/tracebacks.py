@@ -10,6 +10,8 @@ from textwrap import dedent
 
 from ..core.base.errors import Refused, RunFailed
 from ..core.base.safe_text import safe
+from ..core.dag.code.secrets import masked_code
+from ..core.dag.code.syntax import lines_of
 from ..core.runs.run import Failure
 from ..worker.failures import FRAME, frames_in, shortened, user_frames, with_sources
 from .kernel import current_shell
@@ -86,5 +88,5 @@ def _cell(file: str) -> tuple[str, list[str]]:
     # ipykernel names the file after the cell's text, in a folder that changes with each restart.
     for name in (file, str(Path(compiler.get_code_name("", "", 0)).parent / Path(file).name)):
         if label := compiler.format_code_name(name):
-            return " ".join(label), linecache.getlines(name)
+            return " ".join(label), lines_of(masked_code("".join(linecache.getlines(name)), keep_lines=True))
     return "", []

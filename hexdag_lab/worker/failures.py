@@ -20,8 +20,10 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, NoRetry, SchemaError
 from ..core.base.field_types import encodable
+from ..core.base.secrets import masked_known, masked_text, secrets_among
 from ..core.base.wording import counted
 from ..core.dag.code.own_code import is_library_file
+from ..core.dag.code.secrets import masked, masked_code
 from ..core.dag.options import name_of_error
 from ..core.machine import messages as ms
 from ..core.runs.run import Failure
@@ -57,7 +59,7 @@ def failure_of(error: BaseException) -> Failure:
     failure = Failure(kind, _with_fix(error), encodable(trace[-MAX_TRACE:]), types, final, wait)
     with suppress(Exception):  # attributes may be the user's properties
         notes = getattr(error, "__notes__", ())[:MAX_DETAILS]
-        failure = replace(failure, notes=tuple(encodable(str(note)[:MAX_DETAIL]) for note in notes))
+        failure = replace(failure, notes=tuple(encodable(without_secrets(str(note))[:MAX_DETAIL]) for note in notes))
         failure = replace(failure, attributes=_attributes(error))
     return failure
 
@@ -77,14 +79,25 @@ def _attributes(error: BaseException) -> tuple[tuple[str, str], ...]:
     for name in dict.fromkeys(("args", *slots, *vars(error))):
         value = getattr(error, name, None)
         if name.isidentifier() and not name.startswith("_") and is_plain(value) and len(repr(value)) <= MAX_DETAIL:
-            found.append((name, repr(value)))
+            found.append((name, repr(_masked_attribute(value))))
     return tuple(found[:MAX_DETAILS])
 
 
+def _masked_attribute(value: Any) -> Any:
+    if type(value) is tuple:
+        return tuple(map(_masked_attribute, value))
+    return without_secrets(value) if isinstance(value, str) else masked("", value)
+
+
+def without_secrets(text: str) -> str:
+    """Return an error's text without secrets. Those of the environment are masked even where nothing names them."""
+    return masked_text(masked_known(text, secrets_among(dict(os.environ))))
+
+
 def message_of(error: BaseException) -> str:
-    """The text of an error, short enough for the journal. It never raises."""
+    """The text of an error, without secrets, and short enough for the journal. It never raises."""
     try:
-        return encodable(str(error)[:MAX_MESSAGE])
+        return encodable(without_secrets(str(error)[: 2 * MAX_MESSAGE])[:MAX_MESSAGE])  # a cut secret is not found
     except Exception as broken:  # __str__ may be the user's code
         return f"(str() of this error raised {type(broken).__name__})"
 
@@ -136,12 +149,18 @@ def _seconds(said: Any) -> float:
 def _trace(error: BaseException, causes: int = MAX_CAUSES) -> str:
     """The user's lines, the outermost first, after those of the errors that caused this one."""
     frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not _ours(frame.filename)]
-    text = "".join(traceback.format_list(frames))
+    text = _formatted(frames)
     cause = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
     if cause is None or not causes or isinstance(error, HexdagError):  # the message of a HexdagError includes its cause
         return text
     earlier = _trace(cause, causes - 1)
-    return f"{earlier}{type(cause).__name__}: {cause}\n\nand then:\n{text}" if earlier else text
+    return f"{earlier}{type(cause).__name__}: {message_of(cause)}\n\nand then:\n{text}" if earlier else text
+
+
+def _formatted(frames: list[traceback.FrameSummary]) -> str:
+    """Return frames as Python prints them, without the secrets in their source."""
+    lines = "".join(traceback.format_list(frames)).splitlines(keepends=True)
+    return "".join(masked_code(line) if line.startswith("    ") else line for line in lines)
 
 
 def with_sources(trace: str) -> str:
@@ -152,7 +171,7 @@ def with_sources(trace: str) -> str:
         found.append(line)
         frame = FRAME.fullmatch(line.rstrip("\n"))
         if frame is not None and not following.startswith("    "):
-            source = linecache.getline(frame[1], int(frame[2])).strip()
+            source = masked_code(linecache.getline(frame[1], int(frame[2])).strip())
             found += [f"    {source}\n"] if source else []
     return "".join(found)
 
@@ -183,7 +202,7 @@ def user_frames(tb: TracebackType | None) -> str:
     """A traceback of this process as a trace, without the frames of this package and of IPython."""
     own = (f"{_PACKAGE}{os.sep}", f"{os.sep}IPython{os.sep}")
     frames = [frame for frame in traceback.extract_tb(tb) if not any(part in frame.filename for part in own)]
-    return "".join(traceback.format_list(frames))
+    return _formatted(frames)
 
 
 FRAME = re.compile(r'  File "(.+)", line (\d+), in (.+)')

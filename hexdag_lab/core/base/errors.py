@@ -33,6 +33,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from .safe_text import safe, safe_line
+from .secrets import masked_text
 
 
 class ErrorParts(NamedTuple):
@@ -51,7 +52,7 @@ class HexdagError(Exception):
     _parts: ErrorParts | None = None
 
     def __str__(self) -> str:
-        return safe(super().__str__())  # a message may quote a node or an agent
+        return masked_text(safe(super().__str__()))  # a message may quote a node, an agent or the user's code
 
 
 E = TypeVar("E", bound=HexdagError)
@@ -140,6 +141,7 @@ class Refused(HexdagError):
     """
 
     def __init__(self, message: str, *, rule: str = "refused", fix: str = "") -> None:
+        message = masked_text(message)
         self.message, self.rule, self.fix = message, rule, fix
         super().__init__(f"{message}; {fix}" if fix else message)
 

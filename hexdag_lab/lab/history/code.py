@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ...core.dag.cells import Prompts
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of, tree_bytes
+from ..source_check import begins_with
 from .own_calls import sort_cells
 
 
@@ -54,7 +55,8 @@ def _begin_alike(code: FileCode, other: FileCode) -> bool:
     other_lines = code_lines(other.cells)
     sides = ((code, lines), (other, other_lines))
     length = min(len(its_lines) for side, its_lines in sides if side.is_partial)
-    return lines[:length] == other_lines[:length] and not changed_modules(code, other)
+    is_long_enough = len(other_lines) >= length
+    return is_long_enough and begins_with(lines, other_lines[:length]) and not changed_modules(code, other)
 
 
 def code_lines(cells: Mapping[int, str]) -> list[str]:

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from ...core.base.errors import Refused
+from ...core.base.secrets import HIDDEN, is_same_but_for_masks
 from ...core.dag.cells import is_notebook
-from ...core.dag.code.secrets import HIDDEN, masked_code
+from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ..pull.cells import SourceCell
 from ..pull.changed_cells import FileEdit, cells_that_run, encode_script, read_document
@@ -105,7 +106,9 @@ def _unmask(line: str, originals: Mapping[str, set[str]], number: int) -> str:
     """Return a line with its secret. `originals` has her present lines, by their masked text."""
     if HIDDEN not in line:
         return line
-    candidates = originals.get(line.strip(), set())
+    present = (original for lines in originals.values() for original in lines)
+    # The release that has stored the line may have masked it in another way.
+    candidates = originals.get(line.strip()) or {one for one in present if is_same_but_for_masks(line.strip(), one)}
     if len(candidates) == 1:
         return line.replace(line.strip(), next(iter(candidates)))
     # A guess could give one connection the password of another.

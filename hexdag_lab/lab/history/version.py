@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import Any
 
 from ...core.base.errors import SchemaError, StoreUnavailable
+from ...core.base.secrets import masked_text
 from ...core.votes.evidence_figures import HoldoutVerdict
 from ...core.votes.file_check import BaseComparison, FileCheck
 from ...core.votes.file_history import FileVersionScored, RecordedScore, VersionOrigin
@@ -41,7 +42,7 @@ class FileVersion:
         self.number = number
         self.at = at
         self.by = by
-        self.title = title
+        self.title = masked_text(title)  # an earlier release may have missed a secret
         self.origin = origin
         self._read_code = read_code
         self._previous = previous

@@ -187,15 +187,9 @@ def _masked(old: str, new: str) -> tuple[list[str], list[str]] | None:
     lines, safe = ([line.rstrip("\r\n") for line in lines_of(text)] for text in (old, masked_code(old)))
     if len(lines) != len(safe):
         return None
-    masks = {line: _masked_line(masked) for line, masked in zip(lines, safe, strict=True)}
+    masks = dict(zip(lines, safe, strict=True))
     new_lines = (line.rstrip("\r\n") for line in lines_of(new))
     return [masks[line] for line in lines], [masks.get(line, line) for line in new_lines]
-
-
-def _masked_line(line: str) -> str:
-    """A cell with a magic is not Python as a whole, but its other lines may be."""
-    code = line.lstrip()
-    return line.removesuffix(code) + masked_code(code)
 
 
 def _label(cell: SourceCell | None, folder: Path, names: Sequence[str], *, executed: bool) -> str:

@@ -158,7 +158,8 @@ class Experimenters:
                     ):
                         continue
                     failures += 1
-                    why = message_of(error) if isinstance(error, Refused) else f"{type(error).__name__}: {error}"
+                    why = message_of(error)
+                    why = why if isinstance(error, Refused) else f"{type(error).__name__}: {why}"
                     study.report_error(why)
                     if failures == MOST_FAILURES:
                         _log.warning("%s is no longer asked for experiments: %s", safe_line(name), safe_line(why))

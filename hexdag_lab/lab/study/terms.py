@@ -351,7 +351,9 @@ def _lacking(view: RunView, terms: StudyTerms, name: str, readable: Readable | N
     if spec.source and (
         secrets := [part.name or part.module for part in spec.source.definitions if SECRET in part.lacks]
     ):
-        yield f"{name} uses {listed(secrets)}, so experiments can read that secret. Move it to an upstream node."
+        others = [holder for holder in secrets if holder != spec.code.name]
+        where = f"uses {listed(others)}" if others else "has a secret in its code"
+        yield f"{name} {where}, so experiments can read that secret. Move it to an upstream node."
 
 
 def _meets_changed_code(view: RunView, terms: StudyTerms, name: str) -> bool:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 from ...core.dag.cells import Place, statements_of
+from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import Function, ImportStatement, name_nodes
 from ..step1_source.source import PlainFile
 from ..version_runs.code_facts import header_of, statement_hash
@@ -222,7 +223,7 @@ def _describe(statement: ast.stmt, place: Place, function: str) -> CodeLine:
     if uses:
         uses |= {part.value for part in parts if isinstance(part, ast.Constant) and isinstance(part.value, str)}
         uses |= {part.attr for part in parts if isinstance(part, ast.Attribute)}
-    text = "" if isinstance(statement, ImportStatement) else ast.unparse(statement).partition("\n")[0]
+    text = "" if isinstance(statement, ImportStatement) else masked_code(ast.unparse(statement)).partition("\n")[0]
     return CodeLine(place, statement_hash(statement), text, function, frozenset(makes), frozenset(uses))
 
 

@@ -22,7 +22,7 @@ from ...lab.lab import connection_of
 from ...lab.notebook.own_run import run_name
 from ...lab.pull.region_merge import carry_over
 from ...lab.run_index import RunRow
-from ...lab.source_check import changed_sources, has_module_text, has_same_code, plan_of, present_path
+from ...lab.source_check import begins_with, changed_sources, has_module_text, has_same_code, plan_of, present_path
 from ..step1_source.request import FileRequest
 from ..step1_source.run_all import options_digest
 from ..step4_study.cluster import check_cluster
@@ -106,7 +106,7 @@ def take_over_from_last(lab: Lab, study: Study, hide_columns: Collection[str] = 
         return f"The change of {proposal.id} is not measured again, because {where} has other code now."
     if cells or files:
         try:
-            study.submit_again(proposed, cells, files, proposal.title)
+            study.submit_again(proposed, cells, files, proposal.title, proposal.evidence.authors)
         except AlreadyDecided:  # the agents of a service start at once
             return f"The change of {proposal.id} is not measured again, because the agents have used all experiments."
     return ""
@@ -160,7 +160,9 @@ def _is_edited(study: Study, request: FileRequest) -> bool:
     assert plan is not None
     if not all(has_module_text(Path(request.path), module, text) for module, text in study.files.items()):
         return True
-    if study.cells and source.above(plan.may_change[0]).text() != plan.context.above:
+    above = source.above(plan.may_change[0]).text().splitlines()
+    stored = plan.context.above.splitlines()
+    if study.cells and not (len(above) == len(stored) and begins_with(above, stored)):
         return True
     if is_notebook(plan.file):
         return any(source.texts.get(number) != text for number, text in study.baseline.cells.items())

@@ -8,6 +8,7 @@ from typing import Any, Self
 import numpy as np
 
 from ...core.base.errors import Refused
+from ...core.dag.code.secrets import masked_code
 from ..tracing.trace import RowSelection, Trace
 from ..values.labels import Array, RowNumbers, length
 from .arrangement import Arrangement, Fold, InGroups, are_apart, find_groups
@@ -125,7 +126,7 @@ def _infer_arrangement(trace: Trace, tables: list[Any], holdout: Fold, n_rows: i
 
 
 def _unknown_rule(test: RowSelection) -> Refused:
-    text = f"`{test.moment.site.text}` takes test rows that are neither the latest nor those of split ids"
+    text = f"`{masked_code(test.moment.site.text)}` takes test rows that are neither the latest nor those of split ids"
     fix = (
         "test on the last rows, or split ids with train_test_split and take their rows with isin. Only if no "
         "two rows share a customer, a patient or the like and time plays no part, split the rows with it"

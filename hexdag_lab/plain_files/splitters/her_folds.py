@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Self
 import numpy as np
 
 from ...core.base.errors import Refused
+from ...core.dag.code.secrets import masked_code
 from ..tracing.trace import Division, Trace
 from ..tracing.watching import Pair
 from ..values.labels import Array, RowNumbers, length
@@ -70,7 +71,9 @@ class FoldsSplitter(Splitter):
     def _of(cls, division: Division, labels: Array, repeats: int) -> Self:
         pairs = _first_repetition(division.pairs)
         if len(pairs) < MIN_BUNDLES:
-            text = f"`{division.moment.site.text}` has fewer than {MIN_BUNDLES} folds with separate test rows"
+            text = (
+                f"`{masked_code(division.moment.site.text)}` has fewer than {MIN_BUNDLES} folds with separate test rows"
+            )
             raise Refused(text, rule="folds", fix=f"use {_with_more_folds(division)}")
         parts = np.array_split(np.arange(len(pairs)), min(MAX_BUNDLES, len(pairs)))
         *bundles, holdout = (_merge_folds([pairs[number] for number in part]) for part in parts)

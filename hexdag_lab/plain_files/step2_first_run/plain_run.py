@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.dag.code.own_code import is_library_file
+from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.slicing import NameFlow, backward_slice, bound_by, read_by
 from ...core.dag.code.syntax import ImportStatement, name_nodes
 from ...worker.failures import message_of
@@ -325,4 +326,4 @@ def error_text(error: BaseException) -> str:
     last = frames[-1]
     is_in_module = last.filename != frames[0].filename and last.filename.endswith(".py")
     place = f" in {Path(last.filename).name}, line {last.lineno}" if is_in_module else ""
-    return f"{text} (at `{(last.line or '')[:100]}`{place})"
+    return f"{text} (at `{masked_code(last.line or '')[:100]}`{place})"

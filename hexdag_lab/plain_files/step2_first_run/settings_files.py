@@ -8,7 +8,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from ...core.dag.code.secrets import HIDDEN, is_secret, masked_code
+from ...core.base.secrets import masked_settings
+from ...core.dag.code.secrets import is_secret, masked_code
 from ...worker.files.watch import FileRead
 from ..confinement.private_copy import PrivateCopy
 from ..tracing.trace import SeenResult
@@ -16,7 +17,6 @@ from ..tracing.trace import SeenResult
 MAX_SETTINGS_BYTES = 64_000
 _SETTINGS = (".cfg", ".conf", ".ini", ".py", ".sql", ".toml", ".yaml", ".yml")
 _MAYBE_DATA = (".json", ".txt")
-_SETTING = re.compile(r"""(?P<start>(?P<name>[\w.-]+)["']?[ \t]*[:=][ \t]*["']?)(?P<value>[^\s"',{\[][^\n"']*)""")
 
 
 def settings_in(
@@ -51,8 +51,4 @@ def _text_of(file: Path, test_rows: int) -> str:
     words = len(re.findall(r"\w+", text))
     if file.suffix in _MAYBE_DATA and (words >= test_rows or is_secret(file.stem, text.strip())):
         return ""
-    return masked_code(_SETTING.sub(_mask_secret, text))
-
-
-def _mask_secret(setting: re.Match[str]) -> str:
-    return setting["start"] + HIDDEN if is_secret(setting["name"], setting["value"]) else setting[0]
+    return masked_settings(text)

@@ -10,6 +10,7 @@ import ast
 from math import isnan
 
 from ...core.base.errors import Refused
+from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
 from ..splitters import Splitter
 from ..tracing.trace import SeenScore
@@ -75,14 +76,13 @@ def _one_label(run: PlainRun) -> Refused | None:
 def _not_followed(run: PlainRun) -> Refused | None:
     for moment, name in reversed(run.trace.evaluators):
         where = run.where(moment.statement)
+        call = masked_code(moment.site.text)
         if name != "query":
-            text = (
-                f"{where} scores with a framework's own evaluation (`{moment.site.text}`), which hides its predictions"
-            )
+            text = f"{where} scores with a framework's own evaluation (`{call}`), which hides its predictions"
             fix = f"keep your split, predict its test rows, and add a line such as `{_example_metric(run)}`"
             return Refused(text, rule="no-score", fix=fix)
         if run.trace.scores:
-            text = f"{where} takes its rows with query (`{moment.site.text}`), where a study cannot deal other rows"
+            text = f"{where} takes its rows with query (`{call}`), where a study cannot deal other rows"
             fix = 'keep that split, and write its conditions as subscripts, as in df[df["year"] < 2020]'
             return Refused(text, rule="no-score", fix=fix)
     for division in run.trace.divisions:

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...core.base.errors import Refused
+from ...core.dag.code.secrets import masked_code
 from ...core.runs.sandbox import Denial, describe_denials, fix_for_denials
 from ...worker.failures import message_of
 from ..confinement.isolation import Isolation
@@ -213,7 +214,7 @@ class Baseline:
                 fix = f"make {error.name} in that cell, or take from it what the model needs before the split"
                 return Refused(f"{text} ({left_out[error.name]})", rule="unpicklable", fix=fix)
         if not run.causes:
-            text = f"with {how}, {self.first.score.site.text} does not get the labels that the split gives"
+            text = f"with {how}, {masked_code(self.first.score.site.text)} does not get the labels that the split gives"
             fix = "pass them on in variables, count rows with len(), and drop or reorder rows only before the split"
             return Refused(text, rule="baseline", fix=fix)
         failure = run.causes[0]
