@@ -141,7 +141,7 @@ class Refused(HexdagError):
     """
 
     def __init__(self, message: str, *, rule: str = "refused", fix: str = "") -> None:
-        message = masked_text(message)
+        message = masked_text(str(message))  # users raise it too, with any object
         self.message, self.rule, self.fix = message, rule, fix
         super().__init__(f"{message}; {fix}" if fix else message)
 

@@ -214,3 +214,22 @@ def test_a_changeable_node_that_needs_the_file_of_the_labels_gets_the_real_fix(l
     (said,) = said_of(lab, lambda: float(Path("sets/labels.txt").read_text()), read=read)
     assert "load the file in a node above, and pass on only the features" in said
     assert "read=[" not in said
+
+
+def predict_with_a_key():
+    return len({"api_key": "invented1value"})
+
+
+def predict_with_a_placeholder():
+    return len({"api_key": "none"})
+
+
+@pytest.mark.parametrize(
+    ("predict", "beginnings"),
+    [(predict_with_a_key, ["predict has a secret in its code"]), (predict_with_a_placeholder, [])],
+)
+def test_the_terms_warn_of_a_secret_in_a_node_but_not_of_a_placeholder(lab, predict, beginnings):
+    run = lab.start(hx.Dag.of(hx.NodeSpec("predict", predict), hx.NodeSpec("error", lambda predict: float(predict))))
+    run.wait(30)
+    warnings = run.improve("error", may_change=["predict"]).terms.warnings
+    assert [warning.partition(",")[0] for warning in warnings if "secret" in warning] == beginnings
