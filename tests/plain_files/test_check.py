@@ -77,9 +77,10 @@ def test_score_chooses_the_score_and_one_that_matches_nothing_is_an_error(tmp_pa
     assert refused.value.rule == "no-score"
 
 
-def test_a_file_that_fails_below_its_first_score_is_refused(tmp_path):
+def test_a_file_that_fails_above_a_further_score_is_refused(tmp_path):
+    final = "final = Forest().fit(X_train, y_train)\nprint(final.score(X_test, y_test))"
     with pytest.raises(hx.Refused, match=r"cell \[6\].*NameError"):
-        hx.check(write_notebook(tmp_path, [*HONEST, "final = Forest().fit(X_train, y_train)"]))
+        hx.check(write_notebook(tmp_path, [*HONEST, final]))
 
 
 @pytest.mark.parametrize(

@@ -10,11 +10,12 @@ from pathlib import Path
 from ...core.base.errors import Refused
 from ...core.dag.cells import is_notebook
 from ...core.votes.finding import Finding, not_run
-from ..confinement.child import Sender
+from ..confinement.child import FailedCell, Sender
 from ..confinement.private_copy import PrivateCopy
 from ..execution.running import Names
 from ..step1_source.request import FileRequest
 from ..step2_first_run.choosing import ScoreChoice
+from ..step2_first_run.late_stops import are_below_all_scores, find_stops
 from ..step2_first_run.plain_run import PlainRun, error_text
 from ..step2_first_run.planner import Planner
 from ..tracing.own_modules import module_finder
@@ -51,7 +52,7 @@ def run_first(
     paths = [module.path for module in modules.values()]
 
     def send_checks(checked: CheckedRun) -> None:
-        result = run_checks(checked)._replace(errors=find_errors(checked), failure=run.late_failure())
+        result = run_checks(checked)._replace(errors=find_errors(checked), failure=_failure_above_score(run, choice))
         send(result._replace(inputs=watch.inputs_of(run, modules)))
         # It has her data, which the parent would hold for nothing if no further run can follow.
         send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
@@ -59,17 +60,37 @@ def run_first(
 
     try:
         chosen = choice.choose(request.cell, request.metric)
-    except Refused:
+    except (Refused, FailedCell) as error:
+        if isinstance(error, FailedCell) and not _stops_only_below_score(run, choice):
+            raise
         named = choice.scores_named(request.cell, request.metric)  # raises if she has named a score that does not exist
         send_checks(CheckedRun(run, choice, None, paths, named))
         raise
-    run.excuse_side_branches(chosen.seen.moment.statement)
-    if failures := run.failures(chosen.seen.moment.statement + 1):
+    scoring = chosen.seen.moment.statement
+    run.excuse_side_branches(scoring)
+    # One call of `main()` may score the model, and then ask for a new case.
+    end = scoring if _failure_above_score(run, choice) is None else scoring + 1
+    if failures := run.failures(end):
         raise run.failed_cell(failures[0])
     send_checks(CheckedRun(run, choice, chosen, paths))
     draft = Planner(request, run, choice, chosen).draft()
     run.release()  # the draft is about to be in two processes
     send(draft)
+
+
+def _failure_above_score(run: PlainRun, choice: ScoreChoice) -> Refused | None:
+    if are_below_all_scores(run, find_stops(run), has_test_score=bool(choice.candidates)):
+        return None
+    return run.late_failure()
+
+
+def _stops_only_below_score(run: PlainRun, choice: ScoreChoice) -> bool:
+    """Whether a file that fails, and fits no study, has scored a model first."""
+    stops = find_stops(run)
+    if choice.candidates or not any(score.model for score in run.trace.scores):
+        return False
+    is_late = {*stops.errors, *stops.passed_over}.issuperset(run.failures())
+    return is_late and are_below_all_scores(run, stops, has_test_score=False)
 
 
 def run_checks(checked: CheckedRun) -> CheckOutcome:

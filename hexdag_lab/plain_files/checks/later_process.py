@@ -26,6 +26,7 @@ from ..confinement.private_files import private_files
 from ..execution.generators import PINNED, seed_unseeded
 from ..execution.running import Leniency, Names, enter
 from ..step2_first_run.choosing import ScoreCandidate, ScoreChoice
+from ..step2_first_run.late_stops import may_have_lost_score
 from ..step2_first_run.plain_run import PlainRun, error_text
 from ..step2_first_run.recording import Recorder
 from ..step5_experiments.dealing import is_tracking, skip_unused_call
@@ -133,6 +134,7 @@ class VariantRun(PlainRun):
         sys.argv[:] = [path, *request.args]
         seed_unseeded(PINNED if self._variant.seed is None else self._variant.seed)
         enter(self._names)
+        self._watch_input()
 
     def _skippable_statements(self) -> set[int]:
         recorded = self._recorded
@@ -166,9 +168,15 @@ class VariantRun(PlainRun):
         is_known = self._keys[index] in self._recorded.failed
         # Nobody has seen a version's plots work, but a fix must not break one.
         is_aside = failure.is_excused and self._variant.purpose == "version"
-        if not (is_denied or follows_denial or is_known or is_aside):
+        if not (is_denied or follows_denial or is_known or is_aside or self._is_below_all_scores(index)):
             raise self._refusal(error if self._denied is None else self._denied, f"{self.where(index)} fails")
         failure.is_excused = True
+
+    def _is_below_all_scores(self, index: int) -> bool:
+        """Whether an earlier version has all of its scores, so that it may stop here."""
+        if self._variant.purpose != "version" or not self.trace.scores:
+            return False
+        return not any(may_have_lost_score(self, later) for later in range(index, len(self.statements)))
 
     def her_score(self) -> SeenScore | None:
         """Return the score that her report is about. Raises `Refused` if this run has lost scores."""

@@ -51,7 +51,7 @@ class CheckOutcome(NamedTuple):
         score: None if it scores nothing.
         errors: Where the model of that score is wrong; None if that cannot be told.
         suspicions: The mistakes that only a further run can show.
-        failure: Why the file does not run to its end, below its score; None if it does.
+        failure: Why the file does not reach a further score, below this one; None if it has lost none.
         inputs: Known only for the first run.
     """
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...core.votes.finding import Finding, remark
+from ...core.base.wording import counted
+from ...core.dag.cells import Place
+from ...core.votes.finding import Finding, caution, not_run, remark
 from ..execution.running import NestedImprove, passed_over
-from ..step2_first_run.plain_run import error_text
+from ..step2_first_run.late_stops import find_stops
+from ..step2_first_run.plain_run import PlainRun, error_text
 from .checked_run import CheckedRun
 
 
@@ -25,18 +28,38 @@ def check_metric(checked: CheckedRun) -> Iterator[Finding]:
 def check_failing_code(checked: CheckedRun) -> Iterator[Finding]:
     """Has code failed that the score can do without? One failure of each cell is enough."""
     run = checked.run
+    stops = find_stops(run)
     cells = set()
-    for index in sorted([*run.failures(excused=True), *run.failures()[:1]]):
+    told = {*stops.errors, *stops.passed_over}
+    for index in sorted({*run.failures(excused=True), *run.failures()[:1]} - told):
         statement = run.statements[index]
         error = run.failed[index].error
         if statement.cell in cells or isinstance(error, NestedImprove):
             continue
         cells.add(statement.cell)
         text = f"Code that the score does not need fails: {error_text(error)}"
-        yield remark("failing_code", text).at(run.file.locate(statement.cell, statement.first))
+        yield remark("failing_code", text).at(_place_of(run, index))
+    if stops.errors:
+        first, *others = stops.errors
+        text = f"Code below the score fails: {error_text(run.failed[first].error)}"
+        if others:
+            text += f"; {counted(len(others), 'more statement')} failed or did not run"
+        yield caution("failing_code", text, "fix it, so that it is checked too").at(_place_of(run, first))
 
 
 def check_skipped_code(checked: CheckedRun) -> Iterator[Finding]:
-    """Were magics or calls of Colab left out?"""
+    """Were magics or calls of Colab left out, or code that waits for a person?"""
+    run = checked.run
+    for wait, indexes in find_stops(run).waits.items():
+        text = f"Code below the score was passed over ({counted(len(indexes), 'statement')}), because the file {wait}"
+        yield not_run("skipped_code", text).at(_place_of(run, indexes[0]))
+    if run.has_exited:
+        text = "The last lines were not checked, because the file exits above them"
+        yield not_run("skipped_code", text).at(_place_of(run, len(run.statements) - 1))
     for text in passed_over():
         yield remark("skipped_code", text)
+
+
+def _place_of(run: PlainRun, index: int) -> Place:
+    statement = run.statements[index]
+    return run.file.locate(statement.cell, statement.first)

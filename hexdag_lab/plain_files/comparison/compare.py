@@ -155,6 +155,7 @@ class _EditComparison:
         if not new.failed and old.failed:  # before the edit is said to have removed the mistake
             self._until(self._new, Stage.PROBED)
         self._require_no_failed_finding()
+        self._require_no_new_error()
         self._pair_test_rows()  # another evaluation ends it here, before the further runs
 
         self._report("Running with false test labels")
@@ -223,6 +224,13 @@ class _EditComparison:
         if old.failed:
             finding = replace(old.failed[0], advice="", honest_value=None)
             raise _Unchecked(f"The score of {self._old.code.name} was untrue. {str(finding).removesuffix('.')}.")
+
+    def _require_no_new_error(self) -> None:
+        """An edit that breaks the code below the score must not be kept for its score."""
+        old, _ = self._sides()
+        for statement, error in self._first.late_errors.items():
+            if statement not in old.failing:
+                raise _Unchecked(f"Below the score, {error}. Fix that for a verdict.")
 
     def _pair_test_rows(self) -> PredictedRows:
         old, new = self._sides()

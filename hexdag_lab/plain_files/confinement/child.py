@@ -118,6 +118,7 @@ def cell_process(enter: Callable[[Path], object], work: Callable[..., None], *ar
         temporary = folder / "scratch" / "tmp"
         temporary.mkdir(parents=True)
         variables = {INSIDE: "1", "TMPDIR": str(temporary), "MPLBACKEND": "agg", "PLOTLY_RENDERER": "json"}
+        variables["QT_QPA_PLATFORM"] = "offscreen"  # without a screen, Qt aborts the process
         environment = {**os.environ, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
         with (folder / "output").open("w+b") as log:
             process = start_process(command(__name__, "main"), environment, log)

@@ -27,6 +27,7 @@ from ..step1_source.source import CellStatement
 from .colab import colab_imports
 from .lazy_shell import SHELL
 from .magic_rules import RULES
+from .waiting import EndlessWait
 
 Names = dict[str, Any]
 
@@ -106,7 +107,7 @@ def attempt(statement: CellStatement, names: Names) -> BaseException | None:
         return NestedImprove()
     try:
         execute(statement, names)
-    except (Exception, SystemExit) as error:  # the owner's code
+    except (Exception, SystemExit, EndlessWait) as error:  # the owner's code
         return error
     finally:
         if statement.is_last:
@@ -147,7 +148,7 @@ class Leniency:
     def excuses(self, statement: CellStatement, error: BaseException, names: Names) -> bool:
         """Return whether a failed statement only draws or displays, or uses what such a statement has not made."""
         node = statement.node
-        if isinstance(node, ImportStatement) or isinstance(error, EOFError | SystemExit):
+        if isinstance(node, ImportStatement) or isinstance(error, EOFError | SystemExit | EndlessWait):
             return False
         used = {name.id for name in name_nodes(node)}
         is_excused = draws(node, error, names) or _displays(statement, error) or bool(used & self._lacking - {*names})

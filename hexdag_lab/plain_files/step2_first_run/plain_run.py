@@ -14,6 +14,7 @@ from bisect import bisect
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -30,6 +31,7 @@ from ..confinement.private_copy import PrivateCopy, project_folders
 from ..execution.generators import GeneratorStates, generator_states, pin_generators, watch_seeding
 from ..execution.namespace import FrozenNames, freeze_namespace
 from ..execution.running import Leniency, Names, NestedImprove, attempt, draws, enter
+from ..execution.waiting import EndlessWait, Wait, watch_input
 from ..step1_source.namesakes import find_namesakes
 from ..step1_source.source import CellStatement, PlainFile
 from ..tracing import hooks
@@ -79,6 +81,7 @@ class PlainRun:
         facts: Those of each statement.
         failed: By the index of the statement.
         snapshots: Likewise.
+        has_exited: Whether it has ended the program above its last statement, as by `sys.exit()`.
         peak_memory: The most bytes that this process has had during the run.
     """
 
@@ -90,6 +93,7 @@ class PlainRun:
         self.failed: dict[int, StatementFailure] = {}
         self.snapshots: dict[int, SplitSnapshot] = {}
         self.path = path
+        self.has_exited = False
         self.peak_memory = 0
         self._names = names | {hooks.NAME: hooks}
         self._files = FileRecorder(copy)
@@ -105,6 +109,7 @@ class PlainRun:
         watch_seeding()
         pin_generators()
         enter(self._names, check_output=self._check_output)
+        self._watch_input()
         leniency = Leniency()
         broken_cell = None
         for index, statement in enumerate(self.statements):
@@ -115,6 +120,7 @@ class PlainRun:
             report(CellProgress(index, len(self.statements), self.file.place(statement), self.file.number(statement)))
             error = self._run_one(index)
             if isinstance(error, SystemExit) and not error.code:
+                self.has_exited = index + 1 < len(self.statements)
                 del self.statements[index + 1 :]
             elif error is not None:
                 failure = self._note_failure(index, error, leniency)
@@ -124,6 +130,14 @@ class PlainRun:
                     break
                 broken_cell = statement.cell
         self.peak_memory = _peak_memory()
+
+    def _watch_input(self) -> None:
+        watch_input(partial(self._recorder.note_wait, "asks for input"))
+
+    @property
+    def waits(self) -> dict[int, Wait]:
+        """What statements have waited for after the first score, by their index."""
+        return self.trace.waits
 
     def release(self) -> None:
         """Free her tables, and the copies of them."""
@@ -228,7 +242,7 @@ class PlainRun:
     def _may_be_aside(self, index: int) -> bool:
         """Whether a statement has failed at some variables, which the score may do without."""
         failure = self.failed[index]
-        is_fatal = isinstance(failure.error, NameError | OSError | ImportError | EOFError | SystemExit)
+        is_fatal = isinstance(failure.error, NameError | OSError | ImportError | EOFError | SystemExit | EndlessWait)
         return bool(failure.lacks) or (bool(self.facts[index].variables) and not is_fatal and not failure.is_stopped)
 
     def failures(self, end: int = sys.maxsize, *, excused: bool = False) -> list[int]:
@@ -258,7 +272,10 @@ class PlainRun:
         if isinstance(error, SystemExit) and "argparse" in sys.modules and error.code == 2:
             fix = f"pass them after `--`, as in: {self.file.name} -- --data rows.csv, or in args=[…]"
             return Refused(f"{where} does not get the arguments that it needs", rule="cell-fails", fix=fix)
-        if isinstance(error, EOFError) or type(error).__name__ == "StdinNotImplementedError":
+        if self.waits.get(index, "asks for input") != "asks for input":
+            return Refused(f"{where} {self.waits[index]}", rule="cell-fails", fix="move that below the last score")
+        is_question = isinstance(error, EOFError | EndlessWait) or type(error).__name__ == "StdinNotImplementedError"
+        if is_question or index in self.waits:
             return Refused(f"{where} asks for input", rule="cell-fails", fix="write the answer into the code")
         if self.failed[index].is_stopped:
             text = (

@@ -171,6 +171,8 @@ class Planner:
         never_run = [statement for statement in everything if statement.cell in broken] + everything[
             len(run.statements) :
         ]
+        # The last check of a proposal runs the cells below without the hooks, so a server would start there.
+        never_run += [run.statements[index] for index, wait in run.waits.items() if wait != "asks for input"]
         needed = {ast.dump(statement.node) for statement in run.statements[: self._model.stop]}
         earlier_splits = reversed(run.trace.divisions_before(self._split, "call"))
         return FileProgram(

@@ -17,6 +17,7 @@ from ...core.dag.code.own_code import package_of
 from ...core.runs.sandbox import MB
 from ..execution.generators import generator_states
 from ..execution.namespace import PickledValue
+from ..execution.waiting import EndlessWait, Wait
 from ..splitters.time_order import as_times
 from ..tracing.cross_validation import CrossValidation
 from ..tracing.following import CodeFollower, OwnerCall, frames_above, her_frames, her_variables, plain_options
@@ -36,6 +37,7 @@ MAX_SELECTIONS_AT_SITE = 12
 MAX_RESULTS_AT_SITE = 2
 MAX_SCORES_AT_SITE = 200
 MAX_KEYS = 200
+MAX_WAITS = 100  #: of one statement; more are a loop that asks until it gets an answer
 MAX_OWN_RESULT_BYTES = 1000 * MB
 MIN_TABLE_ROWS = 20
 SEARCH_FRAMEWORKS = frozenset({"bayes_opt", "hyperopt", "optuna", "skopt"})
@@ -131,6 +133,21 @@ class Recorder(CodeFollower):
     def on_function(self, file: str, name: str) -> None:
         """Note when her function starts."""
         self.trace.functions.setdefault((file, name), set()).add(self._clock)
+
+    # -- waiting for a person
+
+    def on_wait(self, wait: Wait, call: OwnerCall) -> Any:
+        """Leave out a server or a window, unless the score is still to come and may need it."""
+        if not self.trace.scores:
+            return call.run()
+        return self.note_wait(wait)
+
+    def note_wait(self, wait: Wait) -> None:
+        """Note that the statement waits in vain. Raises `EndlessWait` if it goes on doing so."""
+        if self.trace.scores:
+            self.trace.waits.setdefault(self.statement, wait)
+        if not self._has_room_at("wait", MAX_WAITS):
+            raise EndlessWait(wait)
 
     # -- tables
 
@@ -341,6 +358,8 @@ class Recorder(CodeFollower):
         sites = tuple(self.calls)
         if not self._has_room_at(sites, MAX_SCORES_AT_SITE):
             scores.remove(next(score for score in scores if score.sites == sites))
+        if self.loop_items:
+            self.trace.scoring_loops.add(self.statement)
         models = self.trace.models
         model = models.behind(call.arguments, sites)
         scores.append(SeenScore(call, self._now(), sites, self.route(), model, models.last_rows, _framework()))

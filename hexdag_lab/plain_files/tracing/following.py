@@ -16,6 +16,7 @@ import numpy as np
 
 from ...core.dag.code.own_code import package_of
 from ..execution.running import PLOTTING, Names
+from ..execution.waiting import Wait, wait_of
 from ..values.labels import RowNumbers, as_array, length
 from ..values.scorers import OwnCall
 from ..values.tables import is_table
@@ -138,6 +139,8 @@ class CodeFollower(CodeListener):
             return self.on_splitter
         if is_hers(function):
             return self._call_her_function
+        if (wait := wait_of(function, name)) is not None:
+            return partial(self.on_wait, wait)
         return self.library_handler(getattr(function, "__module__", None) or "", name)
 
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
@@ -278,6 +281,9 @@ class CodeFollower(CodeListener):
         """Return the rows of both sides of a `train_test_split`. `split()` gives hers, and `arrays` may be changed."""
         rows: tuple[RowNumbers, RowNumbers] = split()
         return rows
+
+    def on_wait(self, wait: Wait, call: OwnerCall) -> Any:
+        """Leave out a call that returns only when a person ends it."""
 
     def as_written(self, call: OwnerCall) -> Any:
         """Make a call, and return its result."""

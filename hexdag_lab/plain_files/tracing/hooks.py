@@ -10,6 +10,8 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Any, NamedTuple
 
+from ..execution.waiting import EndlessWait
+
 NAME = "__hexdag__"  #: of this module among her globals
 AnyFunction = Callable[..., Any]
 RawSite = tuple[str, str, str, int, tuple[int, int], bool]
@@ -144,6 +146,12 @@ def loop(items: Iterable[Any]) -> Iterator[Any]:
 def function_starts(file: str, name: str) -> None:
     """The first statement of each function."""
     _current.listener.on_function(file, name)
+
+
+def catches_all() -> None:
+    """The first statement of a bare `except`, which must not keep a loop of questions going."""
+    if isinstance(sys.exception(), EndlessWait):
+        raise
 
 
 def assigned(site: RawSite, names: tuple[str, ...]) -> None:

@@ -97,6 +97,13 @@ class _Instrumenter(ast.NodeTransformer):
 
     visit_comprehension = visit_For
 
+    def visit_ExceptHandler(self, node: ast.ExceptHandler) -> ast.AST:
+        catches_all = node.type is None or "BaseException" in ast.unparse(node.type)
+        self.generic_visit(node)
+        if catches_all:
+            node.body.insert(0, ast.Expr(_hook("catches_all", node)))
+        return node
+
     def visit_Call(self, node: ast.Call) -> ast.AST:
         site = self._site(node)
         takes_root = _callee_name(node) == "sqrt" and len(node.args) == 1

@@ -7,6 +7,7 @@ from typing import Any, Literal, NamedTuple
 
 from ..execution.generators import GeneratorStates
 from ..execution.namespace import PickledValue
+from ..execution.waiting import Wait
 from ..values.labels import Array, RowNumbers
 from .cross_validation import FoldRepeat
 from .data_flow import DataFlow
@@ -142,6 +143,8 @@ class Trace:
         resamplings: The calls that have drawn rows.
         samples: Those that have drawn each row at most once.
         evaluators: The calls that divide or score in a way that we cannot follow, such as `query`.
+        waits: What statements have waited for after the first score, by their index.
+        scoring_loops: The statements that have scored within a `for` loop.
     """
 
     divisions: list[Division] = field(default_factory=list)
@@ -157,6 +160,8 @@ class Trace:
     resamplings: list[Resampling] = field(default_factory=list)
     samples: list[Resampling] = field(default_factory=list)
     evaluators: list[tuple[RunMoment, str]] = field(default_factory=list)
+    waits: dict[int, Wait] = field(default_factory=dict)
+    scoring_loops: set[int] = field(default_factory=set)
 
     def divisions_before(self, moment: RunMoment, kind: str) -> list[Division]:
         """Return the divisions of a kind before a moment, the latest first."""

@@ -20,7 +20,8 @@ from ..confinement.child import Sender
 from ..confinement.isolation import Isolation
 from ..execution.generators import PINNED
 from ..step2_first_run.choosing import ScoreCandidate, ScoreChoice
-from ..step2_first_run.plain_run import error_text
+from ..step2_first_run.late_stops import find_stops
+from ..step2_first_run.plain_run import PlainRun, error_text
 from ..step2_first_run.planner import Planner
 from ..step3_folds.baseline import Baseline
 from ..step3_folds.hiding import LabelLayout
@@ -30,6 +31,7 @@ from ..step3_folds.prepared_file import PredictedFolds
 from ..step5_experiments.replay import prepare_process
 from ..values.labels import THREAD_TOLERANCE, Array, are_equal
 from ..values.scorers import Scorer
+from .code_facts import statement_hash
 from .label_probe import LabelProbe
 from .rerun import Conditions, FalseLabels, RowDraws, VersionRun
 from .row_finder import ProbedRows
@@ -59,6 +61,7 @@ class FirstScore(NamedTuple):
         split_rows: The hash and the position of each row that she divides.
         is_settled: Whether, once its table is probed, neither further false labels nor other seeds can change it.
         reads_twice: Whether it reads a file in two ways, of which its study may hide the labels in only one.
+        late_errors: Why statements below the score fail, by their `statement_hash`.
     """
 
     scored: ScoredRun
@@ -68,6 +71,7 @@ class FirstScore(NamedTuple):
     split_rows: PredictedRows = PredictedRows()
     is_settled: bool = False
     reads_twice: bool = False
+    late_errors: Mapping[str, str] = {}
 
 
 def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScore:
@@ -86,9 +90,16 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
         tables = [PurePath(sources[key]).name for key in {path[0] for path in score.read_tables} & sources.keys()]
         reads_twice = len(set(tables)) < len(tables)
         call = checked.main.score.call.text
-        return FirstScore(scored, scorers, call, draws, score.identities[0], is_settled, reads_twice)
+        return FirstScore(
+            scored, scorers, call, draws, score.identities[0], is_settled, reads_twice, _late_errors(checked.run)
+        )
     except Exception as error:  # her values can be anything, and her report does not depend on this
         return FirstScore(ScoredRun(unprobed=f"its rows could not be read ({error_text(error)})"))
+
+
+def _late_errors(run: PlainRun) -> dict[str, str]:
+    failed = (index for index in find_stops(run).errors if index in run.failed)
+    return {statement_hash(run.statements[index].node): run.refusal(index).message for index in failed}
 
 
 class VersionJob(NamedTuple):

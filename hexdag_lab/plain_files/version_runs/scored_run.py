@@ -106,6 +106,7 @@ class ScoredRun(NamedTuple):
         is_table_probed: Whether the plan of its study has shuffled the test labels in all that it reads.
         files: The files that it has opened in the sandbox.
         modules: The paths of the modules that it has imported.
+        failing: The statements that have failed, as `statement_hash` has them.
     """
 
     stage: int = Stage.RUN
@@ -121,6 +122,7 @@ class ScoredRun(NamedTuple):
     is_table_probed: bool = False
     files: tuple[str, ...] = ()
     modules: tuple[str, ...] = ()
+    failing: tuple[str, ...] = ()
 
     def has_same_predictions(self, other: ScoredRun) -> bool:
         """Return whether two runs of the same code have given the same."""

@@ -24,7 +24,7 @@ from ..values.labels import Array, as_array, length
 from ..values.rows import hash_rows, spread_rows
 from ..values.scorers import LibraryScorer, MetricFunction, OwnScorer, Scorer, freeze_function, with_direction
 from ..values.tables import ValuePath, tables_in
-from .code_facts import code_facts
+from .code_facts import code_facts, statement_hash
 from .row_finder import ProbedRows, RowFinder
 from .scored_run import UNKNOWN, MetricFacts, PredictedRows, ScoredRun
 
@@ -172,6 +172,7 @@ class RunScore:
             is_ordered=arrangement is not None and arrangement.is_ordered,
             has_unseeded_rows=any(facts.draws_unseeded for facts in down_to_split),
             modules=tuple(checked.modules),
+            failing=tuple(statement_hash(checked.run.statements[index].node) for index in checked.run.failed),
         )
 
     def _weights(self) -> Array:
