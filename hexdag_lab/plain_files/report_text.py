@@ -102,7 +102,8 @@ class ReportText(NamedTuple):
             return []
         if self.having("failed"):  # the headline is about that
             return [safe_line(f"{edit.subject} is {edit.verdict}, because a check has failed.")]
-        others = [spell_finding(finding, reader) for finding in edit.findings if finding not in self.findings]
+        found = (finding for finding in edit.findings if finding not in self.findings)
+        others = [f"{spell_finding(finding, reader)} {spell_advice(finding, reader)}".rstrip() for finding in found]
         if edit.comparison.removed:
             return [*(f"Removed: {spell_problem(finding, reader)}" for finding in edit.comparison.removed), *others]
         return [line for line in (edit.why, *others, " ".join(edit.figures)) if line]
