@@ -91,8 +91,8 @@ def code_text(plan: FilePlan, cells: Mapping[int, str], files: Mapping[str, str]
     sections = {
         "These calls must stay": "\n".join(map(masked_code, plan.context.kept_calls)),
         "These may change": "\n\n".join(filter(None, regions)),
-        "They follow this code": plan.context.above,
-        "This code runs too, and may not change": plan.context.below,
+        "They follow this code": masked_code(plan.context.above),  # an earlier release may have missed a secret
+        "This code runs too, and may not change": masked_code(plan.context.below),
     }
     return "\n\n".join(f"# {heading}:\n\n{text}" for heading, text in sections.items() if text)
 

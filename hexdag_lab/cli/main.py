@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ..core.base.errors import HexdagError, Refused, RunFailed
 from ..core.base.safe_text import safe
+from ..core.base.secrets import masked_text
 from ..runtime.process_ids import check_system
 from ..runtime.temporary_folders import remove_abandoned_cells
 from .commands import (
@@ -119,4 +120,4 @@ def _recover_pulls(options: argparse.Namespace) -> None:
 def _print_error(error: Exception) -> None:
     """Further lines are indented, because a message may quote a node or an agent."""
     text = "\n".join([str(error), *(getattr(error, "__notes__", ()) if isinstance(error, Refused) else ())])
-    print("hexdag-lab: " + safe(text).replace("\n", "\n    "), file=sys.stderr)
+    print("hexdag-lab: " + masked_text(safe(text)).replace("\n", "\n    "), file=sys.stderr)
