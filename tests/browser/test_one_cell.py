@@ -251,7 +251,7 @@ def test_a_search_goes_on_after_a_restart_and_a_second_tab_gets_the_approved_cel
     book.button("Review the best now").wait_for()
     with dashboard_of(book.path.parent) as address:
         board = pages.open(f"{address}&page=Studies")
-        status = board.locator(".title-row")
+        status = board.locator(".title-row").first
         expect(status).to_contain_text("Running", timeout=PATIENCE)
         book.restart("Restart Kernel…")
         expect(status).to_contain_text("Interrupted", timeout=PATIENCE)
