@@ -134,6 +134,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.sync
 	$(BIN)/python -m tests.benchmarks.makespan
 	$(BIN)/python -m tests.benchmarks.async_nodes
+	$(BIN)/python -m tests.benchmarks.maps
 	$(BIN)/python -m tests.benchmarks.imports
 	$(BIN)/python -m tests.benchmarks.live
 	$(BIN)/python -m tests.benchmarks.views

@@ -147,7 +147,7 @@ class _WorldAudit:
                 self.shown[event.proposal.id] = event.proposal.effect.lost
             case ev.ProposalRevised():
                 self.shown[event.proposal] = event.effect.lost
-            case _ if event.node and not isinstance(event, ev.NodeMoving | ev.NodeCheckpointed):
+            case _ if event.node and not isinstance(event, ev.NodeMoving | ev.NodeCheckpointed | ev.ItemsReported):
                 self.began.pop(event.node, None)
 
     def _lost(self, event: ev.VersionCommitted) -> Iterator[str]:

@@ -5,7 +5,7 @@ It only does what `ports.Pool` allows:
 - An attempt runs when its inputs exist. A chained one waits for the attempts of its upstreams in the pool.
 - A running attempt that is recalled may run to its end.
 - If a worker dies, its attempts are reported as `Lost`, or the pool repeats them.
-- Some nodes have safe points, and wait at each for the answer whether to continue.
+- Maps and some other nodes have safe points, and wait at each for the answer whether to continue.
 
 Nothing is computed. A result is a note of what it was made from, which `audit` checks at the end. The results of nodes
 with `cache=True` are the same each time, so that re-runs can stop below them.
@@ -29,6 +29,7 @@ from ..core.runs.attempt import Input, Task
 from ..core.runs.run import Claim, Failure
 from ..core.runs.value import Kept
 from ..core.votes.question import Ask
+from .simmap import SimMap
 
 STEPS = 3  #: of a node with safe points
 
@@ -63,6 +64,7 @@ class Attempt:
         self.inputs: list[list[Any]] | None = None
         self.sha, self.forgotten, self.recalled = "", False, False
         self.steps, self.passed = 0, -1  # with safe points: completed steps, and the last safe point it has passed
+        self.map: SimMap | None = None
 
     @property
     def key(self) -> tuple[str, int]:
@@ -160,7 +162,10 @@ class SimPool:
             return
         if (said.worker, said.number) != (attempt.worker, attempt.passed + 1):
             return
-        if said.go_on:
+        if attempt.map is not None:
+            attempt.passed, run = said.number, attempt.run
+            self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._run_items(attempt, run, said.go_on))
+        elif said.go_on:
             attempt.passed, run = said.number, attempt.run
             self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._walk(attempt, run))
         else:
@@ -234,6 +239,11 @@ class SimPool:
         if self.home.rng.random() < 0.9:
             repeat, why = run - 1, "the pool ran it again" if run > 1 else ""
             self.home.post(ms.Started(self.home.now, task.node, task.fence, worker, repeat, why))
+        if task.each is not None:
+            attempt.map = SimMap(task, self.home.notes, lambda note: self._keep(note, "inline"))
+            attempt.passed = -1
+            self._ask(attempt, run, 0, None)
+            return
         if self._walks(task):
             saved = self.home.notes[task.saved.sha256] if task.saved is not None else {}
             attempt.steps, attempt.passed = saved.get("steps", 0), -1
@@ -258,11 +268,28 @@ class SimPool:
         saved = self._keep({**self._note(attempt), "steps": attempt.steps}, "inline")
         self._ask(attempt, run, attempt.passed + 1, saved)
 
+    def _run_items(self, attempt: Attempt, run: int, allowed: int) -> None:
+        """The next items of a map, or its end."""
+        if attempt.state != "running" or attempt.run != run or attempt.map is None:
+            return
+        task = attempt.task
+        if attempt.map.go_on(allowed, self.home.rng):
+            self._ask(attempt, run, attempt.passed + 1, None)
+        elif attempt.map.report.stops or (attempt.map.failed and not attempt.sha):
+            attempt.state = "ended"
+            if not attempt.map.report.stops:
+                failure = Failure("ValueError", "an item failed")
+                self.home.post(ms.Failed(self.home.now, task.node, task.fence, 1.0, failure, attempt.worker))
+            self.look()
+        else:
+            self._finish(attempt, run, 1.0)
+
     def _ask(self, attempt: Attempt, run: int, number: int, saved: Kept | None) -> None:
         """Report a safe point repeatedly, until there is an answer or the controller has crashed."""
         if attempt.state == "running" and attempt.run == run and attempt.passed < number:
             task, now = attempt.task, self.home.now
-            self.home.post(ms.Checkpointed(now, task.node, task.fence, number, saved, attempt.worker))
+            items = attempt.map and attempt.map.report
+            self.home.post(ms.Checkpointed(now, task.node, task.fence, number, saved, attempt.worker, items=items))
             if not self.closed:
                 self.home.later(2.0, lambda: self._ask(attempt, run, number, saved))
 

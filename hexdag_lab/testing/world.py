@@ -44,6 +44,7 @@ from .actors import Actors
 from .audit import audit, differences
 from .confined_pool import ConfinedPool
 from .outcome import START, SeenTransitions, SimulatedRun, WorldBroken, in_words
+from .simmap import audit_items, with_maps
 from .simpool import Broken, SimLeases, SimPool
 from .study_audit import StudyAudit
 
@@ -92,6 +93,7 @@ class World:
             detect.
         judged: How often a proposal is judged.
         moves: How often a move of a node is proposed. If above 0, half of the nodes have safe points.
+        maps: Whether about half of the graph's nodes are maps.
         pace: A factor for the duration of nodes, which is a few seconds.
         second_thoughts: How often other results are proposed: a node runs again, gets a value, or the run is reverted.
         studies: How many studies people try to open. They need the nodes of `study_actors.pipeline`, which is then the
@@ -110,6 +112,7 @@ class World:
         effects_first: bool = False,
         judged: int = 0,
         moves: int = 0,
+        maps: bool = False,
         pace: float = 1.0,
         second_thoughts: int | None = None,
         studies: int = 0,
@@ -117,7 +120,7 @@ class World:
     ) -> None:
         self.seed, self.rng, self.now = seed, Random(seed), START
         self.more = Random(f"{seed}/more")
-        self.busy = seed % 5 == 3  # every fifth seed also has a budget, delayed proposals, and replies to proposals
+        self.busy = maps or seed % 5 == 3  # it also has a budget, delayed proposals, and replies to proposals
         rng = self.rng
         self.apply = partial(decide.apply, sign=_signed) if apply is decide.apply else apply
         self.effects_first, self.judged, self.moves = effects_first, judged, moves
@@ -126,6 +129,8 @@ class World:
         self.second_thoughts = seed % 4 if second_thoughts is None else second_thoughts
         self.crashes = rng.choice((0.0, 0.02, 0.05, 0.1)) if crashes is None else crashes
         self.dag = crowd.graph(rng, rng.randrange(3, 14)) if dag is None else dag
+        if maps:
+            self.dag = with_maps(self.dag, Random(f"{seed}/maps"))
         self.policy = named(
             crowd.policy(rng) if policy is None else policy, lambda own: f"sim {type(own).__qualname__}"
         )
@@ -418,6 +423,7 @@ class World:
         if left := self.pool.leftovers():
             raise Broken(f"the run is over, and these wait in the pool: {', '.join(left)}")
         wrong = [*differences(replayed(map(loads, self.journal)), state), *audit(self.events, self.notes, self.sent)]
+        wrong += audit_items(self.events, self.notes)
         for run, pool in self.confined.items():
             events = [loads(row) for row in self.journals[run]]
             wrong += differences(replayed(events), self.states[run])

@@ -17,6 +17,7 @@ from typing import Any
 
 import pytest
 
+from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import apply
 from hexdag_lab.core.runs.reuse import Made
@@ -60,6 +61,14 @@ def test_nodes_with_safe_points_are_moved_and_no_step_is_lost_or_counted_twice()
     counts = sum((world.counts for world in worlds), Counter[str]())
     assert counts["NodeMoved"] > counts["NodeMoving"] / 2 > 0
     assert counts["NodeCheckpointed"] > 2.5 * len(worlds)
+
+
+@pytest.mark.slow
+def test_maps_are_killed_paused_and_moved_and_no_item_is_lost_or_counted_twice() -> None:
+    worlds = [World(seed, maps=True, moves=6).run() for seed in either(range(2000, 2008), range(2000, 2200))]
+    reports = [event.report for world in worlds for event in map(loads, world.journal) if event.kind == "ItemsReported"]
+    assert any(report.stops for report in reports)
+    assert any(report.total and 0 < report.done < report.total for report in reports)
 
 
 @pytest.mark.slow

@@ -20,7 +20,7 @@ from hexdag_lab.testing.audit import broken_holds
 
 from .people import Acknowledged
 from .stage import MARK
-from .work import BY_HAND, Witness
+from .work import AT_ONCE, BY_HAND, ITEMS, MAP, Witness
 
 AGAIN = ("NodeStarted", "NodeRepeated", "NodeRetrying")  #: events that say why a node runs again
 ENDED = ("NodeSucceeded", "NodeFailed", "NodeSkipped", "NodeSuspended")
@@ -42,6 +42,7 @@ class Checked:
         Nothing is counted before all is read, so that it can be tried again when the store does not answer."""
         events, found = run.events(), Witness(witness)
         told = [*_lost(events, known), *_results(run, events, found), *_unexplained(run, events, found)]
+        told += _items(run, events, witness)
         told += broken_holds(events)
         told += [f"the audit: {finding}" for finding in audit(self._store, run.id).findings]
         for text in told:
@@ -60,15 +61,34 @@ def _results(run: hx.Run, events: Iterable[Any], found: Witness) -> Iterator[str
     """Each result is one that an execution has made, counts once, and is the one that others were given."""
     for name, value in run.results().items():
         token = str(value).partition("|")[0]
-        if token not in found.tokens(name) and not token.startswith(BY_HAND):
+        if name != MAP and token not in found.tokens(name) and not token.startswith(BY_HAND):
             yield f"{name} has the result {token!r}, which none of its executions has made"
     for name, tokens in found.given.items():
+        if name == MAP:
+            continue
         if made_up := {t for t in tokens - found.tokens(name) if not t.startswith(BY_HAND)}:
             yield f"others were given {made_up} as the result of {name}, which never had it"
     fences = Counter((event.node, event.fence) for event in events if event.kind == "NodeSucceeded")
     for (name, fence), times in fences.items():
         if times > 1:
             yield f"attempt {fence} of {name} counts {times} times"
+
+
+def _items(run: hx.Run, events: Iterable[Any], witness: Path) -> Iterator[str]:
+    """The map has each item's result once, and an interruption has cost it only the items that were running."""
+    result = run.results().get(MAP)
+    if isinstance(result, list) and result != [-item for item in range(ITEMS)]:
+        yield f"{MAP} has the result {result}"
+    allowed = ITEMS
+    for event in events:
+        if event.kind == "RunAttached" or (event.kind in AGAIN and event.node == MAP):
+            allowed += AT_ONCE
+        elif event.kind == "VersionCommitted" and MAP in (*event.restarted, *event.rerun, *event.changeset.nodes):
+            allowed += ITEMS
+    log = Path(f"{witness}.items")
+    calls = len(log.read_text().split()) if log.exists() else 0
+    if calls > allowed:
+        yield f"{MAP} has called {calls} items, and the journal explains {allowed}"
 
 
 def _lost(events: Iterable[Any], known: Iterable[Acknowledged]) -> Iterator[str]:

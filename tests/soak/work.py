@@ -12,6 +12,17 @@ from typing import Any, NamedTuple
 import hexdag_lab as hx
 
 BY_HAND = "by hand"  #: how a value begins that a person has set
+MAP, ITEMS, AT_ONCE = "papers", 200, 4  #: the map of each run: its name, its items, and how many run at once
+
+
+def read(item: int, witness: str, seconds: float = 0.02) -> int:
+    """Work on one item of a map."""
+    import time
+
+    with open(f"{witness}.items", "a") as file:  # noqa: PTH123
+        file.write(f"{item}\n")
+    time.sleep(seconds)
+    return -item
 
 
 def step(witness: str, name: str, seconds: float = 0.0, fails: int = 0, size: int = 0, **given: Any) -> str:
@@ -49,8 +60,9 @@ def node(witness: Path, name: str, draw: Random, *ups: str) -> hx.NodeSpec:
 
 
 def pipeline(witness: Path, draw: Random, width: int = 24, layers: int = 8) -> hx.Dag:
-    """Layers of nodes, each after two of the layer before."""
-    nodes = []
+    """Layers of nodes, each after two of the layer before, and a map."""
+    params = {"item": list(range(ITEMS)), "witness": str(witness)}
+    nodes = [hx.NodeSpec(MAP, read, params=params, each="item", concurrency=AT_ONCE)]
     for layer in range(layers):
         for k in range(width):
             ups = {f"n{layer - 1}_{(k + more) % width}" for more in (0, 1)} if layer else ()

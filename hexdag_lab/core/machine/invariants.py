@@ -26,7 +26,7 @@ def violations(state: RunState) -> list[str]:
         return []
     if (study := state.study) is not None:  # the nodes of its graph never run
         return [*_experiments(study), *_evaluations(study), *_ending(state, study)]
-    parts = (_nodes, _counts, _queues, _at_work, _order, _claims, _holds, _versions, _proposals)
+    parts = (_nodes, _counts, _queues, _at_work, _items, _order, _claims, _holds, _versions, _proposals)
     return [text for part in parts for text in part(state)]
 
 
@@ -154,6 +154,15 @@ def _at_work(state: RunState) -> Iterator[str]:
         lane = lane_of(state, state.dag.entries[name].spec)
         if lane != MAIN and rec.submitted and not any(name in found.at_work for found in state.lanes.values()):
             yield f"{name} is in the pool, but does not count in its lane"
+
+
+def _items(state: RunState) -> Iterator[str]:
+    for name, rec in state.nodes.items():
+        total, ended = rec.items.total, rec.items.done + len(rec.items.failed)
+        if ended > (total or 0):
+            yield f"{ended} items of {name} have ended, and it has {total}"
+        if rec.state is NodeState.SUCCEEDED and total is not None and rec.items.done != total:
+            yield f"{name} has succeeded with {rec.items.done} of {total} items"
 
 
 def _order(state: RunState) -> Iterator[str]:

@@ -1,0 +1,106 @@
+"""Maps in the simulated world: the reports of an attempt, and the audit of what the journal has made of them.
+
+An item is a number. A batch of outcomes is a note that lists the items which are done, and those which have failed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
+from random import Random
+from typing import Any
+
+from ..core.dag.code.identity.function_code import Param
+from ..core.dag.dag import Dag
+from ..core.dag.node import NodeSpec
+from ..core.machine import events as ev
+from ..core.runs.attempt import Task
+from ..core.runs.items import FailedItem, ItemReport
+from ..core.runs.value import Kept
+
+SOURCE = "items"
+AT_ONCE = 3
+FAILING = 0.02  #: the share of items that fail
+
+Notes = Mapping[Any, Mapping[str, Any]]
+
+
+def with_maps(dag: Dag, rng: Random) -> Dag:
+    """Return a graph in which about half of the nodes are maps."""
+    specs = [_as_map(spec, rng.randrange(25)) if rng.random() < 0.5 else spec for spec in dag.nodes.values()]
+    return Dag.from_entries((spec, dag.wires(spec.name)) for spec in specs)
+
+
+def _as_map(spec: NodeSpec, count: int) -> NodeSpec:
+    if spec.cache or spec.code.name == "ask":  # other nodes may take its result; an item cannot wait for a vote
+        return spec
+    code = replace(spec.code, params=(Param(SOURCE, True), *spec.code.params))
+    return spec.but(code=code, each=SOURCE, params={SOURCE: list(range(count))})
+
+
+class SimMap:
+    """One execution of a map, which does what `worker.maps` does. `keep` stores a note."""
+
+    def __init__(self, task: Task, notes: Notes, keep: Callable[[dict[str, Any]], Kept]) -> None:
+        assert task.each is not None
+        self._keep, self._total = keep, len(task.params[SOURCE])
+        self._scope = task.each.code
+        self.done, self.failed = set[int](), set[int]()
+        for number, batch in enumerate(task.each.saved if task.each.scope == self._scope else ()):
+            self.done.update(notes[batch.sha256]["done"])
+            if number >= task.each.reopened_at:
+                self.failed.update(notes[batch.sha256]["failed"])
+        self.report = replace(self._report(self.done, self.failed), total=self._total, scope=self._scope, outcomes=None)
+
+    @property
+    def _todo(self) -> list[int]:
+        return [item for item in range(self._total) if item not in self.done and item not in self.failed]
+
+    def go_on(self, allowed: int, rng: Random) -> bool:
+        """Run the items that the answer to `report` allows, and make the next one. Return False if there is none."""
+        if not self.report.starts:
+            return False
+        started = self._todo[: min(allowed, self.report.starts)]
+        failed = {item for item in started if rng.random() < FAILING}
+        done = set(started) - failed
+        self.done |= done
+        self.failed |= failed
+        is_cut_short = allowed < self.report.starts
+        self.report = self._report(done, failed)
+        if is_cut_short:
+            self.report = replace(self.report, starts=0, stops=True)
+        return True
+
+    def _report(self, done: set[int], failed: set[int]) -> ItemReport:
+        return ItemReport(
+            done=len(done),
+            failed=tuple(FailedItem(item, "ValueError") for item in sorted(failed)),
+            outcomes=self._keep({"done": sorted(done), "failed": sorted(failed)}) if done or failed else None,
+            starts=min(AT_ONCE, len(self._todo)),
+            unstarted=len(self._todo),
+        )
+
+
+def audit_items(events: Iterable[ev.AnyEvent], notes: Notes) -> Iterator[str]:
+    """Yield a sentence for each finished item that was lost or counted twice."""
+    done: dict[str, set[int]] = {}
+    may_forget: set[str] = set()  # the nodes for which a change has said so
+    for event in events:
+        match event:
+            case ev.VersionCommitted():
+                may_forget.update(event.restarted, event.rerun, event.changeset.nodes, event.changeset.results)
+            case ev.NodeMoved(afresh=True):
+                may_forget.add(event.node)
+            case ev.ItemsReported(report=ItemReport(total=int()) as first):
+                known = done.setdefault(event.node, set())
+                if event.node in may_forget and first.done != len(known):
+                    known.clear()
+                    known.update(range(-first.done, 0))  # those of an earlier version
+                if first.done != len(known):
+                    yield f"{event.node} goes on with {first.done} finished items, and {len(known)} were journaled"
+                may_forget.discard(event.node)
+            case ev.ItemsReported(report=ItemReport(outcomes=Kept() as batch)):
+                new = set(notes[batch.sha256]["done"])
+                if twice := sorted(new & done[event.node]):
+                    yield f"{event.node} has finished the items {twice} twice"
+                done[event.node] |= new
