@@ -26,15 +26,16 @@ from ..core.dag.code.source.definitions import Definition
 from ..core.dag.code.source.stored_texts import reading_from
 from ..core.dag.code.source.text_nodes import is_text
 from ..core.dag.dag import Dag
-from ..core.dag.node import current
 from ..core.machine.messages import Called, Propose
 from ..core.runs.attempt import Task, content_of
+from ..core.runs.planners import PlannerPast
 from ..core.runs.run import Bookmark
 from ..core.votes.calls import Call
 from ..core.votes.question import Ask, Question, same_question
 from ..pickling.ship import pack
 from .failures import MAX_MESSAGE
 from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
+from .planning import decision_in_study, portable_digest, with_current_code
 from .question_values import Asking
 
 Say = Callable[[Any], None]
@@ -161,6 +162,7 @@ class RunContext:
     item: Any = None
     _item_failures: int | None = field(default=None, repr=False)  # None outside of an item
     _earlier: EarlierCalls = field(init=False, repr=False)
+    _replayed: dict[str, str] = field(default_factory=dict, init=False, repr=False)  # in a study: its decisions
 
     def __post_init__(self) -> None:
         self._earlier = EarlierCalls(self.task)
@@ -212,8 +214,11 @@ class RunContext:
     def dag(self) -> Dag:
         """The graph at the time this attempt was submitted.
 
-        After a wait, it is the graph of the node's first call, so that the same code makes the same proposals.
+        After a wait, it is the graph of the node's first call, so that the same code makes the same proposals. In a
+        study, it is the graph that the node saw in the run, without its code.
         """
+        if (past := self._past) is not None:
+            return past.graph
         self._refuse_in_study("read the graph")
         return self._dag(self.task.run, self.task.sees)
 
@@ -247,7 +252,8 @@ class RunContext:
             >>> ctx.wait_for(p)
             'APPLIED'
         """
-        self._refuse_in_study("propose a change")
+        if self._past is None:
+            self._refuse_in_study("propose a change")
         changeset = Changeset.between(self.dag, change) if isinstance(change, Dag) else change
         if not isinstance(changeset, Changeset):
             raise DagError(f"propose a Changeset or a Dag, not {type(change).__name__}")
@@ -259,7 +265,11 @@ class RunContext:
         old = encodable(checked_as(str, old, "in_reply_to"))
         check_printable(changeset)
         self._proposed += 1
-        changeset = _with_current_code(changeset)
+        if (past := self._past) is not None:
+            id_ = self._earlier.proposal_id(name or self._proposed)
+            self._replayed[id_] = decision_in_study(past, self.task.node, changeset)
+            return Proposed(id_, self._replayed[id_])
+        as_made, changeset = changeset, with_current_code(changeset)
         number = name or self._earlier.proposal(content_of(changeset), self._proposed, resumed=self.goes_on)
         id_ = self._earlier.proposal_id(number)
         decided = (self.task.decisions or {}).get(id_)
@@ -267,7 +277,8 @@ class RunContext:
             with reading_from(self._own_definitions()):
                 shipped, priority = self._shipped(changeset), max(-100, min(priority, 100))
             by, node = self.task.proposer, self.task.node
-            self._say(Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node))
+            message = Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node)
+            self._say(replace(message, portable=portable_digest(as_made)))
         return Proposed(id_, decided)
 
     def _own_definitions(self) -> tuple[Definition, ...]:
@@ -301,8 +312,10 @@ class RunContext:
             The final state, such as "APPLIED".
         """
         self._refuse_in_item("wait_for", "wait in a node above or below the map")
-        self._refuse_in_study("wait for a proposal")
         id_ = checked_as(str, getattr(proposal, "id", proposal), "the id of the proposal to wait for")
+        if id_ in self._replayed:
+            return self._replayed[id_]
+        self._refuse_in_study("wait for a proposal")
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
             raise Suspend(id_)
@@ -425,6 +438,10 @@ class RunContext:
         if self._item_failures is not None:
             raise NoRetry(HexdagError(f"an item of a map cannot call {method}(); {fix}"))
 
+    @property
+    def _past(self) -> PlannerPast | None:
+        return None if self.task.confined is None else self.task.confined.planned
+
     def _refuse_in_study(self, action: str) -> None:
         if self.task.confined is not None:
             raise HexdagError(f"a node cannot {action} while it runs in a study; compute its result from its inputs")
@@ -457,14 +474,6 @@ def check_printable(changeset: Changeset) -> None:
         except ValueError as error:
             text = f"{name}: voters cannot be shown its parameters ({error})"
             raise SchemaError(f"{text}; compute the value inside the node") from error
-
-
-def _with_current_code(changeset: Changeset) -> Changeset:
-    nodes = {
-        name: change if change.new is None or change.new.fn is None else NodeChange(change.old, current(change.new))
-        for name, change in changeset.nodes.items()
-    }
-    return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
 
 
 _current: ContextVar[RunContext] = ContextVar("hexdag_lab_context")

@@ -172,7 +172,7 @@ def _submitted(state: RunState, e: ev.AttemptsSubmitted) -> RunState:
         changed[name] = rec._replace(
             submitted=True, fence=fence, due=None, repeats=0, reuse=tried(state, name), code=code, movable=False,
             checkpoints=0, begun=0, earlier=(*rec.earlier[1 - REMEMBERED :], rec.begun) if rec.fence else (),
-            chained=rec.unmet > 0, stale="", set_by="",
+            chained=rec.unmet > 0, stale="", set_by="", saw=rec.sees or state.version,
         )  # fmt: skip
         sent.update(counted_below(state, name))
     for down, count in sent.items():

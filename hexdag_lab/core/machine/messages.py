@@ -18,6 +18,7 @@ from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
 from ..runs.files import Files, Stamp
 from ..runs.items import ItemReport
+from ..runs.planners import Planners
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
@@ -103,6 +104,7 @@ class Propose(_Sent):
     cause        the node or the proposal that moved its proposer, or `proposals.REST`
     notebook     the name of the notebook whose cells it follows;  node  the running node that proposes it
     fix          what it does about the mistakes that `check` has found in a file
+    portable     of a node's change: the digest by which a study knows it again
     """
 
     id: str
@@ -119,6 +121,7 @@ class Propose(_Sent):
     notebook: str = ""
     node: str = ""
     fix: FixSummary | None = None
+    portable: bytes = b""
 
 
 @record
@@ -349,6 +352,7 @@ class StartStudy(_Sent):
     run: StartRun
     terms: StudyTerms
     opening: str
+    planners: Planners | None = None
 
 
 @record

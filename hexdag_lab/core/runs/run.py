@@ -128,6 +128,7 @@ class NodeRecord(NamedTuple):
     started    attempts that started;  failures  those of them that raised;  lost  those that ended without a report
     decisions  proposal -> decision, for all proposals that the node waited for;  decision  the last one
     sees       after a wait for a decision: the version that its first call saw; 0 before
+    saw        the version that `ctx.dag` had in its latest attempt; 0 before the first
     due        the earliest time of the next retry, in unix seconds;  began  the start of the current attempt
     reuse      the state of result reuse
     repeats    how often the pool has repeated the latest attempt, as Dask does when a worker dies
@@ -189,6 +190,7 @@ class NodeRecord(NamedTuple):
     changed_file: str = ""
     output: Kept | None = None
     items: ItemRecord = NO_ITEMS
+    saw: int = 0
 
     def is_new(self, fence: int, repeat: int) -> bool:
         """Whether an execution of one of its last submissions has not been counted yet."""

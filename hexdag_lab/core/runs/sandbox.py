@@ -16,6 +16,7 @@ from ..base.frozen import FrozenDict
 from ..base.wording import first_few, size
 from .early_stop import FirstFoldRule
 from .metrics import Direction
+from .planners import PlannerPast
 from .value import Kept
 
 MB, GB = 10**6, 10**9
@@ -298,6 +299,7 @@ class Confined(NamedTuple):
     outputs    the files that the nodes above have written in this experiment; the project has other versions of them
     fit        the name of the fresh fit that it belongs to; "" in the search
     first_fold  when a file's predictions leave out the other folds
+    planned    the graph that its node saw in the run, and the decisions that it got there
     """
 
     study: str
@@ -316,3 +318,4 @@ class Confined(NamedTuple):
     compare: ScoreComparison | None = None
     fit: str = ""
     first_fold: FirstFoldRule | None = None
+    planned: PlannerPast | None = None

@@ -290,6 +290,7 @@ class Proposal:
     broken       the check that has failed since the vote; `checks` stay as the voters saw them
     fix          what it does about the mistakes that `check` has found in a file
     voided       the voter of each ballot that no longer counts, because the proposal needed a new vote
+    portable     of a node's change: the digest by which a study knows it again; empty up to release 0.5
     """
 
     id: str
@@ -335,6 +336,7 @@ class Proposal:
     broken: Check | None = None
     fix: FixSummary | None = None
     voided: tuple[str, ...] = ()
+    portable: bytes = b""
 
     @property
     def awaited_reviewers(self) -> dict[str, Reviewer]:

@@ -6,6 +6,7 @@ from ...base.codec import record
 from ...base.frozen import FrozenDict
 from ...runs.early_stop import EarlyStop
 from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
+from ...runs.planners import Planners
 from ...runs.run import Failure
 from ...runs.value import Kept
 from ...votes.signed import Proof
@@ -20,6 +21,7 @@ class StudyOpened(Event):
     terms: StudyTerms
     opening: str
     by: str
+    planners: Planners | None = None
 
 
 @record

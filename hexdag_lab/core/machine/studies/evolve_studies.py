@@ -31,6 +31,7 @@ def _opened(state: RunState, e: ev.StudyOpened) -> RunState:
     )
     graphs = Overlay({state.dag.digest.hex(): BASELINE})
     study = StudyState(e.terms, e.opening, e.by, e.at, Overlay({BASELINE: baseline}), graphs=graphs)
+    study = study._replace(planners=e.planners)
     is_automatic = bool(e.terms.agents) and all(is_built_in(state, name) for name in e.terms.agents)
     return state._replace(study=study._replace(notes=e.terms.earlier_notes, is_automatic=is_automatic))
 

@@ -23,6 +23,7 @@ from ..execution.pruning import has_pruned_inputs
 from ..explain.outdated import why_outdated
 from ..state import RunState
 from ..step import Step
+from .planners import planners_of
 from .progress import NEVER, key_of
 from .scope import chain, needed, unfit_graph
 from .seed_advice import is_about_seed_of, settles_seed
@@ -229,7 +230,7 @@ def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
         done=FrozenDict(done),
         known=FrozenDict(known),
     )
-    step.act(ef.Send(terms.id, ms.StartStudy(step.at, run, terms, proposal.id)))
+    step.act(ef.Send(terms.id, ms.StartStudy(step.at, run, terms, proposal.id, planners_of(state, terms))))
 
 
 def extend_study(step: Step, proposal: Proposal) -> None:

@@ -214,6 +214,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
     spent = sum(done.seconds for up, done in found.done.items() if up in found.dag.above(name))
     left = max(SHORTEST, min(terms.timeout - spent, seconds_left_for(terms, experiment, name)))
     is_holdouts = name in holdout_only(state.dag, terms.objective, terms.holdout_node)
+    planners = study_of(state).planners
     confined = Confined(
         study=terms.id,
         sandbox=terms.sandbox,
@@ -230,6 +231,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         outputs=tuple(path for up, done in found.done.items() if up in found.dag.above(name) for path in done.wrote),
         fit=found.fit,
         first_fold=_first_fold_rule(state, experiment, found.fit, name),
+        planned=None if planners is None else planners.past_of(name),
     )
     timeout = left if task.timeout is None else min(left, task.timeout)
     return task._replace(confined=confined, timeout=timeout, shares=False, durable=True, runs=None)

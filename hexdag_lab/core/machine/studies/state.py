@@ -10,6 +10,7 @@ from ...base.persistent.overlay import Overlay
 from ...dag.cells import CELLS
 from ...dag.regions import tidying_in
 from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
+from ...runs.planners import Planners
 from ...votes.study import RevisionRequest, StudyNote, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
@@ -50,6 +51,7 @@ class StudyState(NamedTuple):
     allowed      the columns for which she has answered yes in this study
     began_at     when the time of a file's study began to count;  ended_by  who has ended it; "" for a limit
     is_automatic  whether only built-in agents work in it
+    planners     what those of its nodes that read the graph or propose changes saw and got in the run
     """
 
     terms: StudyTerms
@@ -96,6 +98,7 @@ class StudyState(NamedTuple):
     began_at: float | None = None
     ended_by: str = ""
     is_automatic: bool = False
+    planners: Planners | None = None
 
     @property
     def deadline(self) -> float:

@@ -46,7 +46,7 @@ def start(step: Step, m: ms.StartStudy) -> None:
         done=run.done,
         known=run.known,
     )
-    step.emit(ev.StudyOpened, terms=m.terms, opening=m.opening, by=run.by)
+    step.emit(ev.StudyOpened, terms=m.terms, opening=m.opening, by=run.by, planners=m.planners)
 
 
 def _silent(seat: Seat) -> Seat:

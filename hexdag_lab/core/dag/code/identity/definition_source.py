@@ -17,6 +17,8 @@ import dis
 import linecache
 import sys
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from types import CodeType, FunctionType, MappingProxyType
 from typing import Any, NamedTuple
 
@@ -87,8 +89,23 @@ _FILES: dict[str, _File] = {}
 _MAX_SOURCES, _MAX_FILES = 10_000, 16
 
 
+_ignored = ContextVar("hexdag_lab_sources_ignored", default=False)
+
+
+@contextmanager
+def without_sources() -> Iterator[None]:
+    """Within this block nothing has a source, so that a digest does not depend on which files can be read."""
+    token = _ignored.set(True)
+    try:
+        yield
+    finally:
+        _ignored.reset(token)
+
+
 def source_of(value: FunctionType | type) -> DefinitionSource | None:
     """Return the source of a function or class; None if it is not certain."""
+    if _ignored.get():
+        return None
     if isinstance(value, FunctionType):
         return _cached_source(value.__code__, version=None, read=lambda: _function_source(value))
     methods = tuple(functions_in(value))

@@ -1,0 +1,77 @@
+"""What a study needs to run a planner: a node that reads the graph, or proposes changes, while it runs.
+
+The graph of a study does not change. So such a node gets the graph that it saw in the run, and the decisions that it
+got there.
+"""
+
+from __future__ import annotations
+
+import re
+
+from ...base.frozen import FrozenDict
+from ...dag.code.secrets import HIDDEN, masked
+from ...dag.code.source.text_nodes import full_source, is_text
+from ...dag.dag import Dag
+from ...dag.formats.spec_data import spec_from_data, spec_to_data
+from ...dag.node import TEXT_PARAMS, NodeSpec
+from ...runs.attempt import content_of
+from ...runs.planners import Planner, Planners
+from ...votes.proposal import Proposal, ProposalState
+from ...votes.study import StudyTerms
+from ..state import RunState
+from .withheld import holdout_only
+
+_READS_GRAPH = re.compile(r"\.dag\b")
+
+
+def planners_of(state: RunState, terms: StudyTerms) -> Planners | None:
+    """Return the planners among the nodes of a study; None if there are none."""
+    if terms.plan is not None:  # the nodes of a file's run are our own
+        return None
+    proposed: dict[str, list[Proposal]] = {}
+    for proposal in state.proposals.values():
+        proposed.setdefault(proposal.node or "", []).append(proposal)
+    dag = state.versions[terms.version - 1].dag
+    nodes = {
+        name: Planner(state.nodes[name].saw or terms.version, _decisions(proposed.get(name, [])))
+        for name in terms.basis
+        if name in proposed or _reads_graph(dag.nodes[name])
+    }
+    if not nodes:
+        return None
+    withheld = holdout_only(dag, terms.objective, terms.holdout_node)
+    versions = sorted({planner.version for planner in nodes.values()})
+    graphs = tuple(_without_code(state.versions[number - 1].dag, number, withheld) for number in versions)
+    return Planners(FrozenDict(nodes), graphs)
+
+
+def _reads_graph(spec: NodeSpec) -> bool:
+    """A node that only reads the graph leaves no record of that. Sending the graph to all would slow each attempt."""
+    source = full_source(spec)
+    return source is not None and any(_READS_GRAPH.search(part.text) for part in source.definitions)
+
+
+def _decisions(proposals: list[Proposal]) -> FrozenDict[str]:
+    """The decisions on the changes that the graph has got, or had already, by each of their digests."""
+    found = {}
+    for proposal in sorted(proposals, key=lambda proposal: proposal.at):
+        was_there = proposal.state is ProposalState.SUPERSEDED and not proposal.other
+        if proposal.state is ProposalState.APPLIED or was_there:
+            content = content_of(proposal.sent or proposal.first or proposal.changeset)
+            found |= {digest.hex(): proposal.state.value for digest in (content, proposal.portable) if digest}
+    return FrozenDict(found)
+
+
+def _without_code(dag: Dag, version: int, withheld: frozenset[str]) -> Dag:
+    """An experiment may change the planner, so the graph must not show it what the study withholds."""
+    entries = sorted(dag.entries.items())
+    return Dag.from_entries([(_bare(entry.spec, name in withheld), entry.wires) for name, entry in entries], version)
+
+
+def _bare(spec: NodeSpec, is_withheld: bool) -> NodeSpec:
+    secret = spec.data.keys() if is_withheld else TEXT_PARAMS if is_text(spec) else ()
+    params = {name: HIDDEN if name in secret else masked(name, value) for name, value in spec.data.items()}
+    data = spec_to_data(spec if params == dict(spec.data) else spec.but(fn=None, code=spec.code, params=params))
+    data.pop("blob", None)
+    data["code"].pop("defaults", None)
+    return spec_from_data(data)
