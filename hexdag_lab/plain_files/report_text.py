@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from math import isfinite
 from typing import NamedTuple
 
 from ..core.base.safe_text import safe_line
+from ..core.base.wording import counted
 from ..core.machine.explain.markdown import as_text, diff_fold, with_code
 from ..core.votes.digits import rounded_as_printed
 from ..core.votes.file_check import MainScore
@@ -57,22 +59,31 @@ class ReportText(NamedTuple):
     def headline(self) -> str:
         """The answer: whether the edit has helped, or else whether the score is true."""
         if self.score is None:
-            return safe_line(f"{self.file} runs, but computes no score that could be checked")
+            return safe_line(f"{self.file} runs, but no score was found that could be checked")
         if self.edit is not None and not self.having("failed"):
             return self.edit.headline(self.score)
-        return safe_line(f"{self._answer()}: {self._spell_score(self.score)}")
+        failures = self.having("failed")
+        if failures and all(finding.is_of_other_score for finding in failures):
+            return safe_line(f"Another score has a mistake. The main one is {self._spell_score(self.score)}")
+        return safe_line(f"{self._answer(self.score)}: {self._spell_score(self.score)}")
 
-    def _answer(self) -> str:
-        if self.having("failed"):
+    def _answer(self, score: MainScore) -> str:
+        failed = {finding.check for finding in self.having("failed") if not finding.is_of_other_score}
+        if failed == {"your_number"}:  # as with weights, which are no mistake
+            return "Your score could not be reproduced"
+        if failed:
             return "Your score is not true"
-        if self.having("warned"):
+        if self.having("warned") or not isfinite(score.value):
             return "Your score needs a second look"
-        if self.having("not_run"):
+        if any(finding.check == "held_out" for finding in self.having("not_run")):
+            return "Your score could not be confirmed"
+        if self.having("not_run") or self.silenced:
             return "Your score holds, as far as it was checked"
         return "Your score holds"
 
     def _spell_score(self, score: MainScore) -> str:
-        is_held_out = all(finding.state == "passed" for finding in self.findings if finding.check == "held_out")
+        of_score = [finding for finding in self.findings if not finding.is_of_other_score]
+        is_held_out = all(finding.state == "passed" for finding in of_score if finding.check == "held_out")
         rows = "test row" if is_held_out else "row"
         if score.rows != 1:
             rows += "s"
@@ -114,9 +125,9 @@ class ReportText(NamedTuple):
         # One check may have several findings, and has passed only if all of them have.
         others = {finding.check for finding in self.findings if finding.state != "passed"}
         passed = {finding.check for finding in self.having("passed")} - others
-        parts = [f"{MARKS['passed']} {count_passed(len(passed))}"]
+        parts = ["No score was checked" if self.score is None else f"{MARKS['passed']} {count_passed(len(passed))}"]
         if skipped := {finding.check for finding in self.having("not_run")}:
-            parts.append(f"{len(skipped)} could not run")
+            parts.append(f"{counted(len(skipped), 'check') if self.score is None else len(skipped)} could not run")
         if self.silenced:
             parts.append(f"{_count_findings(self.silenced)} silenced")
         return " · ".join(parts)

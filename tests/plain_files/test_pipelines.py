@@ -91,7 +91,7 @@ def test_a_constant_and_a_module_change_together_but_rows_split_and_metric_stay(
     }
     for change, said in refused.items():
         assert said in edit(study, *change).error
-    assert "uses tax, which tells the label" in why_unchecked(study, "'b']", "'b', 'tax']")
+    assert "uses tax, which is hidden" in why_unchecked(study, "'b']", "'b', 'tax']")
     assert "test labels" in why_unchecked(study, XY, "df['a'] = df.groupby('patient').cost.transform('mean')\n" + XY)
     evidence = approve(study, *WITH_C, "    X_train, X_test,", "    X = X.assign(a=X.a**2)\n    X_train, X_test,")
     assert evidence.new_columns == ("c",)

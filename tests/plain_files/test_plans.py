@@ -110,9 +110,9 @@ def test_an_unused_import_and_the_steps_to_a_plot_may_fail_and_recall_gets_a_not
     [
         (
             [XY, "LogisticRegression().fit(X, y).score(X, y)"],
-            r"no metric on rows that it has held out.*cell \[3\] calls",
+            r"no score of held-out rows was found.*cell \[3\] calls",
         ),
-        ([XY, SPLIT, f"{FIT}\nmodel.predict(X_test)"], r"in cell \[3\], but calls no metric.*add a"),
+        ([XY, SPLIT, f"{FIT}\nmodel.predict(X_test)"], r"in cell \[3\], but no score of the test labels.*add a"),
         (["df = df.drop(columns='no')", XY, SPLIT, MODEL], r"cell \[2\] of circle.ipynb fails: KeyError"),
         (["print('so far')\nratio = 1 / 0", XY, SPLIT, MODEL], r"cell \[2\] .* fails: ZeroDivisionError.*\n.*\nso far"),
         (["name = input()"], r"cell \[2\] of circle.ipynb asks for input"),

@@ -32,10 +32,25 @@ def on_screen(text, height=25):
 
 
 def test_without_problems_it_is_a_few_lines_with_the_answer_first():
-    lines = on_screen(text_of(passed("overlap", "None"), passed("held_out", "All")))
+    text = text_of(passed("overlap", "None"), passed("held_out", "All"))
+    lines = on_screen(text._replace(silenced=0))
     assert len(lines) == 3
     assert all(part in lines[0] for part in ("0.912", "900", "95 % CI 0.890 to 0.930"))
-    assert lines[-1] == "✓ 2 checks passed · 2 findings silenced"
+    assert on_screen(text)[-1] == "✓ 2 checks passed · 2 findings silenced"
+
+
+@pytest.mark.parametrize(
+    ("text", "answer"),
+    [
+        (text_of(), "Your score holds, as far as it was checked:"),  # a silenced finding may be a leak
+        (text_of(score=replace(SCORE, value=float("nan"), interval=None)), "Your score needs a second look:"),
+        (text_of(not_run("held_out", "No rows")), "Your score could not be confirmed:"),
+        (text_of(Finding("your_number", "failed", "Weights")), "Your score could not be reproduced:"),
+        (text_of(Finding("overlap", "failed", "Copies", is_of_other_score=True)), "Another score has a mistake."),
+    ],
+)
+def test_the_headline_says_no_more_than_the_findings(text, answer):
+    assert text.headline.startswith(answer)
 
 
 @pytest.mark.parametrize("count", [1, 3, 8, 60])

@@ -52,7 +52,7 @@ class _FileStyle:
         return rounded_as_printed(before), rounded_as_printed(after)  # the plan has shown the first with these digits
 
     def describe_isolation(self, *, is_checked: bool) -> str:
-        return "The new code never saw the test labels" if is_checked else ""
+        return "The new code was scored with the test labels hidden" if is_checked else ""
 
 
 STYLES: dict[SubjectKind, EvidenceStyle] = {"graph": _GraphStyle(), "file": _FileStyle()}

@@ -78,6 +78,7 @@ class Finding:
         prompt: The number that Jupyter shows beside that cell, as in `[9]`; None if the cell has not run.
         columns: The columns that it is about.
         honest_value: The score without the mistake; None if that was not measured.
+        is_of_other_score: Whether it is about another score of the file than the one that is checked.
 
     Example:
         >>> [(f.check, f.cell, f.line) for f in study.findings if f.state == "failed"]
@@ -96,6 +97,7 @@ class Finding:
     prompt: int | None = None
     columns: tuple[str, ...] = ()
     honest_value: float | None = None
+    is_of_other_score: bool = False
 
     @property
     def fix(self) -> str:
@@ -270,8 +272,8 @@ def is_only_for_study(finding: Finding) -> bool:
 
 
 def first_mistake(findings: Iterable[Finding]) -> str:
-    """Return the text of the first finding that makes a score untrue; "" if there is none."""
+    """Return the text of the first finding that makes the checked score untrue; "" if there is none."""
     for finding in findings:
-        if finding.state == "failed" and not is_only_for_study(finding):
+        if finding.state == "failed" and not finding.is_of_other_score and not is_only_for_study(finding):
             return finding.text
     return ""

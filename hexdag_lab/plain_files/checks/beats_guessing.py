@@ -25,7 +25,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     """Warn if a constant prediction scores as well, or so nearly that the difference may be chance."""
     measured = measure_main(checked)
     if measured is None:
-        yield not_run(CHECK, f"{NOT_COMPARED} the file computes no score")
+        yield not_run(CHECK, f"{NOT_COMPARED} no score was found")
         return
     scoring = measured.scoring
     if not _are_labels_known(measured.evaluation):
@@ -35,9 +35,12 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     if scoring is not None and _is_spoiled_by_swap(measured.evaluation, scoring):
         yield not_run(CHECK, f"{NOT_COMPARED} the metric gets the predictions in place of the labels")
         return
-    guessed = None if scoring is None else _score_guesses(measured.evaluation, scoring)
+    if scoring is not None and _has_unseen_weights(measured, scoring):
+        yield not_run(CHECK, f"{NOT_COMPARED} its rows are weighted", "add a score without weights")
+        return
+    guessed = None if scoring is None else score_guesses(measured.evaluation, scoring)
     if scoring is None or guessed is None:
-        text = f"{NOT_COMPARED} {measured.evaluation.score.call.metric} gives no value for a constant prediction"
+        text = f"{NOT_COMPARED} {measured.evaluation.score.call.metric} could not be computed for a constant prediction"
         yield not_run(CHECK, text, "add a metric of scikit-learn")
         return
     text = f"Always guessing {_name_guess(scoring)} scores {rounded_as_printed(guessed)}"
@@ -47,7 +50,8 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
         yield passed(CHECK, f"{text}, and your {hers} is better")
         return
     text += f", so your {hers} may be better just by chance" if lead > 0 else f", and your {hers} is no better"
-    advice = "give the model features that tell more about the label"
+    # The run does not show which it is: a network may just have got stuck.
+    advice = "check that the training has worked, and that the features tell something about the label"
     if scoring.has_classes and not needs_probabilities(scoring.call):
         advice += "; if one class is rare, score with balanced_accuracy_score or roc_auc_score"
     yield caution(CHECK, text, advice).at(checked.locate(measured.evaluation.score.moment.site))
@@ -74,6 +78,14 @@ def _is_spoiled_by_swap(evaluation: SeenEvaluation, scoring: Scoring) -> bool:
     return hers is not None and unswapped is not None and not are_close(hers, unswapped)
 
 
+def _has_unseen_weights(measured: MeasuredScore, scoring: Scoring) -> bool:
+    """A guess would be scored without them."""
+    if not scoring.call.has_weights or fold_values(measured.evaluation) is not None:
+        return False
+    unweighted = scoring.value_of(scoring.predictions)
+    return unweighted is None or not are_close(measured.value, unweighted)
+
+
 def _name_guess(scoring: Scoring) -> str:
     if not scoring.has_classes:
         return "the mean"
@@ -84,7 +96,8 @@ def _takes_shares(scoring: Scoring) -> bool:
     return needs_probabilities(scoring.call) or scoring.predictions.ndim > scoring.labels.ndim
 
 
-def _score_guesses(evaluation: SeenEvaluation, scoring: Scoring) -> float | None:
+def score_guesses(evaluation: SeenEvaluation, scoring: Scoring) -> float | None:
+    """Return the score of the constant prediction; None if the metric does not take it."""
     validation = evaluation.score.validation
     if validation is None:
         calls = [evaluation.score] if evaluation.candidate is None else evaluation.candidate.calls
@@ -119,7 +132,7 @@ def _guess(scoring: Scoring, known: Array, rows: int) -> Array:
         has_same_classes = known.ndim == 1 and np.array_equal(np.unique(known), np.unique(scoring.labels))
         guess = class_indicators(known if has_same_classes else scoring.labels).mean(axis=0)
         if scoring.predictions.ndim == 1 and len(guess) == 2:
-            guess = guess[1]
+            guess = guess[scoring.positive_column]
     else:
         codes = codes_of(known)
         guess = known[np.argmax(codes == np.bincount(codes).argmax())]

@@ -91,7 +91,7 @@ def _find_balanced_classes(checked: CheckedRun, sides: Sides, read: pd.Series, n
     if balancing is not None:
         text = (
             f"The classes of `{safe_line(name)}` are balanced above the split: the commonest has {share:.0%} of the "
-            f"rows, but {before.max():.0%} in your data. Accuracy and precision will differ on new rows"
+            f"rows, but {before.max():.0%} in your data. Accuracy and precision may differ on new rows"
         )
         advice = "split first, and balance the training rows only"
         yield caution(CHECK, text, advice).at(checked.locate(balancing.moment.site)).about(name)

@@ -105,6 +105,13 @@ class CheckedRun:
             return last
         return next(rival for rival in rivals if rival.fit is last.fit and are_equal(rival.labels, last.labels))
 
+    def is_main(self, evaluation: SeenEvaluation) -> bool:
+        """Return whether a score is the main one, or one of its folds."""
+        main = self.main
+        if main is None:
+            return False
+        return evaluation.score in ([main.score] if main.candidate is None else main.candidate.calls)
+
     def _evaluation(self, score: SeenScore) -> SeenEvaluation:
         candidate = next((other for other in self.choice.candidates if score in other.calls), None)
         use = self._use_behind(score)

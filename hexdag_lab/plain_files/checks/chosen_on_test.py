@@ -39,14 +39,14 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     """Warn of each choice that was made on the rows of the main score, unless other rows are scored after it."""
     main = checked.main
     if main is None:
-        yield not_run(CHECK, "Choices by the test score were not looked for, because the file computes no score")
+        yield not_run(CHECK, "Choices by the test score were not looked for, because no score was found")
         return
     findings = []
     is_of_folds = main.candidate is not None and main.candidate.splitter.is_cross_validation
     if main.score.validation is None and not is_of_folds and not _is_of_training_rows(main):
         findings = [*_check_loops(checked, main), *_check_curve(checked, main), *_check_stopping(checked, main)]
     findings = findings or [*_check_other_loops(checked, main), *_check_searches(checked)][:1]
-    yield from findings or [passed(CHECK, "No setting, threshold or stopping round was picked by the test score")]
+    yield from findings or [passed(CHECK, "No choice of a setting or a threshold by the test score was found")]
 
 
 def _is_of_training_rows(evaluation: SeenEvaluation) -> bool:
@@ -113,7 +113,7 @@ def _check_searches(checked: CheckedRun) -> Iterator[Finding]:
             if sides.fit is None or fit.clock >= sides.fit.clock or not _has_best_settings(sides.estimator, fit):
                 continue
             if has_test_labels(fit, sides):
-                text = "The search has used the test rows to pick the settings, so their score is too good"
+                text = "The search has used the test rows to pick the settings, so their score may be too good"
                 yield caution(CHECK, text, "fit the search on the training rows only").at(checked.locate(fit.site))
 
 
@@ -146,7 +146,10 @@ def _judge_loop(checked: CheckedRun, main: SeenEvaluation, turns: list[SeenEvalu
     count, tried = _count_tries(on_test)
     if not tried or not _is_picked(checked, main, on_test, tried):
         return None
-    text = f"The best of {count:,} {tried} was picked by the test score, which is therefore too good"
+    text = f"The best of {count:,} {tried} was picked by the test score, which may therefore be too good"
+    last = on_test[-1].score
+    if not (last.framework or _takes_the_best(checked, last)):  # only the user knows what was done with the scores
+        text = f"The test rows have scored {count:,} {tried}. If you take the best of them, its score may be too good"
     if tried in ("thresholds", "rounds"):
         return caution(CHECK, text, f"pick it {ON_VALIDATION_ROWS}")
     return caution(CHECK, text, "pick it by cross-validation on the training rows, and score the test rows once")
@@ -286,7 +289,7 @@ def _judge_splits(main: SeenEvaluation, turns: list[SeenEvaluation]) -> Finding 
 
 
 def _best_split(turns: list[SeenEvaluation]) -> Finding:
-    text = f"The best of {len(turns):,} splits was picked by its test score, which is therefore too good"
+    text = f"The best of {len(turns):,} splits was picked by its test score, which may therefore be too good"
     return caution(CHECK, text, "report the mean of all splits, as cross_val_score does")
 
 
@@ -314,7 +317,7 @@ def _check_curve(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]
         is_in_variable = any(edge in numbers for edge in edges)
         if is_in_variable and (not is_round or _is_best_cut(evaluation.labels, probabilities, edges)):
             if _is_drawn(checked, evaluation):
-                text = "The threshold was picked from a curve of the test rows, so their score is too good"
+                text = "The threshold was picked from a curve of the test rows, so their score may be too good"
                 place = checked.locate(evaluation.score.moment.site)
                 yield caution(CHECK, text, f"pick it {ON_VALIDATION_ROWS}").at(place)
             return
@@ -343,7 +346,7 @@ def _is_best_cut(labels: Array, probabilities: Array, edges: tuple[float, float]
 
 
 def _check_stopping(checked: CheckedRun, main: SeenEvaluation) -> Iterator[Finding]:
-    text = "The round at which the training stops was picked by the test rows, so their score is too good"
+    text = "The round at which the training stops was picked by the test rows, so their score may be too good"
     advice = f"stop early {ON_VALIDATION_ROWS}"
     flow = checked.trace.flow
     watching = (fit for fit in flow.fits if _watches(fit, main.labels))

@@ -62,7 +62,7 @@ class RowComparison:
     def copies(self, sources: list[Any]) -> Copies | None:
         """Return None if there are none, or no more than chance explains. `sources` are the frames that she reads."""
         if (same := self._same_rows()) is not None:
-            return Copies(same, True)
+            return Copies(same, not self._may_be_in_files(same, sources))
         if self.is_equal.mean() <= MIN_DUPLICATE_SHARE:
             return None
         table = self._table()
@@ -79,8 +79,16 @@ class RowComparison:
         has_texts = any(_is_long_text(column) for _, column in table.items()) or self._has_words()
         if not is_precise and (ids or not (has_texts or self._is_beyond_chance(columns, is_copy, distinct_rows))):
             return None
-        are_made = (is_precise and _have_no_copies(sources)) or _are_single_in(sources, table[self._count :][is_copy])
+        are_made = is_precise and _have_fewer_copies(sources, int(is_copy.sum()), distinct_rows)
+        are_made = are_made or _are_single_in(sources, table[self._count :][is_copy])
         return Copies(is_copy, are_made and not ids)
+
+    def _may_be_in_files(self, is_same: Array, sources: list[Any]) -> bool:
+        """A file may have a row twice with the id that is its index, and two files may begin with the same rows."""
+        files = _distinct_files(sources)
+        if not files or not (self._sides.is_split or len(files) > 1):
+            return False
+        return _count_repeats(files) >= (1 - MIN_SINGLE_SHARE) * int(is_same.sum())
 
     def _same_rows(self) -> Array | None:
         """Rows that pandas names alike are the same if they are also equal. Two files both count from 0."""
@@ -145,9 +153,22 @@ def _are_single_in(sources: list[Any], table: pd.DataFrame) -> bool:
     return bool(counts.min() > 0 and (counts == 1).mean() >= MIN_SINGLE_SHARE)
 
 
-def _have_no_copies(sources: list[Any]) -> bool:
-    """A file that she reads twice counts once."""
-    files = {hashes.tobytes(): hashes for hashes in map(hash_rows, sources)}
-    if not files:
+def _have_fewer_copies(sources: list[Any], copies: int, distinct_rows: int) -> bool:
+    """Whether the files have all the rows, and far too few repeats to explain the copies."""
+    # Two copies of a row may differ in an id, or in a column that only one file has.
+    measures = [frame_of(source).select_dtypes("floating") for source in sources]
+    measures = [table for table in measures if table.shape[1]]
+    names = [name for table in measures[:1] for name in table if all(name in other for other in measures)]
+    files = _distinct_files([table[names] for table in measures]) if names else []
+    if sum(map(len, files)) < distinct_rows:
         return False
-    return bool(pd.Series(np.concatenate(list(files.values()))).duplicated().mean() < MIN_DUPLICATE_SHARE / 2)
+    return _count_repeats(files) < (1 - MIN_SINGLE_SHARE) * copies
+
+
+def _distinct_files(sources: list[Any]) -> list[Array]:
+    """The hashes of each file's rows. A file that is read twice counts once."""
+    return list({hashes.tobytes(): hashes for hashes in map(hash_rows, sources)}.values())
+
+
+def _count_repeats(files: list[Array]) -> int:
+    return int(pd.Series(np.concatenate(files)).duplicated().sum())

@@ -8,6 +8,7 @@ from ...core.votes.digits import rounded, rounded_as_printed
 from ...core.votes.finding import Finding, caution, doubt, not_run, passed, remark
 from ...worker.scores.score import FEWEST_OF_A_CLASS
 from ..values.labels import codes_of
+from .beats_guessing import score_guesses
 from .checked_run import CheckedRun
 from .main_score import MeasuredScore, measure_main
 from .uncertainty import count_rows
@@ -16,6 +17,7 @@ CHECK = "enough_rows"
 TOO_FEW_ROWS = 20  #: a verdict is then nearly always unclear
 FEW_ROWS = 110  #: an accuracy must then rise by more than five points
 LARGE_GAIN = 0.1  #: of a score of classes that is perfect at 1, as when few rows have the class that counts
+NEAR_TO_PERFECT = 0.1  #: the share of a guess's distance from the perfect score that may be left
 MORE_ROWS = "test on more rows, or score all of them by cross-validation"
 
 
@@ -23,7 +25,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     """Warn of a perfect score, and of rows on which only a large gain could show."""
     measured = measure_main(checked)
     if measured is None:
-        yield not_run(CHECK, "The test rows were not counted, because the file computes no score")
+        yield not_run(CHECK, "The test rows were not counted, because no score was found")
         return
     if checked.chosen is not None:
         splitter = checked.chosen.splitter
@@ -50,7 +52,8 @@ def _judge(measured: MeasuredScore) -> Finding:
     gain = _spell_gain(measured)
     are_few = count <= FEW_ROWS or _is_large(measured, uncertainty.visible_gain)
     if measured.perfect is not None and abs(measured.perfect - measured.value) < uncertainty.visible_gain:
-        text = f"The score is so near to perfect that {rows} can hardly show a gain: it would take about {gain}"
+        cause = "near to perfect" if _is_near_to_perfect(measured) else "uncertain"
+        text = f"The score is so {cause} that {rows} can hardly show a gain: it would take about {gain}"
         return caution(CHECK, text, MORE_ROWS) if are_few else remark(CHECK, text, MORE_ROWS)
     if are_few:
         return caution(CHECK, f"On {rows}, only a gain of about {gain} or more could show", MORE_ROWS)
@@ -59,6 +62,16 @@ def _judge(measured: MeasuredScore) -> Finding:
         text += f". This and the interval are estimated from a sample of {uncertainty.sampled_rows:,}"
         return remark(CHECK, text)
     return passed(CHECK, text)
+
+
+def _is_near_to_perfect(measured: MeasuredScore) -> bool:
+    """A few large errors can also make the interval reach the perfect score."""
+    if measured.scoring is None or measured.perfect is None:
+        return False
+    guessed = score_guesses(measured.evaluation, measured.scoring)
+    if guessed is None:
+        return False
+    return abs(measured.perfect - measured.value) <= NEAR_TO_PERFECT * abs(measured.perfect - guessed)
 
 
 def _without_interval(measured: MeasuredScore, count: int) -> Finding:

@@ -114,7 +114,8 @@ def _scored_rows(main: SeenEvaluation) -> _Predicted | None:
         predictions = np.unique(main.labels)[predictions.argmax(axis=1)]
     elif scoring.has_classes and labels.ndim == 1 and (needs_probabilities(scoring.call) or _are_shares(predictions)):
         threshold = 0.5 if predictions.min() >= 0 and predictions.max() <= 1 else 0
-        predictions = np.unique(main.labels)[(predictions > threshold).astype(int)]
+        positive = scoring.positive_column if needs_probabilities(scoring.call) else 1
+        predictions = np.unique(main.labels)[np.where(predictions > threshold, positive, 1 - positive)]
     features = None if main.use is None else take(main.use.features, sample)
     rows = None
     if main.candidate is not None and len(main.candidate.splitter.holdout.scored) == len(main.labels):

@@ -1,16 +1,16 @@
-"""Are test rows dropped because of their label, as outliers?"""
+"""Are test rows dropped because of their label, as outliers or as hard cases?"""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
+from itertools import chain
 from typing import Any
 
 import numpy as np
 import pandas as pd
 
 from ...core.base.safe_text import safe_line
-from ...core.votes.finding import Finding, caution, passed
+from ...core.votes.finding import Finding, caution, not_run, passed
 from ..tracing.data_flow import SeenFilter
 from ..tracing.trace import Trace
 from ..values.labels import Array, determines, length, take
@@ -18,6 +18,7 @@ from ..values.rows import MAX_COLUMNS, are_among, frame_of, hash_rows, numbers_o
 from ..values.tables import column_names
 from .changed_labels import LABEL_UNITS, find_changed_labels
 from .checked_run import CheckedRun, leads_to
+from .label_conditions import count_unexplained_drops, find_drops_by_label, stand_for_missing
 from .origins import Origins
 from .run_rows import rows_of
 from .sides import Sides
@@ -28,22 +29,30 @@ MAX_OUTLIER_SHARE = 0.25  #: to drop more is to balance the classes, or to choos
 MAX_CHANCE = 1e-4
 MAX_SPLITS = 3
 MAX_COMPARED_LABELS = 2_000
-_STANDS_FOR_MISSING = re.compile(r"0|-\d+|9{3,}")
 
 
 def check(checked: CheckedRun) -> Iterator[Finding]:
     """Warn of a filter on the label's value that the test rows have passed too."""
     rows = rows_of(checked)
-    if not rows.held_out:
-        yield rows.missing("filtered_by_label", "for dropped test rows")
-        return
     by_labels: dict[bytes, Sides] = {}
     for sides in rows.held_out:
         if sides.is_main or not sides.is_search:
             by_labels.setdefault(sides.test.labels.tobytes(), sides)
     findings = (finding for sides in list(by_labels.values())[:MAX_SPLITS] for finding in _find(checked, sides))
+    by_conditions = (
+        _warning(drop.rows, drop.label, "by a condition on").at(checked.locate(drop.site))
+        for drop in find_drops_by_label(checked)
+    )
     # A lower and an upper limit, or the columns of a frame and its labels, are one decision.
-    yield next(findings, passed("filtered_by_label", "No test rows are dropped for their label"))
+    if (finding := next(chain(findings, by_conditions), None)) is not None:
+        yield finding
+    elif not rows.held_out:
+        yield rows.missing("filtered_by_label", "for dropped test rows")
+    elif count := count_unexplained_drops(checked):
+        text = f"Not checked why {count:,} test rows of the split are not scored, because no filter was seen"
+        yield not_run("filtered_by_label", text, "score all test rows, or drop rows before the split")
+    else:
+        yield passed("filtered_by_label", "No filter was found that drops test rows for their label")
 
 
 def _find(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
@@ -93,7 +102,7 @@ def _has_lost_rows(seen: SeenFilter, label: str, limited: set[str]) -> bool:
     after = frame_of(seen.after)
     dropped = _dropped_rows(before, after)
     labels = numbers_of(dropped[label])
-    if list(before) != list(after) or _stand_for_missing(labels[np.isfinite(labels)]):
+    if list(before) != list(after) or stand_for_missing(labels[np.isfinite(labels)]):
         return False
     features = [name for name in limited if name in before]
     return not features or not _has_extreme_value(dropped, after, features).all()
@@ -136,9 +145,9 @@ def _warning(count: int | None, name: str, cause: str) -> Finding:
     rows = "Rows" if count is None else f"{count:,} rows"
     text = (
         f"{rows} are dropped {cause} {label}, also from the test rows. "
-        "New rows cannot be filtered so, and the score leaves out the hardest ones"
+        "New rows cannot be filtered so, and may score worse"
     )
-    finding = caution("filtered_by_label", text, "split first, and drop outliers from the training rows only")
+    finding = caution("filtered_by_label", text, "split first, and drop such rows from the training rows only")
     return finding.about(*filter(None, [name]))
 
 
@@ -177,7 +186,7 @@ def _outliers(before: pd.DataFrame, after: pd.DataFrame, sides: Sides) -> Iterat
     dropped = _dropped_rows(before, after)
     labels = numbers_of(dropped[key])
     is_known = np.isfinite(labels)
-    if _stand_for_missing(labels[is_known]):
+    if stand_for_missing(labels[is_known]):
         return
     is_outlier = _is_outside(dropped[key], after[key]) & is_known
     has_other_cause = ~is_known
@@ -202,12 +211,6 @@ def _is_label(key: Any, column: pd.Series, sides: Sides) -> bool:
         return False
     with np.errstate(all="ignore"):
         return any(np.isin(labels, unit(numbers_of(column)).astype(np.float32)).all() for unit in LABEL_UNITS)
-
-
-def _stand_for_missing(labels: Array) -> bool:
-    """Whether some labels are only codes such as 0, -1 or 999. To drop those is to drop missing labels."""
-    values = np.unique(labels)
-    return len(values) <= 2 and all(_STANDS_FOR_MISSING.fullmatch(f"{value:.10g}") for value in values)
 
 
 def _is_outside(dropped: pd.Series, kept: pd.Series) -> Array:

@@ -11,17 +11,21 @@ from ..splitters import Splitter
 from ..tracing.data_flow import SeenFit
 from ..values.labels import length, take
 from .checked_run import CheckedRun
-from .transformer_flow import Transform, TransformerFlow, fitted_afresh
+from .run_rows import rows_of
+from .transformer_flow import Transform, TransformerFlow, fitted_afresh, is_stateless
 from .variant import Suspicion, Variant
 
 CHECK = "fitted_before_split"
 ADVICE = "fit it on the training rows only, for example as a step of a Pipeline"
 MAX_REPEATED_SECONDS = 0.5
-_PASSED = passed(CHECK, "No transformer has learned from the test rows before the split")
+_PASSED = passed(CHECK, "No scaler, imputer or vectorizer was found that has learned from the test rows")
 
 
 def check(checked: CheckedRun) -> Iterator[Finding | Suspicion]:
     """Remark on such fits. They rarely matter, so they are a mistake only if a further run scores clearly worse."""
+    if checked.main is None and not rows_of(checked).sides:
+        yield rows_of(checked).missing(CHECK, "whether a transformer is fitted before the split")
+        return
     flow = TransformerFlow(checked.trace.flow)
     latest = flow.latest_fits(sys.maxsize if checked.main is None else checked.main.score.moment.clock)
     fits = [fit for fit in latest if fit.labels is None and not _only_names_categories(fit.estimator)]
@@ -29,7 +33,8 @@ def check(checked: CheckedRun) -> Iterator[Finding | Suspicion]:
         yield _PASSED
         return
     if checked.chosen is None:
-        yield not_run(CHECK, "Not checked whether a transformer is fitted before the split, because none was followed")
+        text = "Not checked whether a transformer is fitted before the split, because no split was followed"
+        yield not_run(CHECK, text)
         return
     splitter = checked.chosen.splitter
     early = [
@@ -40,13 +45,13 @@ def check(checked: CheckedRun) -> Iterator[Finding | Suspicion]:
         return
     place = checked.locate(early[0].site)
     text = f"{type(early[0].estimator).__name__} is fitted on all rows, so it has seen the test rows"
-    pending = remark(CHECK, f"{text}, but not their labels", ADVICE).at(place)
+    pending = remark(CHECK, f"{text}. That rarely matters", ADVICE).at(place)
     if splitter.is_cross_validation:  # each fold would need a fit of its own
         yield pending
         return
     yield Suspicion(
         pending,
-        remark(CHECK, f"{text}. That hardly changes the score").at(place),
+        remark(CHECK, f"{text}. That does not clearly flatter the score").at(place),
         caution(CHECK, f"{text}, and that makes the score look better than it is", ADVICE).at(place),
         Variant(purpose="score", fitted_on={checked.locate(fit.site): splitter.holdout.train for fit in early}),
     )
@@ -86,6 +91,8 @@ def _by_rows(table: Any) -> Any:
 
 def _learns_from_test_rows(flow: TransformerFlow, fit: SeenFit, splitter: Splitter) -> bool:
     """Whether the training rows alone would give other values. A slow fit is not repeated to find out."""
+    if is_stateless(fit):
+        return False
     if fit.seconds > MAX_REPEATED_SECONDS or fit.output is None:
         return True
     try:

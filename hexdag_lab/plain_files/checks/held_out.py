@@ -10,9 +10,11 @@ from dataclasses import replace
 
 import numpy as np
 
-from ...core.votes.finding import Finding, caution, failed, passed
+from ...core.dag.code.slicing import bound_by, read_by
+from ...core.votes.finding import Finding, caution, failed, not_run, passed
 from ..tracing.data_flow import SeenFit
 from ..tracing.models import predictor_of
+from ..tracing.trace import Division
 from ..values.labels import are_equal, as_array, length
 from .checked_run import CheckedRun, SeenEvaluation
 from .merging import distinct
@@ -39,14 +41,30 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
         yield from distinct(problems)
     elif is_reported or any(map(_validates, seen)):
         doubts = distinct([finding for sides in seen for finding in _judge_side_score(checked, sides)])
-        yield from doubts or [passed("held_out", "The model is scored on rows that it was not fitted on")]
+        yield from doubts
+        if _are_main_rows_unknown(checked, rows):
+            yield _not_followed(rows)
+        elif not doubts:
+            yield passed("held_out", "The model is scored on rows that it was not fitted on")
     elif fitted := _fitted_values(checked, rows):
         text = "The scored predictions are the model's fitted values of its training rows, and no forecasts"
         yield failed("held_out", text, "predict the rows that you have held out").at(checked.locate(fitted.site))
     elif seen and not any(_may_be_held_out(evaluation, seen) for evaluation in rows.unknown):
         yield _only_training_rows(checked, seen[0])
+    elif rows.sides and not rows.unknown:
+        text = "Not checked for a score of unseen rows, because only those of a search or a baseline were found"
+        yield not_run("held_out", text, "score your model on test rows with a metric of scikit-learn")
     else:
-        yield rows._replace(sides=[]).missing("held_out", "for a score of unseen rows")
+        yield _not_followed(rows)
+
+
+def _not_followed(rows: RunRows) -> Finding:
+    return rows._replace(sides=[]).missing("held_out", "for a score of unseen rows")
+
+
+def _are_main_rows_unknown(checked: CheckedRun, rows: RunRows) -> bool:
+    """That another score is of test rows says nothing about the main one."""
+    return any(evaluation is checked.main and evaluation.candidate is None for evaluation in rows.unknown)
 
 
 def _is_baseline(sides: Sides) -> bool:
@@ -71,12 +89,13 @@ def _are_test_rows(sides: Sides, rows: RunRows) -> bool:
 
 
 def _judge_side_score(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
-    """Warn of a score of training rows that has no counterpart, in a file whose other scores are sound."""
+    """Warn of a score of training rows that is the main one or has no counterpart, if other scores are sound."""
     evaluation = sides.evaluation
-    if evaluation is None or _validates(sides):
+    if evaluation is None:
         return
     call = evaluation.score.call
-    if call.source == "formula" and not needs_probabilities(call):  # any mean of a difference counts as a score
+    is_any_mean = call.source == "formula" and not needs_probabilities(call)  # any such mean counts as a score
+    if not sides.is_main and (is_any_mean or _validates(sides)):
         return
     place = checked.locate(evaluation.score.moment.site)
     name = type(predictor_of(sides.estimator)).__name__
@@ -84,11 +103,11 @@ def _judge_side_score(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
     subject = "This score" if sides.is_main else "Another score"
     if len(sides.test) > len(sides.train):
         share = f"{len(sides.train):,} of its {len(sides.test):,} rows"
-        text = f"{subject} is too good, because {share} are training rows of the {name}"
-        yield caution("held_out", text, "score the test rows alone").at(place)
-    elif not _has_counterpart(checked, evaluation):
+        text = f"{subject} may be too good, because {share} are training rows of the {name}"
+        yield sides.weigh(caution("held_out", text, "score the test rows alone").at(place))
+    elif sides.is_main or not _has_counterpart(checked, evaluation):
         text = f"{subject} is of rows that the {name} was fitted on, so it says little about new ones"
-        yield caution("held_out", text, "compute it for the test rows, or by cross-validation").at(place)
+        yield sides.weigh(caution("held_out", text, "compute it for the test rows, or by cross-validation").at(place))
 
 
 def _has_counterpart(checked: CheckedRun, seen: SeenEvaluation) -> bool:
@@ -178,7 +197,25 @@ def _only_training_rows(checked: CheckedRun, sides: Sides) -> Finding:
     if sides.train.division is None:
         text = f"The model is fitted on the same {len(sides.train):,} rows that are scored, and none are held out"
         return failed("held_out", text, _HOLD_OUT).at(checked.locate(sides.fit_site))
-    text = "The score includes the training rows, and the test rows are never scored alone"
+    text = "The score includes the training rows, and no score of the test rows alone was found"
     if len(sides.test) <= len(sides.train):
-        text = "The score is of the training rows, and the test rows are never scored"
-    return failed("held_out", text, "predict and score the test rows").at(checked.locate(sides.site))
+        text = "The score is of the training rows, and no score of the test rows was found"
+    place = checked.locate(sides.site)
+    if _may_score_test_rows_unseen(checked, sides, sides.train.division):
+        return caution("held_out", text, "score the test rows with a metric of scikit-learn").at(place)
+    return failed("held_out", text, "predict and score the test rows").at(place)
+
+
+def _may_score_test_rows_unseen(checked: CheckedRun, sides: Sides, split: Division) -> bool:
+    """Whether the test rows are predicted and then read, as for a count by hand or another library's metric."""
+    count = len(split.pairs[-1][1])
+    uses = (use for use in checked.trace.flow.uses if use.estimator is sides.estimator and use.clock != sides.clock)
+    predicted = next((use for use in uses if length(use.features) == count), None)
+    if predicted is None:
+        return False
+    run = checked.run
+    later = [statement.node for statement in run.statements[checked.statement_at(predicted.clock) :]]
+    names = bound_by(run.statements[split.moment.statement].node) & read_by(later)
+    parts = [run.tables[name] for name in names if length(run.tables.get(name)) == count]
+    # The prediction itself reads the features.
+    return any(np.shape(part) != np.shape(predicted.features) for part in parts)

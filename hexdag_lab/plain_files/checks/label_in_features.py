@@ -60,7 +60,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
         count = len(searches[0].columns.rows)
         total = len(rows.sides[0].train)
         sample = f", in a sample of {count:,} of the {total:,} training rows" if count < total else ""
-        yield passed("label_in_features", f"No feature is the label in another form{sample}")
+        yield passed("label_in_features", f"No feature was found to be the label in another form{sample}")
 
 
 class _FeatureSearch:

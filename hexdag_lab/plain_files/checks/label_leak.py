@@ -47,7 +47,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
     if findings:
         yield from distinct(findings)
     elif rows.held_out:
-        yield passed("label_leak", "No selector, encoder or mean by group has got the test labels")
+        yield passed("label_leak", "No selector, encoder or mean by group was found to leak the test labels")
     else:
         yield rows.missing("label_leak", "for leaks of the test labels")
 

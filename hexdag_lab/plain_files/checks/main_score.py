@@ -8,7 +8,7 @@ from weakref import WeakKeyDictionary
 
 from ...core.votes.file_check import MainScore
 from ..splitters.splitter import all_labels
-from ..step2_first_run.her_number import NEGLIGIBLE
+from ..step2_first_run.her_number import NEGLIGIBLE, are_close
 from ..step2_first_run.shipped_model import label_name, model_name, name_labels
 from ..values.labels import as_array
 from .checked_run import CheckedRun, SeenEvaluation
@@ -64,8 +64,16 @@ def _measure(main: SeenEvaluation) -> MeasuredScore:
     if scoring is not None:
         with suppress(Exception):  # her values can be anything, and the score is known without this
             uncertainty = estimate_uncertainty(main, scoring, value)
-            return MeasuredScore(main, value, scoring, scoring.perfect_value(), uncertainty)
+            return MeasuredScore(main, value, scoring, _perfect_value(scoring, value), uncertainty)
     return MeasuredScore(main, value, scoring)
+
+
+def _perfect_value(scoring: Scoring, value: float) -> float | None:
+    """If the score beats that of the labels themselves, the metric wants another kind of predictions."""
+    perfect = scoring.perfect_value()
+    if perfect is None or (scoring.gain(perfect, value) > 0 and not are_close(value, perfect)):
+        return None
+    return perfect
 
 
 def main_score(checked: CheckedRun) -> MainScore | None:

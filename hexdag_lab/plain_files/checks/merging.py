@@ -52,7 +52,7 @@ def _with_leak(findings: list[Finding], leak: Finding) -> list[Finding]:
         return [leak, *(finding for finding in findings if finding.check != leak.check or finding.is_problem)]
     cause = same[0]
     honest_value = leak.honest_value if cause.honest_value is None else cause.honest_value
-    merged = replace(cause, effect="leak", honest_value=honest_value)
+    merged = replace(cause, effect="leak", honest_value=honest_value, is_of_other_score=False)
     if cause.check == leak.check == "label_leak":  # the labels were followed to that line
         merged = replace(leak, columns=cause.columns, honest_value=honest_value)
     return [merged, *(finding for finding in findings if finding is not cause)]

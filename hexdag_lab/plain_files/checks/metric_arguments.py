@@ -18,7 +18,7 @@ from .checked_run import CheckedRun, SeenEvaluation
 from .mismatches import ArgumentMistake, find_feature, find_other_rows
 from .model_outputs import ModelOutputs
 from .result import FixHint, FixKind
-from .scoring import RANKING_METRICS, Scoring, needs_probabilities
+from .scoring import RANKING_METRICS, Scoring, needs_probabilities, positive_column
 from .stale_predictions import find_stale_predictions, find_stale_validation, find_stray_score
 from .wrong_values import (
     find_label_units,
@@ -36,7 +36,7 @@ MAX_MISTAKES = 10  #: each may cost a prediction, and more of a kind tell her no
 def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     """Fail for each call of a metric whose value is not what it seems. A call in a loop is named once."""
     if checked.main is None:
-        yield not_run(CHECK, "The arguments of metrics were not checked, because the file computes no score")
+        yield not_run(CHECK, "The arguments of metrics were not checked, because no score was found")
         return
     outputs = ModelOutputs(checked.trace.flow)
     named: set[object] = set()
@@ -51,7 +51,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
             named.add(site)
             yield _report(checked, evaluation, mistake)
     if not named:
-        yield passed(CHECK, "Each metric gets the labels and the predictions that it needs")
+        yield passed(CHECK, "No mistake was found in the arguments of the metrics")
 
 
 def _find_mistakes(checked: CheckedRun, outputs: ModelOutputs, evaluation: SeenEvaluation) -> list[ArgumentMistake]:
@@ -79,6 +79,7 @@ def _report(checked: CheckedRun, evaluation: SeenEvaluation, mistake: ArgumentMi
     report = failed if mistake.is_proven else caution
     finding = report(CHECK, mistake.text, mistake.advice).at(checked.locate(site)).about(*mistake.columns)
     finding = replace(finding, honest_value=mistake.honest_value)
+    finding = replace(finding, is_of_other_score=not checked.is_main(evaluation))
     # A study compares her number fairly as long as that is of its model and rows, whatever other scores get.
     if not (mistake.is_mismatch and checked.chosen is not None and evaluation.score in checked.chosen.calls):
         finding = replace(finding, effect="note")
@@ -132,7 +133,8 @@ def _find_classes(outputs: ModelOutputs, evaluation: SeenEvaluation) -> Argument
     labels, classes = call.arguments[::-1] if is_swapped else call.arguments
     if classes.dtype.kind not in "biuf" or not (classes == np.round(classes)).all():
         return None
-    source = _probabilities_behind(outputs, classes, evaluation.score.moment.clock)
+    column = positive_column(call, labels)
+    source = _probabilities_behind(outputs, classes, evaluation.score.moment.clock, column)
     if source is None:
         return None
     use, method, probabilities = source
@@ -147,15 +149,15 @@ def _find_classes(outputs: ModelOutputs, evaluation: SeenEvaluation) -> Argument
         return ArgumentMistake(text, "use a model that has predict_proba, and pass its result")
     is_binary = codes_of(labels).max() == 1
     has_column = method == "predict_proba" and is_binary
-    advice = f"pass the result of {method}(…){'[:, 1]' if has_column else ''} in place of that of predict(…)"
+    advice = f"pass the result of {method}(…){f'[:, {column}]' if has_column else ''} in place of that of predict(…)"
     fix: FixKind = "predict_proba" if is_binary else "class_probabilities"
-    if method != "predict_proba" or call.is_implied:
+    if method != "predict_proba" or call.is_implied or column != 1:  # the fix writes the usual column
         return ArgumentMistake(text, advice, honest)
     return ArgumentMistake(text, advice, honest, fix=fix, sites=(use.site,))
 
 
 def _probabilities_behind(
-    outputs: ModelOutputs, classes: Array, clock: int
+    outputs: ModelOutputs, classes: Array, clock: int, column: int
 ) -> tuple[SeenUse, str, Array | None] | None:
     """Return the call that some classes come from, the method that gives more ("" if that call did), and its result."""
     use = outputs.source_of(classes, clock)
@@ -169,7 +171,9 @@ def _probabilities_behind(
         return None
     probabilities = outputs.predict_again(use, method)
     if probabilities is not None and probabilities.shape[1:] == (2,):
-        probabilities = probabilities[:, 1]
+        probabilities = probabilities[:, column]
+    elif probabilities is not None and column == 0:  # a decision function speaks for the second class
+        probabilities = -probabilities
     return use, method, probabilities
 
 

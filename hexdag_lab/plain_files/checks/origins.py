@@ -91,9 +91,8 @@ class Origins:
 
     def limited_at(self, site: CallSite) -> set[str]:
         """Return the names that a subscript or a call compares with a limit. `> 0` only asks for a valid value."""
-        at_site = [node for file, node in self._nodes if file == site.file and ends_at(node, site)]
         names: set[str] = set()
-        for node in [node for node in at_site if isinstance(node, ast.Subscript | ast.Call)][:1]:
+        for node in filter(None, [self.call_at(site)]):
             variables = [part.id for part in ast.walk(node) if isinstance(part, ast.Name)]
             masks = [mask for variable in variables for mask in self._formulas_of(variable)]
             for part in (part for root in (node, *masks) for part in ast.walk(root)):
@@ -103,6 +102,24 @@ class Origins:
                     case ast.Compare(left=limited, ops=[ast.Lt() | ast.LtE() | ast.Gt() | ast.GtE()]):
                         names.update(filter(None, map(_column_name, ast.walk(limited))))
         return names
+
+    def call_at(self, site: CallSite) -> ast.Subscript | ast.Call | None:
+        """Return the subscript or the call that ends at a site."""
+        at_site = (node for file, node in self._nodes if file == site.file and ends_at(node, site))
+        candidates = [node for node in at_site if isinstance(node, ast.Subscript | ast.Call)]
+        return candidates[0] if candidates else None
+
+    def value_before(self, node: ast.AST, target: str, *, is_column: bool = False) -> ast.expr | None:
+        """Return what a variable or a column was last assigned above a node."""
+        for assignment in reversed(self._above(node)):
+            is_match = (assignment.target, assignment.is_column) == (target, is_column)
+            if is_match and node not in ast.walk(assignment.value):
+                return assignment.value
+        return None
+
+    def is_own_function(self, name: str) -> bool:
+        """Return whether the user's code defines a function of this name, and has called it."""
+        return name in self._functions
 
     def of_argument(self, site: CallSite, position: int, *, after_model: bool = False) -> Assignment | None:
         """Return where the features (0) or the labels (1) of a call were put together, above any split and scaling."""

@@ -10,6 +10,7 @@ from math import isfinite
 import numpy as np
 
 from ...core.dag.code.secrets import masked_code
+from ...core.votes.digits import rounded_as_printed
 from ...core.votes.finding import Finding, caution, doubt, failed, not_run, passed
 from ..step2_first_run.choosing import ScoreCandidate
 from ..step2_first_run.planner import find_duplicates, resampling_above
@@ -59,7 +60,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
         text = "Not checked for rows on both sides, because the test rows are encoded apart from the training rows"
         yield not_run("overlap", text, "transform them with the objects that were fitted on the training rows")
     elif not resampled and scores:
-        yield passed("overlap", "No more test rows equal a training row than chance explains")
+        yield passed("overlap", "Few or no test rows were found to be copies of training rows")
     elif not resampled:
         yield rows.missing("overlap", "for rows on both sides")
 
@@ -154,7 +155,7 @@ def _report_copies(sides: Sides, copies: Copies) -> Finding:
         text = f"The training rows have duplicates of {rows}, so the score is partly of rows that the model has seen"
         finding = failed("overlap", text, "drop the copies above the split, as with drop_duplicates()")
     else:
-        text = f"The training rows have duplicates of {rows}, so a model that memorises rows looks better than it is"
+        text = f"The training rows have duplicates of {rows}, which can favour a model that memorises rows"
         finding = doubt("overlap", text, "if they are copies, drop them before the split")
     return replace(finding, honest_value=honest_value)
 
@@ -205,6 +206,9 @@ def _changes_score(sides: Sides, is_copy: Array) -> bool:
     draws = (_score(sides, scored, entropy.choice(len(is_copy), len(others), replace=False)) for _ in range(DRAWS))
     values = [value for value in draws if value is not None]
     if honest is None or len(values) < 2:
+        return False
+    whole = _score(sides, scored, np.arange(len(is_copy)))
+    if whole is not None and rounded_as_printed(whole) == rounded_as_printed(honest):
         return False
     # The other rows may be copies of each other, and then vary as fewer rows would.
     deviation = np.std(values) * np.sqrt(len(others) / len(np.unique(sides.test.hashes[others])))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from ...core.votes.finding import Finding, failed, not_run, passed, remark
@@ -12,12 +13,12 @@ from .checked_run import CheckedRun, SeenEvaluation
 from .merging import distinct
 from .other_units import find_other_units
 from .result import FixHint
-from .transformer_flow import Transform, TransformerFlow, fitted_afresh, input_columns
+from .run_rows import rows_of
+from .transformer_flow import Transform, TransformerFlow, fitted_afresh, input_columns, is_stateless
 
 CHECK = "refitted_on_test"
 ADVICE = "use transform on the test rows, with the object that was fitted on the training rows"
 MAX_NAMED_COLUMNS = 3  #: a scaler of all her features is not about columns
-_STATELESS = ("Binarizer", "FunctionTransformer", "HashingVectorizer", "Normalizer", "PolynomialFeatures")
 
 
 class Refit(NamedTuple):
@@ -30,6 +31,9 @@ class Refit(NamedTuple):
 
 def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     """Fail if a model gets its test rows from another fit of a transformer than its training rows."""
+    if checked.main is None and not rows_of(checked).sides:
+        yield rows_of(checked).missing(CHECK, "whether a transformer is fitted on test rows")
+        return
     flow = TransformerFlow(checked.trace.flow)
     # A refit takes two fits of the same kind of transformer.
     has_twins = len({type(fit.estimator) for fit in flow.fits}) < len(flow.fits)
@@ -45,7 +49,8 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     refits: dict[int, Refit] = {}
     if has_twins:
         refits = {refit.fit.clock: refit for evaluation in followed.values() for refit in _refits(flow, evaluation)}
-    harmful = [refit for refit in refits.values() if all(_changes_values(flow, refit, first) for first in refit.firsts)]
+    changes = {clock: [_changes_values(flow, refit, one) for one in refit.firsts] for clock, refit in refits.items()}
+    harmful = [refit for clock, refit in refits.items() if all(changes[clock])]
     by_site: dict[object, list[Refit]] = {}
     for refit in harmful:
         by_site.setdefault(refit.fit.site, []).append(refit)
@@ -56,12 +61,17 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
     if others := distinct(list(find_other_units(checked))):
         yield from others
         return
-    if learning := [refit.fit for refit in refits.values() if type(refit.fit.estimator).__name__ not in _STATELESS]:
+    if learning := [refit.fit for refit in refits.values() if not is_stateless(refit.fit)]:
         name = type(learning[0].estimator).__name__
-        text = f"{name} is fitted again on the test rows. That changes nothing here, but it may with other rows"
-        yield remark(CHECK, text, ADVICE).at(checked.locate(learning[0].site))
+        place = checked.locate(learning[0].site)
+        if False in changes[learning[0].clock]:
+            text = f"{name} is fitted again on the test rows. That changes nothing here, but it may with other rows"
+            yield remark(CHECK, text, ADVICE).at(place)
+        else:
+            text = f"{name} is fitted again on the test rows, and what that changes could not be measured"
+            yield not_run(CHECK, text, ADVICE).at(place)
     else:
-        yield passed(CHECK, "No transformer is fitted again on the test rows")
+        yield passed(CHECK, "No transformer was found that is fitted again on the test rows")
 
 
 def _refits(flow: TransformerFlow, evaluation: SeenEvaluation) -> Iterator[Refit]:
@@ -92,8 +102,8 @@ def _is_repeated_by(flow: TransformerFlow, first: SeenFit, refit: SeenFit) -> bo
     return len(widths) == 1 and not flow.have_same_values(first.features, refit.features)
 
 
-def _changes_values(flow: TransformerFlow, refit: Refit, first: SeenFit) -> bool:
-    """Whether the first fit would have given the test rows other values."""
+def _changes_values(flow: TransformerFlow, refit: Refit, first: SeenFit) -> bool | None:
+    """Whether the first fit would have given the test rows other values; None if that cannot be told."""
     output = refit.transforms[0].output
     try:
         honest = fitted_afresh(first, first.features, first.labels).transform(refit.fit.features)
@@ -102,11 +112,12 @@ def _changes_values(flow: TransformerFlow, refit: Refit, first: SeenFit) -> bool
     return not flow.have_same_values(honest, output)
 
 
-def _gives_other_codes(test: Transform, first: SeenFit) -> bool:
+def _gives_other_codes(test: Transform, first: SeenFit) -> bool | None:
     if first.output is None or hasattr(first.output, "tocsr") or hasattr(test.output, "tocsr"):
-        return False
+        return None
     codes = dict(_pairs(first))
-    return any(codes.get(value, code) != code for value, code in _pairs(test))
+    differences = [codes[value] != code for value, code in _pairs(test) if value in codes]
+    return any(differences) if differences else None
 
 
 def _pairs(call: Transform) -> Iterator[tuple[str, str]]:
@@ -120,12 +131,21 @@ def _failure(checked: CheckedRun, flow: TransformerFlow, refits: list[Refit]) ->
         f"{name} is fitted again on the test rows, so the model gets them in other units or codes than it has learned"
     )
     finding = failed(CHECK, text, ADVICE).at(checked.locate(refit.fit.site))
+    finding = replace(finding, is_of_other_score=_spares_main_score(checked, flow, refits))
     if len(input_columns(refit.fit)) <= MAX_NAMED_COLUMNS:
         finding = finding.about(*dict.fromkeys(column for other in refits for column in input_columns(other.fit)))
     if not all(_first_is_at_hand(flow, other) for other in refits):
         return finding
     uses = (call.site for call in refit.transforms if call is not refit.fit)
     return FixHint(finding, "transform", (refit.fit.site, refit.firsts[-1].site, *dict.fromkeys(uses)))
+
+
+def _spares_main_score(checked: CheckedRun, flow: TransformerFlow, refits: list[Refit]) -> bool:
+    main = checked.main
+    if main is None or main.use is None or main.fit is None:
+        return False
+    sites = {refit.fit.site for refit in _refits(flow, main)}
+    return not any(refit.fit.site in sites for refit in refits)
 
 
 def _first_is_at_hand(flow: TransformerFlow, refit: Refit) -> bool:

@@ -46,7 +46,7 @@ def check(checked: CheckedRun) -> Iterator[Finding]:
         yield rows.missing("related_rows", "for related rows on both sides")
     else:
         sample = f", in a sample of {MAX_ROWS:,} rows" if len(rows.held_out[0].train) > MAX_ROWS else ""
-        yield passed("related_rows", f"No id or date ties the test rows to the training rows{sample}")
+        yield passed("related_rows", f"No id or date was found that ties the test rows to the training rows{sample}")
 
 
 def _of_splitter(checked: CheckedRun) -> Iterator[Finding]:
@@ -62,7 +62,7 @@ def _of_splitter(checked: CheckedRun) -> Iterator[Finding]:
     stricter = [name for name in names if "Group" in name or "Time" in name]
     if stricter and not splitter.arrangement.qualifier:
         new = "new groups" if "Group" in stricter[0] else "a later period"
-        text = f"The file also uses {stricter[0]}, but this score comes from a random split. Do you predict for {new}?"
+        text = f"The file also uses {stricter[0]}, but not for this score. Do you predict for {new}?"
         yield caution("related_rows", text, f"if so, take the test rows with {stricter[0]} too").at(place)
 
 
@@ -85,8 +85,8 @@ def _is_sorted_by_class(sides: Sides) -> bool:
 
 def _sorted_rows(checked: CheckedRun, sides: Sides) -> Finding:
     text = (
-        "The rows are sorted by class and are not shuffled, so the test rows have other classes than the training "
-        "rows. Does their order mean anything?"
+        "The rows are sorted by class and are not shuffled, so the test rows have another mix of classes than the "
+        "training rows. Does their order mean anything?"
     )
     split = split_moment(checked.trace, sides)
     finding = caution("related_rows", text, "if not, split with shuffle=True, and stratify by the label")
@@ -111,7 +111,7 @@ def _telling_ids(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
             shown = safe_line(name)
             text = (
                 f"The column `{shown}` tells the label, and has the same values on both sides of the split, so the "
-                "score holds only for known ones. Do you predict for new ones?"
+                "score may hold only for known ones. Do you predict for new ones?"
             )
             yield caution("related_rows", text, f"if so, split by {shown} with GroupShuffleSplit").about(name)
             return

@@ -28,7 +28,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint | Suspicion]:
     """Warn of a split without a seed, suspect other lines that draw without one, or else compare her saved output."""
     main = checked.main
     if main is None:
-        yield not_run(CHECK, "Not checked for seeds, because the file computes no score")
+        yield not_run(CHECK, "Not checked for seeds, because no score was found")
         return
     run = checked.run
     leading = leading_to([statement.node for statement in run.statements], main.score.moment.statement)
@@ -47,7 +47,7 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint | Suspicion]:
     elif _is_surely_seeded(main) and (contradiction := contradicted_output(checked, main)):
         yield contradiction
     else:
-        yield passed(CHECK, "The score does not depend on a missing seed")
+        yield passed(CHECK, "No missing seed was found")
 
 
 def _is_surely_seeded(main: SeenEvaluation) -> bool:
@@ -222,6 +222,8 @@ def _suspect_lines(checked: CheckedRun, indexes: list[int]) -> Iterator[Suspicio
     if all(calls):
         advice = _advise_seed(checked)
     text = "This line draws random numbers without a seed, so the result changes from run to run"
+    if len(indexes) > 1:  # the further run does not tell which of them matters
+        text = "This line and later ones draw random numbers without a seed, so the result changes from run to run"
     yield Suspicion(
         not_run(CHECK, "Not checked whether the score changes because a line draws without a seed", advice).at(place),
         passed(CHECK, "A line draws random numbers without a seed, but another seed gives the same score"),

@@ -41,12 +41,13 @@ class RunRows(NamedTuple):
 
     def missing(self, check: str, question: str) -> Finding:
         """Return the finding of a check that has no held-out rows to look at."""
-        if self.sides:
-            return not_run(check, f"Not checked {question}, because there are no test rows", "hold test rows out")
+        if any(sides.is_main for sides in self.sides) or (self.sides and not self.unknown):
+            text = f"Not checked {question}, because the model has seen rows that it is scored on"
+            return not_run(check, text, "score only rows that it was not fitted on")
         if self.unknown:
             text = f"Not checked {question}, because the rows that the model got were not seen"
             return not_run(check, text, "pass tables or arrays to the model's `fit` and `predict`")
-        text = f"Not checked {question}, because the file computes no score"
+        text = f"Not checked {question}, because no score was found"
         return not_run(check, text, "score the test rows with a metric of scikit-learn")
 
 

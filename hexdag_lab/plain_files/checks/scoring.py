@@ -61,8 +61,13 @@ class Scoring(NamedTuple):
         if self.predictions.ndim > self.labels.ndim or needs_probabilities(self.call):
             indicators = class_indicators(self.labels)
             is_vector = self.predictions.ndim == 1 and indicators.shape[1] == 2
-            return self.value_of(indicators[:, 1] if is_vector else indicators)
+            return self.value_of(indicators[:, self.positive_column] if is_vector else indicators)
         return self.value_of(self.labels)
+
+    @property
+    def positive_column(self) -> int:
+        """Of two sorted classes, the one whose probability the metric takes."""
+        return positive_column(self.call, self.labels)
 
 
 def _scorer_of(evaluation: SeenEvaluation) -> Scorer:
@@ -83,6 +88,14 @@ def is_of_amounts(call: MetricCall) -> bool:
 def needs_probabilities(call: MetricCall) -> bool:
     """Return whether a metric of scikit-learn takes probabilities or a ranking, and not classes."""
     return call.own is None and call.metric in (*PROBABILITY_METRICS, *RANKING_METRICS)
+
+
+def positive_column(call: MetricCall, labels: Array) -> int:
+    """Return the column of `predict_proba` that a metric of two classes takes: 1, unless `pos_label` is the first."""
+    positive = call.keywords.get("pos_label", 1)  # so the first of the classes 1 and 2, too
+    is_first = positive == np.unique(labels).tolist()[0]
+    takes_pos_label = "pos_label" in call.keywords or call.metric == "average_precision_score"
+    return 0 if takes_pos_label and is_first else 1
 
 
 def class_indicators(labels: Array) -> Array:

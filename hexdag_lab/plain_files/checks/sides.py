@@ -224,7 +224,9 @@ class Sides:
 
     def weigh(self, finding: Finding) -> Finding:
         """Return a finding about this score. A mistake in another score leaves a study of the main one sound."""
-        return finding if self.is_main else replace(finding, effect="note", honest_value=None)
+        if self.is_main:
+            return finding
+        return replace(finding, effect="note", honest_value=None, is_of_other_score=True)
 
 
 def _contains(whole: Side, part: Side) -> bool:

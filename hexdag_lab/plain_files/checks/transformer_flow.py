@@ -15,6 +15,7 @@ MAX_ROWS = 2_000  #: that are compared
 TOLERANCE = 1e-6  #: of float32
 MAX_HASH = 1009  #: keeps the hash of a text small enough for a sum of floats
 Transform = SeenFit | SeenUse
+_STATELESS = ("Binarizer", "FunctionTransformer", "HashingVectorizer", "Normalizer", "PolynomialFeatures")
 
 
 class TransformerFlow:
@@ -128,6 +129,11 @@ def fitted_afresh(fit: SeenFit, features: Any, labels: Any = None) -> Any:
     fresh = clone(fit.estimator, safe=False)  # her own class is copied
     fresh.fit(*([features] if labels is None else [features, labels]))
     return fresh
+
+
+def is_stateless(fit: SeenFit) -> bool:
+    """Return whether a transformer is known to learn nothing from its rows."""
+    return type(fit.estimator).__name__ in _STATELESS
 
 
 def input_columns(fit: SeenFit) -> tuple[str, ...]:

@@ -140,7 +140,9 @@ def find_other_class(evaluation: SeenEvaluation) -> ArgumentMistake | None:
         return None
     output = as_array(use.output)
     scoring = Scoring.of(evaluation)
-    if scoring is None or output.shape[1:] != (2,) or not are_same(output[:, 0], evaluation.predictions):
+    if scoring is None or scoring.positive_column == 0:
+        return None
+    if output.shape[1:] != (2,) or not are_same(output[:, 0], evaluation.predictions):
         return None
     honest = scoring.value_of(output[:, 1])
     is_second = codes_of(evaluation.labels) == 1

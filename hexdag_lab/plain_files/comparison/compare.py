@@ -189,7 +189,7 @@ class _EditComparison:
             self._old = self._make_side(self._old.code, self._old.job._replace(known=None))
             old = self._until(self._old, Stage.RUN)
         if not old.metric.name:
-            raise _Unchecked(f"{name} computes no score, so there is nothing to compare yours with.")
+            raise _Unchecked(f"No score was found in {name}, so there is nothing to compare yours with.")
         if not is_same_metric(old.metric, new.metric) and old.metric.name in new.metric.others:
             new = self._take_metric(old.metric.name)
         return old, new

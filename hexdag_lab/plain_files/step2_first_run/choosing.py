@@ -172,7 +172,7 @@ class ScoreChoice:
         file = self._run.file.name
         asked = (metric or "score") + ("" if cell is None else f" in {place(file, cell)}")
         choices = dict.fromkeys(f"{self.number_of(score)}:{score.call.label}" for score in scores)
-        fix = f"choose from {', '.join(choices)}" if choices else "leave the score out, since it computes none"
+        fix = f"choose from {', '.join(choices)}" if choices else "leave the score out, since none was found"
         raise Refused(f"{file} has no {asked}", rule="no-score", fix=fix)
 
     def shipped_as(self, scored: ModelState) -> list[ModelState]:

@@ -126,7 +126,7 @@ class Recorder(CodeFollower):
             return self._on_lookup
         if name in ("fit_resample", "resample", "sample") and package_of(module) != "scipy":
             return self._on_resampling
-        if _OWN_EVALUATION.fullmatch(name):
+        if _OWN_EVALUATION.fullmatch(name) or (package_of(module), name) == ("hexdag_lab", "score"):
             return self._on_evaluator
         return super().library_handler(module, name)
 

@@ -124,6 +124,10 @@ def _label_names(labels: Array, tables: list[Any], variables: dict[str, Any]) ->
                 yield "" if has_borrowed_name(table, tables) else table.name
         elif hasattr(table, "columns"):
             names = column_names(table)
+            has_names = [isinstance(name, str) for name in table.columns]  # a position is no name
             for column in columns_like(table, labels):
-                yield ", ".join(names) if column is None else names[column]
+                if column is None and all(has_names):
+                    yield ", ".join(names)
+                elif column is not None and has_names[column]:
+                    yield names[column]
     yield from (name for name, value in variables.items() if None in columns_like(value, labels))

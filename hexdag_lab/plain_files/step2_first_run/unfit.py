@@ -77,6 +77,9 @@ def _not_followed(run: PlainRun) -> Refused | None:
     for moment, name in reversed(run.trace.evaluators):
         where = run.where(moment.statement)
         call = masked_code(moment.site.text)
+        if name == "score":
+            text = f"{where} scores with `{call}`, which is not followed in a plain file"
+            return Refused(text, rule="no-score", fix=f"also call the metric itself, as in `{_example_metric(run)}`")
         if name != "query":
             text = f"{where} scores with a framework's own evaluation (`{call}`), which hides its predictions"
             fix = f"keep your split, predict its test rows, and add a line such as `{_example_metric(run)}`"
@@ -120,11 +123,11 @@ def _no_metric(run: PlainRun) -> Refused:
             fix += ". In a backtest, score each row once, in windows that do not overlap, as TimeSeriesSplit gives them"
     elif trace.divisions:
         where = run.file.place(run.statements[trace.divisions[-1].moment.statement])
-        text = f"{name} splits its rows in {where}, but calls no metric on the test labels"
+        text = f"{name} splits its rows in {where}, but no score of the test labels was found"
         fix = f"add a line such as `{metric}`, with your own names, "
         fix += "or put your formula into a function of labels and predictions"
     else:
-        text = f"{name} calls no metric on rows that it has held out"
+        text = f"in {name}, no score of held-out rows was found"
         fix = (
             f"score your test rows, as in `{metric}`. If you have none, test on the latest rows or on whole groups. "
             f"Only if no two rows share a customer, a patient or the like and time plays no part, add `{_SPLIT}`"

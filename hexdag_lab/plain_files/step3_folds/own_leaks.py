@@ -88,11 +88,11 @@ def name_leak(baseline: Baseline, dependence: LabelDependence, step: LeakingStep
     """Return the finding for code that needs the scored labels, with a rough idea of the score without them."""
     first = baseline.first
     if step is None:
-        text = "The score is too good: a feature that reaches the split is the label in another form"
+        text = "A feature that reaches the split is the label in another form"
         fix = "drop it from the features, or move the step that makes it below the split"
         finding = failed("label_in_features", text, fix).at(first.place_of(first.splitter.moment.site))
     else:
-        text = f"The score is too good: `{masked_code(step.site.text)}` uses the test labels"
+        text = f"`{masked_code(step.site.text)}` uses the test labels"
         fix = FIX_BELOW_SPLIT if step.is_below_split else FIX_ABOVE_SPLIT
         finding = failed("label_leak", text, fix).at(first.place_of(step.site))
     with suppress(Exception):  # her metric

@@ -59,20 +59,20 @@ def hidden_labels(runs: ChangeRuns) -> Iterator[Finding]:
     """Does the change get at the test labels, or at a column that tells them?"""
     known = runs.known
     if known.own_leak:  # then her own predictions change with the labels too
-        yield not_run("hidden_labels", "The change is not checked for leaks, because your own code has one")
+        yield not_run("hidden_labels", "The change is not checked for leaks, because your own code has a failed check")
         return
     loaded = {*runs.again.get("loaded", ()), *runs.whole.get("loaded", ())}.difference(known.loaded)
     hidden = [name for name in runs.again.get("new", ()) if name in known.hidden]
     if reason := source_leak(known.sources, loaded, runs.code, known.unchanged):
         yield failed("hidden_labels", reason)
     elif hidden:
-        text = f"The changed code uses {listed(hidden)}, which tells the label"
+        text = f"The changed code uses {listed(hidden)}, which is hidden from the agents"
         allow = Option("allow_columns", tuple(hidden))
         yield failed("hidden_labels", text, "do without it, or allow it", allow, AGAIN).about(*hidden)
     elif _changes_with_labels(runs):
         yield failed("hidden_labels", f"{USES_LABELS} {NEW_LAG}" if runs.is_forecast else USES_LABELS)
     else:
-        yield passed("hidden_labels", "The new predictions do not depend on the test labels")
+        yield passed("hidden_labels", "The new predictions stay the same with other test labels")
 
 
 def _changes_with_labels(runs: ChangeRuns) -> bool:
@@ -88,7 +88,7 @@ def future_rows(runs: ChangeRuns) -> Iterator[Finding]:
     if not runs.is_forecast or runs.known.own_leak or not is_stable:
         return
     if _sees_no_future(runs):
-        yield passed("future_rows", "The new forecasts do not depend on later rows")
+        yield passed("future_rows", "The first new forecasts stay the same without the later rows")
     else:
         yield failed("future_rows", USES_FUTURE)
 

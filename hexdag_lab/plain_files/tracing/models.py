@@ -326,11 +326,16 @@ def _estimators_in(value: Any, depth: int) -> Iterator[Any]:
 
 
 def _variable_of(estimator: Any, site: CallSite) -> str:
-    """Of several variables, a global one before a function's parameter, and then the one that the call names."""
+    """Of several variables, a caller's before a function's parameter, and then the one that the call names."""
     variables = {key: value for key, value in her_variables().items() if not key[1].startswith("_")}
     words = re.findall(r"\w+", site.text)
-    own = [key for key, value in variables.items() if value is estimator]
-    names = [name for _, name in sorted(own, key=lambda key: (bool(key[0]), key[1] not in words))]
+    # A reader knows a name by its outermost use, and not as the `obj` of some function that saves.
+    outermost: dict[str, Any] = {}
+    for (_, name), value in variables.items():
+        outermost.setdefault(name, value)
+    own = [key for key, value in variables.items() if value is estimator and outermost[key[1]] is estimator]
+    scopes = list(dict.fromkeys(scope for scope, _ in variables))
+    names = [name for _, name in sorted(own, key=lambda key: (scopes.index(key[0]), key[1] not in words))]
     entries = [
         f"{name}[{key!r}]"
         for (_, name), value in variables.items()
