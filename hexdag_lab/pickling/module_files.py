@@ -64,7 +64,7 @@ def collect(names: Iterable[str], known: Mapping[str, ModuleFile]) -> dict[str, 
             continue
         if file is not None:
             found[name] = file
-            todo += _imported_by(file.text, parent if file.folders is None else name)
+            todo += imported_by(file.text, parent if file.folders is None else name)
     return {name: file for name, file in sorted(found.items()) if name.partition(".")[0] not in compiled}
 
 
@@ -83,7 +83,8 @@ def _read(name: str) -> ModuleFile | None:
 
 
 @lru_cache(maxsize=1000)
-def _imported_by(text: str, package: str) -> tuple[str, ...]:
+def imported_by(text: str, package: str) -> tuple[str, ...]:
+    """The modules that a text may import."""
     try:
         return tuple(imports_in(compile(text, "<module>", "exec", dont_inherit=True), package))
     except (SyntaxError, ValueError):  # it is reported when the module is imported

@@ -39,7 +39,7 @@ class SentModules:
         self.scope, self.data = scope, data
         self.files = module_files.loads(data)
         self.builtins = {**vars(builtins), "__import__": self._import}
-        self._loaded: dict[str, ModuleType] = {}
+        self.loaded: dict[str, ModuleType] = {}
         self._loading: dict[str, ModuleType] = {}
 
     @staticmethod
@@ -52,14 +52,14 @@ class SentModules:
         """Import a module. One that was not sent is imported as usual."""
         if name not in self.files:
             return import_module(name)
-        if name in self._loaded:
-            return self._loaded[name]
+        if name in self.loaded:
+            return self.loaded[name]
         parent, _, own_name = name.rpartition(".")
         with _lock:
             package = self.module(parent) if parent else None
-            module = self._loaded.get(name) or self._loading.get(name)
+            module = self.loaded.get(name) or self._loading.get(name)
             if module is None:
-                module = self._loaded[name] = self._load(name)
+                module = self.loaded[name] = self._load(name)
                 if package is not None:
                     setattr(package, own_name, module)
             return module
@@ -107,7 +107,7 @@ class SentModules:
     def defines(self, obj: Any) -> bool:
         """Whether a class or function is found here under its name."""
         with suppress(AttributeError):
-            return obj.__module__ in self._loaded and self.member(obj.__module__, obj.__qualname__) is obj
+            return obj.__module__ in self.loaded and self.member(obj.__module__, obj.__qualname__) is obj
         return False
 
 

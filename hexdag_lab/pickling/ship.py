@@ -4,6 +4,8 @@ Functions and classes of the user's own modules are pickled by value, so that wo
 earlier import. Installed packages are pickled by name. So is a helper module that has something that cannot be pickled,
 such as a lock. The files of own modules that the code imports, by name or inside a function, follow the pickle. Workers
 that do not have the user's folders load them from there: see `sent_modules`.
+
+A model client travels as the statements that make it: see `clients`.
 """
 
 from __future__ import annotations
@@ -11,6 +13,8 @@ from __future__ import annotations
 import dataclasses
 import inspect
 import io
+import json
+import os
 import sys
 import threading
 from collections import OrderedDict
@@ -29,18 +33,24 @@ from cloudpickle import cloudpickle as inner
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
 from ..core.dag.code import own_code
-from ..core.dag.code.identity.full_digest import hidden_globals, is_dispatcher
+from ..core.dag.code.identity.clients.finding import Unbuildable, recipe_of
+from ..core.dag.code.identity.clients.libraries import is_client, is_compiled_graph, library_of
+from ..core.dag.code.identity.clients.recipe import Recipe
+from ..core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
 from ..core.dag.code.identity.function_code import code_of
 from ..core.dag.code.identity.live_objects import is_live
+from ..core.dag.code.identity.reading import Reading
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
-from . import module_files, sent_modules
+from . import clients, module_files, sent_modules
+from .loop_connections import separate_by_loop
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 
 _HEADER = b"hexdag-code-1\n"
 _SOURCE = b"hexdag-source-1\n"  #: the last bytes of code that has its text; unpickling ends before the text
 _MODULES = b"hexdag-modules-1\n"  #: the same for the files of modules, which stand before the text
 _ASYNC = b"hexdag-async-1\n"  #: the same for an async function; it stands between the files and the text
+_VARIABLES = b"hexdag-variables-1\n"  #: the same for the variables that model clients need, before the files
 MOST_SOURCE = 20_000  #: bytes of the text of a function
 _PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
 
@@ -164,6 +174,13 @@ def is_async(fn: Callable[..., Any]) -> bool:
     return any(inspect.iscoroutinefunction(each) or inspect.isasyncgenfunction(each) for each in candidates)
 
 
+def variables_in(data: bytes) -> clients.Variables | None:
+    """The environment variables that the model clients in packed code need; None if it has no client."""
+    end = _last_appendix(data, _MODULES, _async_mark(data)[1])[1]
+    text = _last_appendix(data, _VARIABLES, end)[0]
+    return dict(json.loads(text)) if text else None
+
+
 def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
     """The classes of objects in a node's parameters, as far as this process has them."""
     return {(value.of, value.code): value.cls for value in objects_in(spec.data) if value.cls is not None}
@@ -174,6 +191,7 @@ def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
     parts = value if isinstance(value, tuple) else (value,)
     own = frozenset(own_modules())
     named = own & {getattr(part, "__module__", None) or "" for part in parts}
+    own -= _with_clients(own - named)
     try:
         try:
             body = _pickled(value, own, given)
@@ -181,11 +199,20 @@ def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
             if named == own:
                 raise
             body = _pickled(value, named, given)
+    except _RefusedClient as error:
+        raise SchemaError(f"{what} cannot be sent to a worker: {error}") from None
     except Exception as error:  # as above
         raise SchemaError(
             f"{what} cannot be sent to a worker: {error}; create connections, locks and open files inside the function"
         ) from error
     return _HEADER + _PYTHON.encode() + b"\n" + body
+
+
+def _with_clients(modules: Iterable[str]) -> set[str]:
+    """Those of some modules that have a model client. A worker imports them, and so builds their clients once."""
+    reading = Reading()
+    members = {name: list(getattr(sys.modules.get(name), "__dict__", {}).values()) for name in modules}
+    return {name for name, values in members.items() if any(is_client(value, reading) for value in values)}
 
 
 def other_python(data: bytes) -> str:
@@ -209,11 +236,16 @@ def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None
         )
     try:
         file, running = io.BytesIO(data[len(_HEADER) + len(_PYTHON) + 1 :]), sent_modules.current.get()
+        modules = None
         if running is not None and (files := modules_in(data)):
-            unpickler: Unpickler = _Unpickler(file, scope, sent_modules.SentModules.of(running.scope, files))
-        else:
-            unpickler = Unpickler(file, scope=scope)
-        found = unpickler.load()
+            modules = sent_modules.SentModules.of(running.scope, files)
+        unpickler = Unpickler(file, scope=scope) if modules is None else _Unpickler(file, scope, modules)
+        with clients.building(scope, None if modules is None else modules.builtins):
+            found = unpickler.load()
+        if variables_in(data) is not None:
+            _prepare_imported_clients(data, modules)
+    except clients.ClientNotBuilt:
+        raise
     except Exception as error:  # unpickling imports modules and runs users' code
         raise SchemaError(
             f"the code of this node cannot be loaded on this worker ({type(error).__name__}: {error}); "
@@ -222,6 +254,15 @@ def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None
     if classes is not None:
         classes |= unpickler.made
     return found
+
+
+def _prepare_imported_clients(data: bytes, sent: sent_modules.SentModules | None) -> None:
+    """Let the clients in the own modules that some code has imported serve several event loops, as built ones do."""
+    imported = sys.modules if sent is None else sent.loaded
+    for name in module_files.loads(modules_in(data)).keys() & imported.keys():
+        for value in list(vars(imported[name]).values()):
+            if library_of(value):
+                separate_by_loop(value)
 
 
 class _Unpickler(Unpickler):
@@ -247,10 +288,13 @@ class _Unpickler(Unpickler):
 
 
 class RunCode(NamedTuple):
-    """The run for which code is loaded. `on_load` gets the code and its bytes each time that it is asked for."""
+    """The run for which code is loaded. `on_load` gets the code and its bytes each time that it is asked for.
+
+    `on_missing` gets the environment variables that its model clients need and this process lacks."""
 
     scope: str
     on_load: Callable[[Loaded, bytes], None]
+    on_missing: Callable[[clients.Variables], None] = clients.require
 
 
 run_code: ContextVar[RunCode | None] = ContextVar("hexdag_lab_run_code", default=None)
@@ -261,13 +305,17 @@ class _Loaded:
 
     def __init__(self, most: int) -> None:
         self._most = most
-        self._found: OrderedDict[tuple[str, str], Loaded] = OrderedDict()
+        self._found: OrderedDict[tuple[str, str, bytes], Loaded] = OrderedDict()
         self._lock = threading.Lock()
 
     def __call__(self, data: bytes, digest: str) -> Loaded:
         """The code of a node, loaded once for each run, so that no run sees the globals of another."""
         run = run_code.get()
-        key = ("" if run is None else run.scope, digest)
+        variables = variables_in(data) or {}
+        missing = {name: address for name, address in variables.items() if not os.environ.get(name)}
+        if missing and run is not None:
+            run.on_missing(missing)
+        key = ("" if run is None else run.scope, digest, clients.environment_digest() if variables else b"")
         with self._lock:  # otherwise two threads could load the same code, with two copies of its global state
             found = self._found.get(key)
             if found is None:
@@ -298,18 +346,26 @@ load = _Loaded(256)
 _CACHED: Any = type(lru_cache(len))
 
 
+class _RefusedClient(PicklingError):
+    """A model client cannot be made again on a worker."""
+
+
 class _Pickler(Pickler):
     def __init__(self, file: io.BytesIO, given: Any) -> None:
         super().__init__(file, protocol=5)
-        self._given = given
+        self._given, self._reading = given, Reading()
+        self.has_clients = False
+        self.refused: Unbuildable | None = None  #: the first model client without a recipe
         self.imported: set[str] = set()  #: the modules that the pickle or its functions may import
         self._variables: list[tuple[str, Any]] = []  # the globals of the functions so far
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, Node):  # by value, because the worker may not be able to import its module
             return _rebuild, (obj.__hexdag_fn__, obj._options, obj.name)
-        if is_live(type(obj)):
+        if is_live(obj):
             raise PicklingError(f"cannot pickle a live {type(obj).__name__}")
+        if (as_client := self._reduced_client(obj)) is not None:
+            return as_client
         if obj is dataclasses.MISSING:  # a copy would count as the default of a field
             return getattr, (dataclasses, "MISSING")
         if isinstance(obj, _CACHED) and _is_local(obj):  # `lru_cache` always pickles by name
@@ -321,11 +377,30 @@ class _Pickler(Pickler):
         reduced = super().reducer_override(obj)
         by_value = reduced is not NotImplemented and reduced[0] is not getattr
         self.imported.update(_imported_for(obj, by_value=by_value))
+        if isinstance(obj, type) and by_value and vars(obj).get("__pydantic_complete__"):
+            # It keeps the variables of the function that defined it, to resolve annotations, which it has done.
+            reduced[2][0]["__pydantic_parent_namespace__"] = None
         if isinstance(obj, FunctionType) and by_value:  # cloudpickle only takes the names it loads
             _, slots = reduced[2]
             slots["__globals__"].update(sorted(hidden_globals(obj, self._given).items()))
             self._variables += slots["__globals__"].items()
         return reduced
+
+    def _reduced_client(self, obj: Any) -> tuple[Any, ...] | None:
+        """How to pickle a model client or its recipe; None for anything else."""
+        if type(obj) is Recipe:
+            for text in obj.statements:
+                self.imported.update(module_files.imported_by(text, obj.package))
+            self._variables += obj.variables
+            return clients.reduced(obj, self._reading)
+        recipe = recipe_of(obj, self._reading)
+        if isinstance(recipe, Recipe):
+            self.has_clients = True
+            return clients.build, (recipe,)
+        self.refused = self.refused or recipe
+        if is_compiled_graph(obj):
+            raise PicklingError("cannot pickle a compiled graph")
+        return None  # any other is still tried, since cloudpickle can do more than `is_client` knows
 
     def culprit(self) -> str:
         """After an error, the name of the global that cannot be pickled; empty if it was something else."""
@@ -396,6 +471,8 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
         try:
             pickler.dump(value)
         except Exception as error:  # pickling runs users' code
+            if pickler.refused is not None:
+                raise _RefusedClient(_refusal(pickler.refused)) from error
             if name := pickler.culprit():
                 raise PicklingError(f"{error} in the variable `{name}`") from error
             raise
@@ -403,7 +480,23 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)
     files = module_files.collect(pickler.imported, running.files if running else {})
-    return buffer.getvalue() + _appendix(module_files.dumps(files), _MODULES)
+    variables = _variables_for(value) if pickler.has_clients or _with_clients(files) else b""
+    return buffer.getvalue() + _appendix(variables, _VARIABLES) + _appendix(module_files.dumps(files), _MODULES)
+
+
+def _refusal(client: Unbuildable) -> str:
+    return (
+        f"the model client `{client.name}` cannot be made again there, because {client.reason}; move all that makes "
+        "it into a module and import it from there, or make it inside the function"
+    )
+
+
+def _variables_for(value: Any) -> bytes:
+    """The environment variables that the model clients need which some code reaches, as JSON."""
+    walk = FullDigest(value, Reading())
+    walk.digest()
+    variables = clients.variables_of(walk.clients, [part for part in walk.queue if type(part) is Recipe])
+    return json.dumps(variables).encode()
 
 
 def is_own(name: str, module: Any) -> bool:

@@ -60,7 +60,9 @@ def in_turn(*answers: Any) -> Script:
 
 
 class ScriptedEndpoint:
-    """A server with the path /v1/chat/completions. `asked` lists the requests. Four characters count as a token."""
+    """A server with the paths /v1/chat/completions and, for Anthropic's SDK and only with texts, /v1/messages.
+
+    `asked` lists the requests. Four characters count as a token."""
 
     def __init__(self, script: Script | Any) -> None:
         self._script: Script = script if callable(script) else lambda prompt: script
@@ -115,11 +117,8 @@ class ScriptedEndpoint:
         if how.drop:
             handler.close_connection = True
             return
-        data = (
-            how.body
-            if how.body is not None
-            else _completion(body, prompt, how.text if said is how else said, how.finish)
-        )
+        write = _message if handler.path.partition("?")[0].endswith("/messages") else _completion
+        data = how.body if how.body is not None else write(body, prompt, how.text if said is how else said, how.finish)
         try:
             handler.send_response(how.status)
             handler.send_header("Content-Type", "application/json")
@@ -167,4 +166,19 @@ def _completion(body: dict[str, Any], prompt: str, said: Any, finish: str) -> by
         "id": "scripted", "object": "chat.completion", "created": 0, "model": body.get("model", ""),
         "choices": [choice], "usage": usage,
     }  # fmt: skip
+    return json.dumps(answer).encode()
+
+
+def _message(body: dict[str, Any], prompt: str, said: Any, finish: str) -> bytes:
+    """Return an answer in Anthropic's format."""
+    text = _json(said)
+    answer = {
+        "id": "scripted",
+        "type": "message",
+        "role": "assistant",
+        "model": body.get("model", ""),
+        "content": [{"type": "text", "text": text}],
+        "stop_reason": "max_tokens" if finish == "length" else "end_turn",
+        "usage": {"input_tokens": len(prompt) // 4, "output_tokens": len(text) // 4},
+    }
     return json.dumps(answer).encode()

@@ -101,3 +101,17 @@ def test_many_names_for_one_huge_graph_cost_no_more_than_a_few(described, monkey
     names = {f"view{number}": [huge] for number in range(50)}
     assert not code_of(function_of(f"def f(): return {', '.join(names)}", **names)).known
     assert len(described) < 1000
+
+
+def test_a_pydantic_model_leaves_the_variables_of_its_function_behind(live):
+    from pydantic import BaseModel
+
+    lab = live["lab"]
+
+    class Note(BaseModel):
+        text: str
+
+    def write() -> str:
+        return Note(text="kept").text
+
+    assert lab.start(hx.Dag.of(write)).wait()["write"] == "kept"

@@ -100,7 +100,7 @@ class Shipping:
         return True
 
     def restoring(self, dag: Dag, fn: Any, change: Changeset) -> Changeset:
-        """Extend a change so that it restores the lost or damaged code of a function's nodes.
+        """Extend a change so that it restores the lost or damaged code of a function's nodes, or sends their new key.
 
         The function must be equal to the one in the graph. Its pickle can still differ, for example by the name of
         its file, so the nodes get a new reference.
@@ -115,6 +115,8 @@ class Shipping:
                 new = self.spec(spec)
                 if new.digest != old.digest and same_node(old, new):  # it keeps the digests that it was stored with
                     new = old.shipped(str(new.blob), new.source)
+                nodes[name] = NodeChange(old.digest, new)
+            elif spec.code.has_keys and (new := self.spec(spec)).blob != old.blob:
                 nodes[name] = NodeChange(old.digest, new)
         handling = FrozenDict(dict.fromkeys(nodes, Handling("finish_old", "keep")))
         return replace(change, nodes=FrozenDict(nodes), handling=handling, target=None) if nodes else change
@@ -290,7 +292,8 @@ def _functions(spec: NodeSpec) -> KeptFunctions:
 def _content(spec: NodeSpec) -> Content | None:
     """Identifies the code of a spec; None if its digests do not cover everything that the code uses."""
     codes = [spec.code, *[callback.code for callback in (spec.when, spec.on_error) if callback is not None]]
-    if spec.version is not None or spec.in_model or spec.out_model or not all(code.known for code in codes):
+    is_covered = all(code.known and not code.has_keys for code in codes)
+    if spec.version is not None or spec.in_model or spec.out_model or not is_covered:
         return None
     return (*map(id, _functions(spec)), *[code.digest for code in codes], frozenset(classes_of(spec)))
 

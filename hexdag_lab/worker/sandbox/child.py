@@ -32,6 +32,7 @@ from ...core.runs.early_stop import StoppedAtFirstFold
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, MB, Confined, Sandbox
 from ...core.runs.value import Kept
+from ...pickling import clients
 from ...pickling.ship import Loaded, RunCode, run_code, source_in
 from ..execute import Services, execute
 from ..failures import failure_of
@@ -56,6 +57,7 @@ from .stand_in import StandInFolder
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
 _SUPERVISOR = 4
+WITHHELD_KEY = "withheld-by-the-sandbox"
 
 
 def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, supervisor: int) -> NoReturn:
@@ -64,17 +66,17 @@ def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, supe
         _detach(server, channel, stdout, stderr, supervisor)
         with os.fdopen(CHANNEL, "rb", closefd=False) as file:
             job: Job = pickle.load(file)
-        pid, reply, observer = os.getpid(), _Reply(job), None
+        pid, reply = os.getpid(), _Reply(job)
         try:
             with socket.socket(fileno=_SUPERVISOR) as asks:
-                observer = _enter(job, parent / str(pid), asks)
+                reply.observer = _enter(job, parent / str(pid), asks)
         except OSError as error:
             reply.fail(failure_of(OSError(f"the sandbox cannot be prepared: {error}")))
         else:
             reply.run()
         if os.getpid() == pid:  # and not a fork that the node has made
-            if observer is not None:
-                observer.log_written()
+            if reply.observer is not None:
+                reply.observer.log_written()
             reply.send()
         os._exit(0)
     except BaseException:
@@ -205,6 +207,7 @@ class _Reply:
     def __init__(self, job: Job) -> None:
         assert job.task.confined is not None
         self._job, self._confined = job, job.task.confined
+        self.observer: RequestObserver | None = None  # only a sandbox has one
         self._shared = SharedInputs(job.shared)
         self._report: dict[str, Any] = {}
         self._preview: Kept | None = None
@@ -216,7 +219,7 @@ class _Reply:
         if self._confined.look:
             preview.show_more()
         install_clock()
-        run_code.set(RunCode("", _remember_source))
+        run_code.set(RunCode("", _remember_source, self._stand_in_for))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
         world = world._replace(recent=self._shared)
         if self._job.threads != ALL:
@@ -225,6 +228,15 @@ class _Reply:
         if self._job.readable is not None and not self._job.readable.spelled:  # there is no file to watch
             task = task._replace(site=None, files=())
         execute(task, self._job.code, {}, self._hear, world)
+
+    def _stand_in_for(self, missing: clients.Variables) -> None:
+        """Let model clients be built without the owner's keys. Only a call then fails, and is explained."""
+        if self.observer is None:
+            clients.require(missing)
+        for name, address in missing.items():
+            os.environ[name] = address or WITHHELD_KEY
+            if not address:
+                self.observer.log_key(name)
 
     def _keep(self, data: bytes) -> str:
         digest = values.kept("json", data).sha256

@@ -36,6 +36,8 @@ _OF_WRITING = re.compile(r"creat|writ|sav", re.IGNORECASE)
 _OF_NETWORK = re.compile(
     r"name resolution|(could not|couldn't) (resolve|connect|establish)|dns error|offline mode", re.IGNORECASE
 )
+_OF_MODEL_CALL = re.compile(r"Connection error|ConnectError|APIConnectionError")
+_OF_KEY = re.compile(r"AuthenticationError|\b40[13]\b")
 _OF_GPU = re.compile(r"\bcuda\b|cudaError|nvidia|\bgpus?\b|\brocm\b", re.IGNORECASE)
 _OF_SHARED_MEMORY = re.compile(r"shared memory|/dev/shm|\bSHM|/psm_|OMP: Error #179")
 _OF_GIT = re.compile(r"Command '(\[')?git\b|not a git repository")
@@ -116,8 +118,12 @@ class Restrictions:
         match request.kind:
             case "shared_memory":
                 return bool(_OF_SHARED_MEMORY.search(error))
+            case "network" if _OF_MODEL_CALL.search(error):  # SDKs hide the cause
+                return True
             case "network" | "socket":
                 return "Operation not permitted" in error
+            case "key":
+                return bool(_OF_KEY.search(error) or (_OF_MODEL_CALL.search(error) and not self.sandbox.network))
             case "variable":
                 return re.search(rf"\b{re.escape(request.name)}\b", error) is not None
         cache = _CACHE.match(spelled(request.name, self.directory))
@@ -127,7 +133,7 @@ class Restrictions:
 
     def _checked(self, request: LoggedRequest) -> Iterator[Denial]:
         match request.kind:
-            case "variable" if request.name in self.variables and re.fullmatch(r"[^\s=]+", request.name):
+            case "variable" | "key" if request.name in self.variables and re.fullmatch(r"[^\s=]+", request.name):
                 yield Denial("variable", request.name)
             case "network" if not self.sandbox.network:
                 yield Denial("network", request.name)

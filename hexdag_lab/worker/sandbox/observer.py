@@ -29,8 +29,8 @@ from .confine import PACKAGE
 from .stand_in import StandInFolder
 
 #: "probe" asks whether a file is there, or lists a folder. "wrote" is a file that the code has left. "set" is a
-#: variable that a library sets for itself, as it has in the owner's process.
-RequestKind = Literal["variable", "set", "file", "probe", "write", "wrote", "network", "socket", "shared_memory"]
+#: variable that a library sets for itself, as it has in the owner's process. "key" is the variable of a model client.
+RequestKind = Literal["variable", "key", "set", "file", "probe", "write", "wrote", "network", "socket", "shared_memory"]
 Asker = Literal["code", "library", "nobody"]  #: the node's own code; an installed package; this package or an import
 MOST_REQUESTS = 1500  #: of one kind
 
@@ -172,6 +172,10 @@ class RequestObserver:
         for path in islice(self._stand_in.written(), 10 * MOST_REQUESTS):
             if not is_ignored(self._stand_in.twin(path), self._directory):
                 self._log.add("wrote", path)
+
+    def log_key(self, variable: str) -> None:
+        """Log that a model client has a stand-in for its key. That matters only if a call fails."""
+        self._log.add("key", variable, routine=True)
 
     def _hook(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event in self._handlers:

@@ -30,6 +30,8 @@ from ..lookups import absolute
 from ..own_code import FILE_NODES, THIS, is_own, package_of
 from ..references import annotations_of, cells_of, globals_of, module_of, plain_function
 from .class_values import beyond, is_inside
+from .clients.finding import Unbuildable, recipe_of
+from .clients.recipe import Recipe, summary_of
 from .definition_source import DefinitionSource, functions_in, parts_of, source_of
 from .reading import Plain, Reading, is_plain
 
@@ -47,6 +49,7 @@ class ContentDigest:
         self.home = _home(root)
         self.known = True
         self.index_by_id: dict[int, int] = {}  # where each object is in `queue`
+        self.clients: list[Any] = []  # the model clients that were met
         self.queue: list[Any] = []  # the objects to describe; keeps them alive, so that no id is used twice
 
     def digest(self) -> bytes:
@@ -114,6 +117,8 @@ class ContentDigest:
                 return [type(value).__name__.encode(), *map(self.refer, parts_of(value))]
             case CodeType():
                 return self.describe_bytecode(value)
+            case Recipe():
+                return self.describe_recipe(value)
         if type(value) in (list, tuple):
             return [type(value).__name__.encode(), *map(self.refer, value)]
         if type(value) is dict:
@@ -192,7 +197,13 @@ class ContentDigest:
 
     def describe_instance(self, value: Any) -> list[bytes]:
         """Describe any other object by its `__reduce_ex__`, or by its name if it pickles as a global."""
-        kind, reduced = type(value), self.reading.reduced(value)
+        recipe = recipe_of(value, self.reading)
+        if recipe is not None:
+            self.clients.append(value)
+        if isinstance(recipe, Recipe):
+            return [b"client", self.refer(recipe)]
+        kind = type(value)
+        reduced = None if isinstance(recipe, Unbuildable) else self.reading.reduced(value)
         if reduced is None:  # it cannot be pickled, so its content is not visible
             self.known = False
             return [b"opaque", self.name_with_release(kind.__qualname__, kind.__module__)]
@@ -203,6 +214,15 @@ class ContentDigest:
                 self.refer(getattr(value, "__wrapped__", None)),
             ]
         return [b"instance", *map(self.refer, reduced)]
+
+    def describe_recipe(self, recipe: Recipe) -> list[bytes]:
+        """Describe a model client by the statements that make it and the values that they read, without its keys."""
+        self.clients.append(recipe.client)
+        summaries = [summary_of(text) for text in recipe.statements]
+        summaries.sort(key=lambda summary: summary.defines)  # cells that only define something may run in any order
+        variables = [(name, value) for name, value in recipe.variables if name not in recipe.key_variables]
+        parts = [b"recipe", recipe.result.encode(), *(summary.content for summary in summaries)]
+        return parts + [part for name, value in variables for part in (name.encode(), self.refer(value))]
 
     def describe_bytecode(self, code: CodeType) -> list[bytes]:
         """Describe a code object by its instructions, names and constants, and the version of Python."""

@@ -24,11 +24,12 @@ from types import FunctionType, MappingProxyType, ModuleType
 from typing import Any, cast
 
 from ....base.canon import canonical
-from ..lookups import ANY_NAME, WORD, Lookups, absolute
+from ..lookups import ANY_NAME, WORD, Lookups, absolute, lookups_in
 from ..own_code import THIS, is_own, package_of
 from ..packages import installed_release
 from ..references import module_of, plain_function
-from ..syntax import QUERIED
+from ..syntax import QUERIED, parsed
+from .clients.recipe import Recipe
 from .content_digest import ContentDigest, scope_of
 from .definition_source import DefinitionSource, source_of
 from .imported_modules import ImportWalk, Module
@@ -51,13 +52,14 @@ class FullDigest(ContentDigest):
     Attributes:
         exceeds_first_scheme: Whether anything was found that the first scheme misses.
         looks_up: Whether the digest can depend on `param_values`.
+        has_keys: Whether a model client has a key that travels with the code, but is not in the digest.
         last_reached: What the definition that was described last uses by name.
     """
 
     def __init__(self, root: Any, reading: Reading, param_values: Any = None) -> None:
         super().__init__(root, reading)
         self.param_values = param_values
-        self.exceeds_first_scheme = self.looks_up = False
+        self.exceeds_first_scheme = self.looks_up = self.has_keys = False
         self.last_reached: Mapping[str, Any] = {}
         self._members: dict[str, dict[str, Any]] = {}
 
@@ -113,6 +115,14 @@ class FullDigest(ContentDigest):
         if (module_of(fn), fn.__code__.co_qualname) != (SHELL, _SHELL_OPEN):
             return super().describe_function(fn)
         return [b"named", _SHELL_OPEN.encode() + b"@" + self.shell_release()]
+
+    def describe_recipe(self, recipe: Recipe) -> list[bytes]:
+        """Describe a model client as the first scheme does, and add what its statements import."""
+        self.exceeds_first_scheme = True
+        self.has_keys |= bool(recipe.literal_keys())
+        lookups = lookups_in(parsed("\n".join(recipe.statements)))
+        imported = self.reached_by_imports(lookups, recipe.package)
+        return [*super().describe_recipe(recipe), *self.refer_all(imported)]
 
     def shell_release(self) -> bytes:
         """Return IPython's module with a fixed release, so that upgrading IPython changes no digest."""

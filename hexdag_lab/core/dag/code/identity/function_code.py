@@ -80,6 +80,7 @@ class Code:
         reached: Short digests of the helpers, constants and packages that it reaches, by name.
         first: Its digest under the first scheme, if that is not `digest`.
         looks_up: Whether strings in a node's parameters can name globals that it uses. Not journaled.
+        has_keys: Whether it has a literal key of a model client, which the digest leaves out. Not journaled.
         defaults: The defaults of its parameters, for tables: see `defaults_text`. Empty in earlier releases.
     """
 
@@ -92,6 +93,7 @@ class Code:
     reached: tuple[tuple[str, str], ...] = field(default=(), compare=False, repr=False, kw_only=True)
     first: bytes = field(default=b"", compare=False, repr=False, kw_only=True)
     looks_up: bool = field(default=False, compare=False, repr=False, kw_only=True)
+    has_keys: bool = field(default=False, compare=False, repr=False, kw_only=True)
     defaults: str = field(default="", compare=False, repr=False, kw_only=True)
     _shape: Shape | None = field(default=None, init=False, compare=False, repr=False)
 
@@ -188,6 +190,7 @@ def _new_code(walk: FullDigest, full_digest: bytes, name: str, module: str, para
         params=params,
         known=walk.known,
         looks_up=walk.looks_up,
+        has_keys=walk.has_keys,
         own=own_digest(walk),  # of the function alone, without what it uses
         reached=reached_digests(walk),  # of each helper and constant that it uses
         first=b"" if first_digest == full_digest else first_digest,  # only stored if it differs

@@ -19,7 +19,12 @@ _LIVE = {
 }
 
 
+def is_live(value: object) -> bool:
+    """Return whether a value is a live object."""
+    cls: type = type(value)
+    return _is_live_class(cls)
+
+
 @lru_cache(maxsize=1000)
-def is_live(cls: type) -> bool:
-    """Return whether the instances of a class are live objects."""
+def _is_live_class(cls: type) -> bool:
     return any(base.__name__ in _LIVE.get(package_of(str(base.__module__)), ()) for base in cls.__mro__)

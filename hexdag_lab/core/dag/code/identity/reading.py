@@ -45,9 +45,11 @@ class Reading:
 
     Attributes:
         is_whole: For the values that were searched, whether all their content can be hashed.
+        picklable: The objects of libraries for language models that are no clients, and their parts.
     """
 
     def __init__(self) -> None:
+        self.picklable: dict[int, Any] = {}
         self.is_whole: dict[int, tuple[Any, bool]] = {}
         self._plain: dict[int, tuple[Any, Plain | None]] = {}
         self._reduced: dict[int, tuple[Any, Any]] = {}
@@ -167,7 +169,7 @@ def _plain_bytes(value: Any) -> Plain | None:
 
 def _reduce(value: Any) -> Any:
     """Return what `pickle` would rebuild an object from: a name, or a list of parts; None if that fails."""
-    if is_live(type(value)):
+    if is_live(value):
         return None
     registered_reducer = copyreg.dispatch_table.get(type(value))
     for _ in range(TRIES):

@@ -22,8 +22,11 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ....base.safe_text import python_lines
+from ....base.secrets import HIDDEN
 from ....base.typed import Typed
 from ...node import NodeSpec, live_parts
+from ..identity.clients.finding import recipe_of
+from ..identity.clients.recipe import Recipe
 from ..identity.content_digest import scope_of
 from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
 from ..identity.full_digest import IMPORT, FullDigest
@@ -33,7 +36,7 @@ from ..identity.reading import Reading, has_more_items, is_plain
 from ..own_code import is_own, package_of
 from ..packages import file_of
 from ..references import module_of, plain_function
-from ..secrets import masked, masked_code
+from ..secrets import is_secret, masked, masked_code
 from ..signature.params import objects_in
 from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, tree_bytes
 from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
@@ -48,6 +51,7 @@ _WITHOUT_FILE = ("<timed exec>", "<timed eval>", "<string>")
 MOST_ITEMS = 2000  #: of a constant that is written out; a larger one is data, and shown by type and size
 _MAX_MASKED = 50_000  #: items that are searched for secrets; a larger or cyclic value is data
 SECRET = "a secret"
+MODEL_CLIENT = "a model client"
 
 _RESTORED = """\
 def restored(cls, /, **attributes):
@@ -263,6 +267,8 @@ class Capture:
             if self._walk.is_own_module(value):
                 return import_of(module, name, whole_module)
             return _library_import(module, name, whole_module)
+        if isinstance(recipe := recipe_of(value, self._walk.reading), Recipe):
+            return self._client(module, name, recipe)
         is_users_code = _is_code(value) and self.is_users(as_written(value))
         if not is_users_code and not is_plain(value):  # numbers, strings and lists of them are always written out
             library_member = _package_member(value, name)
@@ -334,6 +340,27 @@ class Capture:
             return assignment._replace(lacks=SECRET)
         kind: DefinitionKind = "unknown" if callable(value) else "data"
         return assignment._replace(kind=kind, text=f"{assignment.text}  # {missing_data}", lacks=missing_data)
+
+    def _client(self, module: str, name: str, recipe: Recipe) -> Definition:
+        """Return a model client as data, with its statements in a comment, and the values that they read."""
+        parts = list(dict.fromkeys(recipe.with_nested()))
+        statements = "\n".join(text for part in parts for text in part.statements)
+        for key in filter(None, recipe.literal_keys()):
+            statements = statements.replace(repr(key), repr(HIDDEN))
+        comment = "".join(f"\n# {line}" for line in python_lines(masked_code(statements)))
+        uses = [
+            self.bind(part.module, variable, value)
+            for part in parts
+            for variable, value in part.variables
+            if not isinstance(value, Recipe) and variable not in part.key_variables
+        ]
+        lacks = (
+            f"{MODEL_CLIENT} with {SECRET}"
+            if any(is_secret("", key) for key in recipe.literal_keys())
+            else MODEL_CLIENT
+        )
+        text = f"{name} = ...  # {MODEL_CLIENT}, made by:{comment}"
+        return Definition(module, name, kind="data", text=text, uses=tuple(dict.fromkeys(uses)), lacks=lacks)
 
     def _clashes(self, module: str, name: str, value: Any) -> bool:
         return (module, name) in self._values and not _same(self._values[module, name], value)

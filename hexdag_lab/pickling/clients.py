@@ -1,0 +1,160 @@
+"""Sends model clients as their recipes, builds them on a worker, and finds the environment variables that they need.
+
+A key from the environment never travels: the worker reads it from its own.
+"""
+
+from __future__ import annotations
+
+import builtins
+import linecache
+import os
+import re
+import threading
+from collections import OrderedDict
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from hashlib import sha256
+from typing import Any, NamedTuple, NoReturn
+
+from cloudpickle import cloudpickle as inner
+
+from ..core.base.canon import canonical, digest
+from ..core.base.errors import HexdagError
+from ..core.base.wording import listed
+from ..core.dag.code.identity.clients.libraries import held_by, library_of
+from ..core.dag.code.identity.clients.recipe import Recipe, Variable, remember
+from ..core.dag.code.identity.full_digest import FullDigest
+from ..core.dag.code.identity.reading import Reading
+from ..core.dag.code.secrets import is_secret
+from .loop_connections import separate_by_loop
+
+Variables = Mapping[str, str]
+"""The environment variables that clients have read, each with its address, or with "" if it is a key."""
+
+_KEY = re.compile(r"\w*(KEY|TOKEN)")
+_ADDRESS = re.compile(r"\w*(_URL|_API_BASE|_ENDPOINT|OLLAMA_HOST)")
+_MAX_SHARED = 256  #: clients that a process keeps for further nodes
+
+
+class _Building(NamedTuple):
+    scope: str
+    builtins: Mapping[str, Any]
+
+
+_building: ContextVar[_Building | None] = ContextVar("hexdag_lab_building", default=None)
+_shared: OrderedDict[tuple[str, bytes, bytes], Any] = OrderedDict()  # by run, recipe and environment
+_lock = threading.RLock()
+
+
+def reduced(recipe: Recipe, reading: Reading) -> tuple[Any, ...]:
+    """Return how to pickle a recipe: with its fingerprint, and without its client."""
+    fingerprint = recipe.fingerprint or _fingerprint(recipe, reading)
+    return Recipe, (recipe.steps, recipe.result, recipe.module, recipe.package, recipe.is_shared, fingerprint)
+
+
+def _fingerprint(recipe: Recipe, reading: Reading) -> bytes:
+    """Return a digest of a recipe with its keys. A class that was defined again counts as another one."""
+    walk = FullDigest(recipe, reading)
+    content = walk.digest()
+    classes = [part for part in walk.queue if isinstance(part, type) and walk.is_own(part)]
+    class_ids = [str(inner._get_or_create_tracker_id(cls)) for cls in classes]
+    return digest(content, canonical(recipe.literal_keys()), canonical(class_ids))
+
+
+@contextmanager
+def building(scope: str, own_builtins: Mapping[str, Any] | None) -> Iterator[None]:
+    """While this is active, clients are built for the run `scope`. `own_builtins` import the modules that were sent."""
+    token = _building.set(_Building(scope, own_builtins or vars(builtins)))
+    try:
+        yield
+    finally:
+        _building.reset(token)
+
+
+def build(recipe: Recipe) -> Any:
+    """Return the client of a recipe, made once for each run in this process. Stored code names this."""
+    if recipe.client is not None:
+        return recipe.client
+    place = _building.get() or _Building("", vars(builtins))
+    key = place.scope, recipe.fingerprint, environment_digest()
+    with _lock:
+        recipe.client = _shared[key] if key in _shared else _run(recipe, place.builtins)
+        if recipe.is_shared:
+            _shared[key] = recipe.client
+            _shared.move_to_end(key)
+        if len(_shared) > _MAX_SHARED:
+            _shared.popitem(last=False)
+        if any(not text.startswith("from ") for text in recipe.statements) or recipe.variables:  # else it has a module
+            remember(recipe)
+    return recipe.client
+
+
+def _run(recipe: Recipe, own_builtins: Mapping[str, Any]) -> Any:
+    """Run the steps of a recipe in globals of their own, and return its result."""
+    names = {"__name__": recipe.module, "__package__": recipe.package, "__builtins__": own_builtins}
+    for step in recipe.steps:
+        if isinstance(step, Variable):
+            names[step.name] = build(step.value) if isinstance(step.value, Recipe) else step.value
+            continue
+        file = f"<{recipe.result} {sha256(step.encode()).hexdigest()[:12]}>"
+        linecache.cache[file] = (len(step), None, step.splitlines(keepends=True), file)  # for tracebacks and `inspect`
+        try:
+            exec(compile(step, file, "exec", dont_inherit=True), names)
+        except Exception as error:  # the user's statement may raise anything
+            text = f"`{recipe.result}` cannot be made on this worker ({type(error).__name__}: {error})"
+            raise ClientNotBuilt(f"{text}; give the worker the packages, files and variables that it needs") from None
+    client = eval(recipe.result, names)
+    for value in (client, *names.values()):  # a tool may use a client that was made here, too
+        if library_of(value):
+            separate_by_loop(value)
+    return client
+
+
+class ClientNotBuilt(HexdagError):
+    """A worker lacks something that a model client needs."""
+
+
+def environment_digest() -> bytes:
+    """Return a digest of the keys and addresses in this process's environment. With another, clients are built anew."""
+    names = sorted(name for name in os.environ if _KEY.fullmatch(name) or _ADDRESS.fullmatch(name))
+    return digest(canonical([(name, os.environ.get(name)) for name in names]))
+
+
+def variables_of(clients: Iterable[Any], recipes: Iterable[Recipe]) -> dict[str, str]:
+    """Return the environment variables whose values some clients hold, unless their `recipes` bring those along."""
+    every_recipe = list(recipes)
+    statements = "\n".join(text for recipe in every_recipe for text in recipe.statements)
+    brought = {key for recipe in every_recipe for key in recipe.literal_keys()}
+    brought |= {value for recipe in every_recipe for _, value in recipe.variables if type(value) is str}
+    variables = {}
+    for client in clients:
+        for name, value in _read_by(client, statements):
+            if value not in brought and repr(value) not in statements:
+                is_public = _ADDRESS.fullmatch(name) and not is_secret("", value)
+                variables[name] = value if is_public else ""
+    return dict(sorted(variables.items()))
+
+
+def _read_by(client: Any, statements: str) -> Iterator[tuple[str, str]]:
+    """Yield the name and value of each key or address in the environment that a client holds."""
+    parts = list(held_by(client))
+    texts = {str(part).rstrip("/") for part in parts if type(part) is str or type(part).__name__ == "URL"}
+    libraries = {word for part in parts for word in library_of(part).upper().split("_")}
+    names_by_value: dict[str, list[str]] = {}
+    for name, value in list(os.environ.items()):
+        if value and value.rstrip("/") in texts and (_KEY.fullmatch(name) or _ADDRESS.fullmatch(name)):
+            names_by_value.setdefault(value, []).append(name)
+    for value, names in names_by_value.items():
+        # Several variables may have one value, as the keys for a local server do.
+        spelled_out = [name for name in names if repr(name) in statements]
+        of_its_library = [name for name in names if name.partition("_")[0] in libraries]
+        yield from ((name, value) for name in spelled_out or of_its_library or names)
+
+
+def require(missing: Variables) -> NoReturn:
+    """Raise an error that names the variables which a worker lacks.
+
+    Without its address, a client would send the user's data to its provider's default one."""
+    text = f"this worker lacks {listed(list(missing))}, which a model client of this node reads from the environment"
+    raise ClientNotBuilt(f"{text}; set that where the worker is started, since keys are never sent to a cluster")
