@@ -215,7 +215,7 @@ class JupyterLab:
     def __init__(self, start: Start, home: Path, files: Path, python: str = sys.executable, **variables: str) -> None:
         self._settings, port = home / "settings", free_port()
         self.prefer("notification", fetchNews="false")
-        self.prefer("tracker", "notebook-extension", windowingMode="none")  # else cells out of sight are not there
+        self._draw_all_cells()
         server = start(
             python, "-m", "jupyterlab", "--no-browser", "--allow-root", f"--port={port}", "--ip=127.0.0.1",
             "--IdentityProvider.token=tok", f"--ServerApp.root_dir={files}", **self.variables(home), **variables,
@@ -235,6 +235,19 @@ class JupyterLab:
         folder = self._settings / "@jupyterlab" / extension
         folder.mkdir(parents=True, exist_ok=True)
         (folder / f"{what}.jupyterlab-settings").write_text(json.dumps(values))
+
+    def _draw_all_cells(self) -> None:
+        """By default, cells out of sight are not drawn, and so cannot be waited for."""
+        self.prefer("tracker", "notebook-extension", windowingMode="none")
+
+    @contextmanager
+    def default_settings(self) -> Iterator[None]:
+        """A notebook that is opened in this block behaves as in a fresh installation."""
+        self.prefer("tracker", "notebook-extension")
+        try:
+            yield
+        finally:
+            self._draw_all_cells()
 
     def end_kernels(self) -> None:
         for session in json.loads(self._asked("sessions")):

@@ -125,8 +125,9 @@ def test_she_edits_a_cell_runs_all_reads_the_verdict_and_goes_back(opened: Any, 
     page.get_by_text("The kernel of this cell has stopped").wait_for()
 
 
-def test_a_check_is_live_while_its_cell_runs_and_no_longer_runs_after_a_restart(opened: Any) -> None:  # noqa: F811
-    book = opened([LOAD, ENDLESS_IN_CHECK, MODEL, SCORE, "import hexdag_lab as hx\nhx.check()"])
+def test_a_check_is_live_while_its_cell_runs_and_no_longer_runs_after_a_restart(opened: Any, server: Any) -> None:  # noqa: F811
+    with server.default_settings():
+        book = opened([LOAD, ENDLESS_IN_CHECK, MODEL, SCORE, "import hexdag_lab as hx\nhx.check()"])
     page, view = book.page, book.view
     cell = page.locator(".jp-Cell", has_text="hx.check()")
     book.menu("Run", "Run All Cells")
