@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import weakref
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -63,6 +64,26 @@ def test_a_function_that_many_nodes_share_is_shipped_once(ours: Shipping, blobs:
     assert blobs.puts == 1
     assert len({spec.blob for spec in shipped.nodes.values()}) == 1
     assert shipped.digest == dag.digest
+
+
+def test_so_is_one_that_reaches_a_connection_in_a_module(
+    ours: Shipping, blobs: Counted, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def calls(n: int = 0) -> int:
+        import has_a_connection
+
+        return id(has_a_connection.lock) + n
+
+    (tmp_path / "has_a_connection.py").write_text("import threading\nlock = threading.Lock()\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    calls()  # as a first run on the inline pool does
+
+    for options in ({}, {"in_model": Model}):
+        before = blobs.puts
+        dag = hx.Dag.of(*hx.node(calls, **options).sweep(n=range(20)))
+        assert not dag.nodes["calls_0"].code.known
+        assert ours.dag(dag).digest == dag.digest
+        assert blobs.puts == before + 1
 
 
 def test_a_graph_that_is_started_again_is_not_shipped_again(ours: Shipping) -> None:

@@ -21,7 +21,7 @@ from ...core.dag.code.source.definitions import NodeSource
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.code_change import renewed, same_node
 from ...core.dag.dag import Dag
-from ...core.dag.node import NodeSpec, all_current, current
+from ...core.dag.node import NodeSpec, all_current, current, live_parts
 from ...core.machine.execution.pruning import PRUNED
 from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
@@ -59,12 +59,26 @@ class Shipping:
 
     def _specs(self, specs: Iterable[NodeSpec]) -> list[NodeSpec]:
         checked = set[str]()
-        return [self._spec(spec, checked) for spec in specs]
+        first_of: dict[Content, NodeSpec] = {}
+        shipped = []
+        for spec in specs:
+            # Code that cannot be remembered is still packed only once for a sweep. It may reach a large model client.
+            key = _content_now(spec)
+            if key is not None and key in first_of:
+                shipped.append(_shipped_like(first_of[key], self._prepared(spec)))
+                continue
+            shipped.append(self._spec(self._prepared(spec), checked))
+            if key is not None:
+                first_of[key] = shipped[-1]
+        return shipped
 
-    def _spec(self, spec: NodeSpec, checked: set[str]) -> NodeSpec:
+    def _prepared(self, spec: NodeSpec) -> NodeSpec:
         check_params(spec.name, spec.params)
         if not self.previews and spec.preview is None and spec.fn is not None:
-            spec = spec.but(preview=False)
+            return spec.but(preview=False)
+        return spec
+
+    def _spec(self, spec: NodeSpec, checked: set[str]) -> NodeSpec:
         if spec.fn is None:
             if not spec.blob:
                 return spec.shipped(self._put(pack(spec)))
@@ -296,6 +310,22 @@ def _content(spec: NodeSpec) -> Content | None:
     if spec.version is not None or spec.in_model or spec.out_model or not is_covered:
         return None
     return (*map(id, _functions(spec)), *[code.digest for code in codes], frozenset(classes_of(spec)))
+
+
+def _content_now(spec: NodeSpec) -> Content | None:
+    """Identifies code that `_content` does not, among specs that are shipped together; None for any other."""
+    if spec.fn is None or spec.version is not None or _content(spec) is not None:
+        return None  # behind a version, the strings in each node's parameters may name other globals
+    live = (*_functions(spec), *live_parts(spec).values())
+    return (*map(id, live), spec.code.digest, frozenset(classes_of(spec)))
+
+
+def _shipped_like(first: NodeSpec, spec: NodeSpec) -> NodeSpec:
+    """A spec with the stored code of one that has the same functions. They may have changed while that was packed."""
+    parts = {name: getattr(first, name) for name in live_parts(spec)}
+    changes = {name: part for name, part in parts.items() if part != getattr(spec, name)}
+    current_spec = spec.but(**changes) if changes else spec
+    return current_spec.shipped(str(first.blob), None if is_text(spec) else first.source)
 
 
 def _packed(spec: NodeSpec) -> tuple[NodeSpec, bytes]:
