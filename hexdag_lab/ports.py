@@ -334,7 +334,7 @@ class Pool(Protocol):
         """
 
     async def withdraw(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
-        """Cancel attempts. Running ones may run to their end.
+        """Cancel attempts. Running ones should be stopped, unless they have `effects`, but may run to their end.
 
         Args:
             run: The run's id.

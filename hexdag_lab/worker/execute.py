@@ -153,6 +153,9 @@ def execute(
     except Displaced:  # the node runs on another worker now, so reports of this attempt do not count
         return NOTHING
     except BaseException as error:  # the user's code may raise anything
+        if world.withdrawal is not None and world.withdrawal.has_interrupted:
+            say(ms.Lost(time.time(), task.node, task.fence, "it was withdrawn"))
+            return NOTHING
         failure = replace(failure_of(error), output=cell.kept(world.keep))
         say(ms.Failed(time.time(), task.node, task.fence, seconds(), failure, world.worker))
         return NOTHING
@@ -306,11 +309,13 @@ def _in_time(
 ) -> Any:
     run, imports = copy_context().run, clock.get()
     running = RunningCall(Awaiting(world.seat or Seat(function_of(task)), task.label or task.node, log))
+    if world.withdrawal is not None:
+        world.withdrawal.watch(running)
 
     def on_its_thread(running: RunningCall) -> Any:
         if world.threads is not None:
             world.threads.apply()
-        return run(call, running)
+        return run(running.run, call)
 
     if task.timeout is None:
         return on_its_thread(running)

@@ -10,6 +10,7 @@ from ..core.runs.attempt import Task
 from .process.slots import Seat
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, plain_thread
+from .process.withdrawal import Withdrawal
 from .results.original import Handle, Original, original
 from .results.recent import Recent
 from .safepoint import Answers
@@ -27,6 +28,7 @@ class Services(NamedTuple):
     threads  limits BLAS and OpenMP; None if the process is not the lab's own
     helper   makes the thread of a node with a timeout
     seat     the place of this one attempt on its worker; None outside of a pool
+    withdrawal  stops this one attempt; None if nothing can
     """
 
     worker: str
@@ -41,3 +43,4 @@ class Services(NamedTuple):
     threads: ThreadLimits | None = None
     helper: Helper = plain_thread
     seat: Seat | None = None
+    withdrawal: Withdrawal | None = None

@@ -36,6 +36,7 @@ from ...worker.context import Say
 from ...worker.dask.resources import UNLIMITED, offered
 from ...worker.execute import NOTHING, AttemptOutcome, Services
 from ...worker.process.slots import Seat, Slots, function_of
+from ...worker.process.withdrawal import Withdrawal
 from ...worker.safepoint import Answers
 from ...worker.sandbox.confine import obstacle
 from ...worker.surroundings.attempt import execute_watched
@@ -78,6 +79,7 @@ class InlinePool:
         self._lock = threading.Lock()  # guards the links between attempts
         self._priorities = Priorities()
         self._busy: dict[AttemptId, str] = {}
+        self._withdrawals: dict[AttemptId, Withdrawal] = {}  # of the attempts that have a thread
         self._answers = Answers()
         self._slots = Slots(slots)
         self._surroundings: dict[str, Surroundings] = {}  # by run, for confined attempts
@@ -91,6 +93,7 @@ class InlinePool:
 
     async def close(self) -> None:
         self._held.clear()
+        self._stop(list(self._withdrawals))
         self._answers.end()
         for threads in (self._nodes, self._keeping):
             threads.end()
@@ -156,6 +159,12 @@ class InlinePool:
 
     async def withdraw(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
         await self.forget(run, attempts)
+        self._stop((run, node, fence) for node, fence in attempts)
+
+    def _stop(self, attempts: Iterable[AttemptId]) -> None:
+        for attempt in attempts:
+            if (withdrawal := self._withdrawals.get(attempt)) is not None:
+                withdrawal.request()
 
     async def hold(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:
         for node, fence in attempts:
@@ -185,6 +194,7 @@ class InlinePool:
         for attempt in list(self._held):
             if attempt[0] == run and attempt not in kept:
                 self._held.pop(attempt, None)
+        self._stop(attempt for attempt in list(self._withdrawals) if attempt[0] == run and attempt not in kept)
         self._priorities.end(run)
         for version in [v for v in self._published if v[0] == run]:
             del self._published[version]
@@ -214,13 +224,21 @@ class InlinePool:
         is_async = task.confined is None and is_async_code(held.code)
         lend = partial(self._nodes.replace, threading.current_thread())
         seat = Seat(function_of(task), is_async, task.run, self._slots, lend)
+
+        def free_slot() -> None:
+            self._slots.free(seat)
+            lend()
+
+        withdrawal = self._withdrawals[task.id] = Withdrawal(task, free_slot)
         try:
             self._slots.take(seat, stops_waiting=lambda: self._held.get(task.id) is not held)
-            self._run_seated(held, seat)
+            self._run_seated(held, self._world(seat, withdrawal))
         finally:
+            withdrawal.end()
+            self._withdrawals.pop(task.id, None)
             self._slots.free(seat)
 
-    def _run_seated(self, held: _InlineAttempt, seat: Seat) -> None:
+    def _run_seated(self, held: _InlineAttempt, world: Services) -> None:
         task = held.task
         attempt = (task.run, task.node, task.fence)
         if self._held.get(attempt) is not held or not self._take(held):
@@ -241,7 +259,7 @@ class InlinePool:
         upstream = {name: above.outcome or NOTHING for name, above in held.upstream.items()}
         self._busy[attempt] = task.node
         try:
-            outcome = self._execute(held, upstream, say, seat)
+            outcome = self._execute(held, upstream, say, world)
         finally:
             del self._busy[attempt]
         held.upstream = {}  # otherwise a chain would keep the values of all its upstreams in memory
@@ -256,9 +274,9 @@ class InlinePool:
         self._upstream_ended(below)
 
     def _execute(
-        self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], say: Say, seat: Seat
+        self, held: _InlineAttempt, upstream: dict[str, AttemptOutcome], say: Say, world: Services
     ) -> AttemptOutcome:
-        task, world = held.task, self._world(seat)
+        task = held.task
         if task.confined is None:
             # Runs share their globals here: programs for the inline pool count calls in them.
             return execute_watched(task, held.code, upstream, say, world, scope="", alone=False)
@@ -270,10 +288,12 @@ class InlinePool:
         around = self._surroundings.get(task.run)
         return execute_confined(task, held.code, say, world, surroundings=around, wanted=wanted)
 
-    def _world(self, seat: Seat) -> Services:
+    def _world(self, seat: Seat, withdrawal: Withdrawal) -> Services:
         blobs = self.blobs
         fetch, keep = (blobs.get, blobs.put) if blobs else (_nowhere, None)
-        return Services("inline", fetch, keep, self._dag, self._keeping.do, self._answers, seat=seat)
+        return Services(
+            "inline", fetch, keep, self._dag, self._keeping.do, self._answers, seat=seat, withdrawal=withdrawal
+        )
 
     def _dag(self, task: Task, run: str, version: int) -> Dag:
         return self._versions.dag(run, version, task.first_fence)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import cache, partial
 from weakref import WeakKeyDictionary
@@ -13,12 +13,14 @@ from distributed import Worker
 from distributed.utils import sync
 
 from ...core.machine.messages import Failed
-from ...core.runs.attempt import Task
+from ...core.runs.attempt import AttemptId, Task
+from ...core.runs.surroundings import Surroundings
 from ...pickling.sent_modules import sent_modules
 from ...pickling.ship import is_async_code, modules_in
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, Services
-from ..process.slots import Seat, Slots, function_of
+from ..process.slots import POLL_INTERVAL, Seat, Slots, function_of
+from ..process.withdrawal import Withdrawal
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 from . import internals
@@ -27,6 +29,7 @@ from .lending import Lending
 
 _process = cache(WorkerProcess)
 _slots: WeakKeyDictionary[Worker, Slots] = WeakKeyDictionary()  # all labs on a worker share them
+_lingering: dict[Seat, Surroundings | None] = {}  # withdrawn attempts that still run, and what they were given
 labs_here: set[str] = set()  #: the topics of the labs in this process, whose nodes can import the user's own files
 
 
@@ -44,23 +47,60 @@ class AttemptRunner:
         self._answered: set[tuple[str, str]] = set()
         self._slots = _slots.setdefault(worker, Slots(worker.state.nthreads))
         self.lending = Lending(topic, worker)
-        self._running = 0  # attempts that have the surroundings of this process
+        self._attempts: dict[AttemptId, tuple[str, Withdrawal]] = {}  # those that have a thread, with their task's key
+        self._running: set[Seat] = set()  # those that have the surroundings of this process
         self._imports_files = False  # whether one of them does
         self._lock = threading.Lock()
 
     @contextmanager
-    def seated(self, task: Task, code: bytes, surroundings: str) -> Iterator[Seat]:
-        """Wait until this worker has room for an attempt, and keep that while the context lasts."""
+    def seated(self, task: Task, code: bytes, surroundings: str) -> Iterator[Services | None]:
+        """Wait until this worker has room for an attempt, and keep that while the context lasts.
+
+        Yields the services for the attempt; None if it has been withdrawn meanwhile."""
         key = str(self._worker.get_current_task())
         is_async = task.confined is None and is_async_code(code)
         lend = partial(self.lending.offer, key, task.run)
         seat = Seat(function_of(task), is_async, (self._topic, task.run, surroundings), self._slots, lend)
+        withdrawal = Withdrawal(task, partial(self._free_slot, seat, key, surroundings))
+        self._attempts[task.id] = key, withdrawal
         try:
-            self._slots.take(seat, partial(self._runs_beside, task, seat))
-            yield seat
+            if not is_wanted(self._worker, key):
+                withdrawal.request()
+            self._slots.take(seat, lambda: withdrawal.is_requested or self._runs_beside(task, seat))
+            while self._would_disturb(task, surroundings) and not withdrawal.is_requested:
+                time.sleep(POLL_INTERVAL)
+            yield None if withdrawal.is_requested else self._world._replace(seat=seat, withdrawal=withdrawal)
         finally:
+            withdrawal.end()
+            self._attempts.pop(task.id, None)
+            _lingering.pop(seat, None)
             self._slots.free(seat)
             self.lending.end(key)
+
+    def withdraw(self, attempts: Collection[AttemptId] = (), key: object = None) -> None:
+        """Stop some attempts if they run here, and that of the task with this key."""
+        for attempt, (own_key, withdrawal) in list(self._attempts.items()):
+            if attempt in attempts or own_key == key:
+                withdrawal.request()
+
+    def _free_slot(self, seat: Seat, key: str, surroundings: str) -> None:
+        """Let other attempts start, although a withdrawn one has not ended."""
+        _lingering[seat] = self._wanted(surroundings)
+        self._leave(seat)
+        self._slots.free(seat)
+        self.lending.give_up(key)
+
+    def _would_disturb(self, task: Task, surroundings: str) -> bool:
+        """Whether an attempt would change the directory or the variables of a withdrawn one, which may yet clean up."""
+        if not _lingering or task.confined is not None:
+            return False
+        return any(other != self._wanted(surroundings) for other in list(_lingering.values()))
+
+    def _wanted(self, surroundings: str) -> Surroundings | None:
+        """The surroundings that this process takes for an attempt; None if it keeps its own."""
+        if self._alone and self._folder and surroundings.startswith(FILE_PREFIX):
+            return saved(self._folder, surroundings)
+        return None
 
     def _runs_beside(self, task: Task, seat: Seat) -> bool:
         """Whether an attempt starts although async ones hold the slot. Dask cannot move it any more, and it must not
@@ -75,7 +115,13 @@ class AttemptRunner:
             return False
 
     def execute(
-        self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str, seat: Seat
+        self,
+        task: Task,
+        code: bytes,
+        upstream: Mapping[str, AttemptOutcome],
+        say: Say,
+        surroundings: str,
+        world: Services,
     ) -> AttemptOutcome:
         """Run one attempt. `surroundings` is their name: see `PoolSurroundings`."""
         if self._board is not None and self._board.kills():
@@ -84,35 +130,43 @@ class AttemptRunner:
                 say(Failed(time.time(), task.node, task.fence, 0.0, failure, self._world.worker))
                 return NOTHING
         with self._during:
-            return self._execute(task, code, upstream, say, surroundings, seat)
+            return self._execute(task, code, upstream, say, surroundings, world)
 
     def _execute(
-        self, task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, surroundings: str, seat: Seat
+        self,
+        task: Task,
+        code: bytes,
+        upstream: Mapping[str, AttemptOutcome],
+        say: Say,
+        surroundings: str,
+        world: Services,
     ) -> AttemptOutcome:
         if task.confined is not None:
             return self._confined(task, code, say, surroundings)
-        scope, files = f"{self._topic}/{task.run}", modules_in(code)
-        process = _process() if self._alone and self._folder else None
-        wanted = saved(self._folder, surroundings) if process and surroundings.startswith(FILE_PREFIX) else None
+        assert world.seat is not None
+        scope, files, wanted = f"{self._topic}/{task.run}", modules_in(code), self._wanted(surroundings)
         with self._lock:
-            joins = self._running > 0
-            if process is not None and not joins and (notice := process.enter(wanted, scope)) is not None:
+            joins = bool(self._running)
+            if self._alone and self._folder and not joins and (notice := _process().enter(wanted, scope)) is not None:
                 say(notice)
-            self._running += 1
+            self._running.add(world.seat)
             self._imports_files = bool(files) or (joins and self._imports_files)
         try:
             if surroundings and wanted is None and (task.run, surroundings) not in self._answered:
                 self._answered.add((task.run, surroundings))
                 say(here(of_main_thread=False).described())
             has_files = wanted is not None or self._topic in labs_here
-            world = self._world._replace(seat=seat)
             with nullcontext() if has_files else sent_modules(scope, files):
                 return execute_watched(task, code, upstream, say, world, scope=scope, alone=self._alone, joins=joins)
         finally:
-            with self._lock:
-                self._running -= 1
-                if process is not None and not self._running:
-                    process.leave(imports_files=self._imports_files)
+            self._leave(world.seat)
+
+    def _leave(self, seat: Seat) -> None:
+        with self._lock:
+            is_last = self._running == {seat}
+            self._running.discard(seat)
+            if self._alone and self._folder and is_last:
+                _process().leave(imports_files=self._imports_files)
 
     def _confined(self, task: Task, code: bytes, say: Say, surroundings: str) -> AttemptOutcome:
         from ..sandbox.attempt import execute_confined  # most workers never need it

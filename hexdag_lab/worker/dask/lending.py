@@ -38,7 +38,7 @@ class Lending:
 
     def __init__(self, topic: str, worker: Worker) -> None:
         self._topic, self._worker = topic, worker
-        self._holders: dict[str, _Holder] = {}  # by key, those that Dask still counts
+        self._holders: dict[str, _Holder | None] = {}  # by key, those that Dask still counts; None: withdrawn
         self._lent: set[str] = set()
         self._lock = threading.Lock()
 
@@ -58,12 +58,21 @@ class Lending:
 
     def _look(self) -> None:
         with self._lock:
-            counts = Counter(holder.run for holder in self._holders.values())
+            counts = Counter(holder.run for holder in self._holders.values() if holder is not None)
             for key, holder in list(self._holders.items()):
-                if counts[holder.run] > 1 or any(map(holder.is_joined_by, internals.next_keys(self._worker))):
+                if holder is not None:
+                    if counts[holder.run] == 1 and not any(map(holder.is_joined_by, internals.next_keys(self._worker))):
+                        continue
                     counts[holder.run] -= 1
-                    del self._holders[key]
-                    self._lend(key)
+                del self._holders[key]
+                self._lend(key)
+
+    def give_up(self, key: str) -> None:
+        """Lend the thread of a task to any other, because its attempt is withdrawn and does not end."""
+        if internals.has(internals.SHARING):
+            with self._lock:
+                self._holders[key] = None
+            self.look_soon()
 
     def _lend(self, key: str) -> None:
         if key not in self._lent:

@@ -27,11 +27,10 @@ from ...core.base.serial import loads
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
 from ...core.machine.messages import Failed, Lost, Skipped, Started, Succeeded, Suspended, Unbegun
-from ...core.runs.attempt import Task
+from ...core.runs.attempt import AttemptId, Task
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import failure_of
 from ..process.shared_loop import off_the_loop
-from ..process.slots import Seat
 from ..results.recent import SHARE, Recent
 from ..safepoint import Answers
 from ..versions import OVER, Versions, VersionWanted
@@ -39,9 +38,9 @@ from . import internals
 from .attempt_runner import AttemptRunner
 from .board import Trail
 from .fetching import BlobFetcher
-from .lab_worker import LabWorker, executing, pause
+from .lab_worker import LabWorker, executing, is_wanted, pause
 from .outbox import Outbox
-from .unstarted import Rerun, held, hold, pending
+from .unstarted import Rerun, held, hold, pending, take_back
 
 POLL_INTERVAL = 0.1  #: seconds between checks whether other tasks still run on this worker
 VERSION_POLL_INTERVAL = 0.005  #: seconds between checks whether a requested graph version has arrived
@@ -106,8 +105,11 @@ def _attempt(
     surroundings: str,
     hurry: bool = True,
 ) -> AttemptOutcome:
-    with reporter.runner.seated(task, code, surroundings) as seat:  # first, because its run may be paused meanwhile
-        return _seated_attempt(reporter, task, code, upstream, surroundings, hurry, seat)
+    with reporter.runner.seated(task, code, surroundings) as world:  # first, because its run may be paused meanwhile
+        if world is None:
+            reporter.outbox.say(task.run, Lost(time.time(), task.node, task.fence, "it was withdrawn"))
+            return NOTHING
+        return _seated_attempt(reporter, task, code, upstream, surroundings, hurry, world)
 
 
 def _seated_attempt(
@@ -117,7 +119,7 @@ def _seated_attempt(
     upstream: Sequence[AttemptOutcome | Outcomes],
     surroundings: str,
     hurry: bool,
-    seat: Seat,
+    world: Services,
 ) -> AttemptOutcome:
     say = reporter.sayer(task, hurry)
     if held.take((reporter.topic, task.run, task.node, task.fence)):
@@ -130,7 +132,7 @@ def _seated_attempt(
             return NOTHING
         wanted = [wanted for wanted in task.inputs if wanted.from_pool]
         given = {w.up: picked(outcome, w.up, w.fence) for w, outcome in zip(wanted, upstream, strict=True)}
-        outcome = reporter.runner.execute(task, code, given, say, surroundings, seat)
+        outcome = reporter.runner.execute(task, code, given, say, surroundings, world)
     except Exception as error:  # a bug, or a report that cannot be encoded
         say(Failed(time.time(), task.node, task.fence, 0.0, failure_of(error), reporter.world.worker))
         outcome = NOTHING
@@ -161,15 +163,15 @@ def probe(url: str, theirs: str) -> str:
 
 class _Tasks(WorkerPlugin):
     """Calls `begins()` on the worker's loop before a task of a lab starts, and `ended()` after it has ended, right
-    before the worker reports that to the scheduler. Calls `changed()` after each change of a task, and `closes()` when
-    the worker closes."""
+    before the worker reports that to the scheduler. Calls `changed(key, state)` after each change of a task, and
+    `closes()` when the worker closes."""
 
     def __init__(
         self,
         topic: str,
         begins: Callable[[], None],
         ended: Callable[[], None],
-        changed: Callable[[], None],
+        changed: Callable[[object, str], None],
         closes: Callable[[], None],
     ) -> None:
         self._mark, self._begins, self._ended = f"-{topic}_", begins, ended
@@ -179,7 +181,7 @@ class _Tasks(WorkerPlugin):
         self._closes()
 
     def transition(self, key: Any, start: str, finish: str, **more: Any) -> None:
-        self._changed()
+        self._changed(key, finish)
         if type(key) is not str or self._mark not in key:
             return
         if start in ("executing", "long-running"):
@@ -231,9 +233,7 @@ class _Reporter:
             sync(
                 self.worker.loop,
                 self.worker.plugin_add,
-                plugin=_Tasks(
-                    self.topic, self._begins, self._ended, self.runner.lending.look_soon, self.remove_fetched
-                ),
+                plugin=_Tasks(self.topic, self._begins, self._ended, self._changed, self.remove_fetched),
                 name=self._plugin,
             )
         except (AttributeError, TypeError, RuntimeError):
@@ -249,6 +249,11 @@ class _Reporter:
         self.outbox.flush()
         if isinstance(self.worker, LabWorker):
             self.worker.pace(busy=False)  # if another task starts, `_begins` runs before anything is sent
+
+    def _changed(self, key: object, state: str) -> None:
+        if state == "released" and not is_wanted(self.worker, key):  # by the lab, or because that is gone
+            self.runner.withdraw(key=key)
+        self.runner.lending.look_soon()
 
     def remove_fetched(self) -> None:
         if isinstance(self._source, BlobFetcher):
@@ -391,6 +396,14 @@ def _reporter(topic: str, blobs_url: str | None, worker: Worker) -> _Reporter:
 def unwritten(topic: str) -> int:
     """Called on a worker: how many large results of a lab still have to be saved."""
     return sum(reporter.unwritten for key, reporter in list(_reporters.items()) if key[0] == topic)
+
+
+def withdraw(topic: str, attempts: list[AttemptId]) -> None:
+    """Called on a worker: cancel attempts in bundles, also those that run."""
+    take_back(attempts)
+    for reporter in list(_reporters.values()):
+        if reporter.topic == topic:
+            reporter.runner.withdraw({(run, node, fence) for run, node, fence in attempts})
 
 
 def remove_fetched(topic: str) -> None:

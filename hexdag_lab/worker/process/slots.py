@@ -38,6 +38,7 @@ class Seat:
         run: Equal for attempts that may share a slot.
         slots: Those of its worker; None outside of a pool.
         lend: Tells the pool that it may start another attempt in place of this one.
+        is_freed: Whether it has given up its place.
     """
 
     function: str
@@ -45,6 +46,7 @@ class Seat:
     run: Hashable = None
     slots: Slots | None = None
     lend: Callable[[], None] = lambda: None
+    is_freed: bool = False
 
     @property
     def may_share(self) -> bool:
@@ -106,6 +108,8 @@ class Slots:
     def join(self, seat: Seat) -> bool:
         """Move an attempt into the slot that its run shares. Returns False if that is full."""
         with self._changed:
+            if seat.is_freed:
+                return False
             sharing = self._shared.setdefault(seat.run, set())
             if seat not in sharing and len(sharing) >= MAX_SHARING:
                 return False
@@ -121,6 +125,7 @@ class Slots:
     def free(self, seat: Seat) -> None:
         """Give up the place of an attempt, if it still has one."""
         with self._changed:
+            seat.is_freed = True
             self._whole.discard(seat)
             sharing = self._shared.get(seat.run)
             if sharing is not None:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import dis
 import sys
 import threading
+from collections.abc import Iterator
+from functools import lru_cache
+from itertools import pairwise
 from pathlib import Path
 from traceback import walk_stack
-from types import FrameType
+from types import CodeType, FrameType
 
 from ...core.dag.code.own_code import is_library_file
 
@@ -22,6 +26,50 @@ def frames_of(thread: threading.Thread) -> list[FrameType]:
 def is_importing(frames: list[FrameType]) -> bool:
     """Return whether a stack is inside an import."""
     return any(frame.f_code.co_filename.startswith("<frozen importlib") for frame in frames)
+
+
+def is_cleaning_up(frames: list[FrameType]) -> bool:
+    """Return whether a stack is inside a `finally`, or at the end of a `with`."""
+    return any(
+        frame.f_code.co_name in ("__exit__", "__aexit__") or frame.f_lineno in finally_lines(frame.f_code)
+        for frame in frames
+    )
+
+
+@lru_cache(maxsize=256)
+def finally_lines(code: CodeType) -> frozenset[int | None]:
+    """Return the lines in the `finally` blocks of some code. It is read from the bytecode, as a worker has no source.
+
+    Each such block has a copy that handles exceptions. Unlike an `except` or a `with`, it does not look at them."""
+    instructions = list(dis.get_instructions(code))
+    entries = dis.Bytecode(code).exception_entries  # type: ignore[attr-defined]  # since Python 3.11
+
+    def handlers(offset: int) -> Iterator[int]:
+        """Yield where an exception at this offset goes, the innermost place first."""
+        for _ in entries:
+            entry = next((entry for entry in entries if entry.start <= offset < entry.end), None)
+            if entry is None:
+                return
+            offset = entry.target
+            yield offset
+
+    # By the place that handles the exceptions of a block, where the block starts.
+    blocks = {
+        next(handlers(first.offset), None): first.offset
+        for first, second in pairwise(instructions)
+        if first.opname == "PUSH_EXC_INFO" and second.opname not in ("POP_TOP", "WITH_EXCEPT_START")
+    }
+    for each in instructions:
+        if each.opname in ("CHECK_EXC_MATCH", "CHECK_EG_MATCH"):
+            blocks.pop(next(handlers(each.offset), None), None)
+
+    def is_inside(offset: int) -> bool:
+        way = [offset, *handlers(offset)]  # from the `try` of a block, it leads through the block's start
+        return any(end in way[1:] and start not in way for end, start in blocks.items())
+
+    return frozenset(
+        each.positions.lineno for each in instructions if blocks and each.positions and is_inside(each.offset)
+    )
 
 
 def user_line(frames: list[FrameType]) -> str:

@@ -1,4 +1,4 @@
-"""Calls a function with a timeout, and tries to stop it when that expires.
+"""Calls a function, and tries to stop it when its timeout expires or its attempt is withdrawn.
 
 A coroutine is cancelled. For other functions, an exception is raised in their thread, at the next line of Python. That
 does not stop a call that stays in C code (a `sleep`, a query, a long computation). Such a thread is called a *stray*.
@@ -10,23 +10,32 @@ from __future__ import annotations
 import asyncio
 import ctypes
 import inspect
+import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
+from itertools import takewhile
+from types import FrameType
 from typing import Any
 
 from .awaiting import Awaiting
 from .shared_loop import LoopCall, NotBegun
+from .stacks import frames_of, is_cleaning_up, is_importing
 
 GRACE = 2.0  #: seconds that a call has to end after it was stopped; not shorter, because a stray costs a worker restart
 MAX_EXCUSED = 60.0  #: seconds that imports and other attempts can add to a timeout, because they may hang
 THREAD_NAME = "hexdag-attempt"
+CANCEL_TIME = 0.5  #: seconds after which a coroutine that was cancelled, and does not reach an `await`, is interrupted
+MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = 0.01, 0.2  #: seconds between two looks whether a call can be interrupted
+#: Modules whose state other attempts share, so that they must not be interrupted halfway.
+_SHARED_MODULES = ("hexdag_lab.runtime.", "hexdag_lab.worker.dask.", "hexdag_lab.worker.context")
+_LOOP_MODULES = ("asyncio.", LoopCall.__module__)
 
 
 class Stopped(BaseException):
-    """Raised in a call whose timeout has expired. A BaseException, so that `except Exception` does not catch it."""
+    """Raised in a call that is to end. A BaseException, so that `except Exception` does not catch it."""
 
 
 class RunningCall:
@@ -37,7 +46,23 @@ class RunningCall:
         self._cancel: Callable[[], object] | None = None  # while it awaits
         self._on_shared_loop: LoopCall | None = None
         self._is_stopped = False
-        self._lock = threading.Lock()  # keeps `Stopped` out of the code that drives a loop
+        self._place: tuple[threading.Thread, FrameType] | None = None  # of `run`, while that is under way
+        self._lock = threading.Lock()  # keeps `Stopped` inside `run`, and out of the code that drives a loop
+
+    def run(self, call: Callable[[RunningCall], Any]) -> Any:
+        """Make the call on this thread, so that `withdraw` can stop it."""
+        try:
+            with self._lock:
+                self._refuse_if_stopped()
+                self._place = threading.current_thread(), sys._getframe()
+            return call(self)
+        finally:
+            with self._lock:
+                self._place = None
+
+    def _refuse_if_stopped(self) -> None:
+        if self._is_stopped:
+            raise Stopped
 
     def result(self, value: Any, *, of_node: bool = False) -> Any:
         """The result of a function; an awaitable is awaited. `of_node`: the node's own function has returned it.
@@ -65,6 +90,7 @@ class RunningCall:
 
     def _await_on_shared_loop(self, awaitable: Awaitable[Any], call: LoopCall) -> Any:
         with self._lock:
+            self._refuse_if_stopped()
             self._cancel, self._on_shared_loop = call.cancel, call
             call.start(awaitable)
         return call.result()
@@ -73,8 +99,7 @@ class RunningCall:
         task = asyncio.current_task()
         assert task is not None
         with self._lock:
-            if self._is_stopped:  # while it waited for the shared loop
-                raise Stopped
+            self._refuse_if_stopped()
             self._cancel, self._on_shared_loop = partial(task.get_loop().call_soon_threadsafe, task.cancel), None
         return await awaitable
 
@@ -84,14 +109,64 @@ class RunningCall:
         return 0.0 if call is None else call.stalled()
 
     def stop(self, thread: threading.Thread) -> None:
-        """Stop the call, which runs in `thread`."""
+        """Stop the call, which runs in `thread`, wherever it is."""
         with self._lock:
+            if self._cancel is None:
+                self._is_stopped = True
+                _raise_in(thread)
+                return
+        self.withdraw()
+
+    def withdraw(self) -> None:
+        """Stop the call soon, but not in the middle of an import or of its clean-up. Later calls do nothing."""
+        with self._lock:
+            if self._is_stopped:
+                return
             self._is_stopped = True
             if (cancel := self._cancel) is not None:
                 with suppress(RuntimeError):  # the loop is closed, so the call has just ended
                     cancel()
-            elif thread.ident is not None:
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(Stopped))
+        threading.Thread(target=self._interrupt_soon, name="hexdag-stop", daemon=True).start()
+
+    def _interrupt_soon(self) -> None:
+        began = time.monotonic()
+        while not self._interrupt(waited := time.monotonic() - began):
+            time.sleep(min(max(MIN_POLL_INTERVAL, waited / 10), MAX_POLL_INTERVAL))
+
+    def _interrupt(self, waited: float) -> bool:
+        """Raise `Stopped` in the call if that is safe now. Returns whether nothing is left to do."""
+        with self._lock:
+            if self._place is None:
+                return True
+            thread, entry = self._place
+            stack = frames_of(thread)
+            if entry not in stack:
+                return True
+            frames = stack[: stack.index(entry)]
+            if self._cancel is not None and (waited < CANCEL_TIME or not _is_in_coroutine(frames)):
+                return False
+            if is_importing(frames) or is_cleaning_up(frames) or _is_in(_SHARED_MODULES, frames):
+                return False
+            if frames_of(thread)[:1] != stack[:1]:  # it has moved on while we were looking
+                return False
+            _raise_in(thread)
+            return True
+
+
+def _raise_in(thread: threading.Thread) -> None:
+    if thread.ident is not None:
+        ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident), ctypes.py_object(Stopped))
+
+
+def _is_in(modules: tuple[str, ...], frames: list[FrameType]) -> bool:
+    return any(str(frame.f_globals.get("__name__")).startswith(modules) for frame in frames)
+
+
+def _is_in_coroutine(frames: list[FrameType]) -> bool:
+    """Whether a stack is in a coroutine's own code, or in what that calls, and not in that of its loop."""
+    flags = inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
+    called = list(takewhile(lambda frame: not frame.f_code.co_flags & flags, frames))
+    return len(called) < len(frames) and not _is_in(_LOOP_MODULES, frames[: len(called) + 1])
 
 
 _strays: list[threading.Thread] = []

@@ -253,7 +253,7 @@ class DaskPool:
 
     def _withdraw(self, attempts: Collection[AttemptId]) -> None:
         if bundled := self._attempts.in_bundles(attempts):  # Dask cannot cancel a part of a task, so its worker does
-            self._commands.begin(self._commands.take_back(bundled))
+            self._commands.begin(self._commands.withdraw(bundled))
         self._attempts.release(attempts)
 
     async def hold(self, run: str, attempts: Sequence[tuple[str, int]]) -> None:

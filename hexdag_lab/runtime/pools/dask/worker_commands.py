@@ -23,7 +23,7 @@ from ....core.machine.effects import Answer
 from ....core.runs.attempt import AttemptId
 from ....core.runs.worker import WORKER_MEMORY
 from ....worker.dask import lab_worker
-from ....worker.dask.tasks import hear_answers, held_keys, remove_fetched, unwritten, version_keys
+from ....worker.dask.tasks import hear_answers, held_keys, remove_fetched, unwritten, version_keys, withdraw
 from ....worker.dask.unstarted import hold, take_back
 from ....worker.sandbox.confine import obstacle
 from ....worker.versions import OVER
@@ -67,6 +67,10 @@ class WorkerCommands:
         """Cancel attempts in bundles that have not started, on some workers or on all. Returns the cancelled ones."""
         said = await self._tell(partial(take_back, attempts), addresses)
         return [tuple(attempt) for waiting in said.values() for attempt in waiting]
+
+    async def withdraw(self, attempts: list[AttemptId]) -> None:
+        """Cancel attempts in bundles, and stop those that have started."""
+        await self._tell(partial(withdraw, self._topic, attempts))
 
     async def hold(self, attempts: list[AttemptId]) -> None:
         """Stop queued attempts from starting, on current and future workers; running ones continue."""

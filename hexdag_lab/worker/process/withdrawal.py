@@ -1,0 +1,61 @@
+"""`Withdrawal`: stops an attempt whose result nobody wants any more, and frees its slot."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+
+from ...core.runs.attempt import Task
+from .timeout import GRACE, RunningCall
+
+
+class Withdrawal:
+    """Lets any thread stop one attempt. `free_slot` is called if the attempt still runs `GRACE` seconds later.
+
+    An attempt with side effects is never interrupted, because that could leave them half done."""
+
+    def __init__(self, task: Task, free_slot: Callable[[], None]) -> None:
+        self._may_interrupt = not task.effects and task.confined is None  # the sandbox kills its process
+        self._free_slot: Callable[[], None] | None = free_slot  # None once the attempt has ended
+        self._running: RunningCall | None = None
+        self._timer: threading.Timer | None = None
+        self._lock = threading.Lock()
+        self.is_requested = False
+
+    @property
+    def has_interrupted(self) -> bool:
+        """Whether the attempt was told to stop, so that an error is not its own."""
+        return self.is_requested and self._may_interrupt
+
+    def watch(self, running: RunningCall) -> None:
+        """Call this before each call of the user's code."""
+        with self._lock:
+            self._running = running
+            if self.has_interrupted:
+                running.withdraw()
+
+    def request(self) -> None:
+        """Stop the attempt, without waiting for that."""
+        with self._lock:
+            if self.is_requested or self._free_slot is None:
+                return
+            self.is_requested = True
+            if not self._may_interrupt:
+                return
+            if self._running is not None:
+                self._running.withdraw()
+            self._timer = threading.Timer(GRACE, self._give_up)
+            self._timer.daemon = True
+            self._timer.start()
+
+    def _give_up(self) -> None:
+        with self._lock:
+            if self._free_slot is not None:
+                self._free_slot()
+
+    def end(self) -> None:
+        """Call this when the attempt has ended."""
+        with self._lock:
+            self._free_slot = self._running = None
+            if self._timer is not None:
+                self._timer.cancel()
