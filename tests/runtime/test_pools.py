@@ -6,6 +6,7 @@ import asyncio
 import secrets
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -225,8 +226,9 @@ def test_a_node_that_takes_too_long_fails_and_frees_its_slot(lab: hx.Lab, gate: 
 
 def test_a_cancelled_run_starts_nothing_more(lab: hx.Lab, witness: Path, gate: Path) -> None:
     def first(gate: str, witness: str) -> int:
-        ran(witness, "first")
-        pass_gate(gate)
+        with suppress(BaseException):  # so it ends with a result, although it is stopped
+            ran(witness, "first")
+            pass_gate(gate)
         ran(witness, "first_ended")
         return 1
 
@@ -256,12 +258,12 @@ def test_an_attempt_that_waits_for_a_slot_is_not_run_once_it_was_taken_back(witn
         ran(witness, name)
         pass_gate(gate)
 
-    def dag(*names: str) -> hx.Dag:
+    def dag(*names: str, effects: bool = False) -> hx.Dag:
         params = {"gate": str(gate), "witness": str(witness)}
-        return hx.Dag.of(*(hx.NodeSpec(name, held, params={**params, "name": name}) for name in names))
+        return hx.Dag.of(*(hx.NodeSpec(name, held, params={**params, "name": name}, effects=effects) for name in names))
 
     with hx.Lab(pool="inline", store="memory://", workers=1) as lab:
-        cancelled = lab.start(dag("zombie"))
+        cancelled = lab.start(dag("zombie", effects=True))
         until(lambda: executions(witness)["zombie"])
         cancelled.cancel()  # its thread goes on
         run = lab.start(dag("a", "b"))

@@ -15,6 +15,7 @@ from types import CodeType, FrameType
 from ...core.dag.code.own_code import is_library_file
 
 _PACKAGE = str(Path(__file__).parents[2])
+_OF_WITH = ("__enter__", "__exit__", "__aenter__", "__aexit__")  #: an error in the first would leave a lock held
 
 
 def frames_of(thread: threading.Thread) -> list[FrameType]:
@@ -29,11 +30,8 @@ def is_importing(frames: list[FrameType]) -> bool:
 
 
 def is_cleaning_up(frames: list[FrameType]) -> bool:
-    """Return whether a stack is inside a `finally`, or at the end of a `with`."""
-    return any(
-        frame.f_code.co_name in ("__exit__", "__aexit__") or frame.f_lineno in finally_lines(frame.f_code)
-        for frame in frames
-    )
+    """Return whether a stack is inside a `finally`, or at the start or the end of a `with`."""
+    return any(frame.f_code.co_name in _OF_WITH or frame.f_lineno in finally_lines(frame.f_code) for frame in frames)
 
 
 @lru_cache(maxsize=256)

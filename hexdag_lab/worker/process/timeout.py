@@ -30,7 +30,7 @@ THREAD_NAME = "hexdag-attempt"
 CANCEL_TIME = 0.5  #: seconds after which a coroutine that was cancelled, and does not reach an `await`, is interrupted
 MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = 0.01, 0.2  #: seconds between two looks whether a call can be interrupted
 #: Modules whose state other attempts share, so that they must not be interrupted halfway.
-_SHARED_MODULES = ("hexdag_lab.runtime.", "hexdag_lab.worker.dask.", "hexdag_lab.worker.context")
+_SHARED_MODULES = ("hexdag_lab.runtime.", "hexdag_lab.worker.dask.", "hexdag_lab.worker.context", "logging")
 _LOOP_MODULES = ("asyncio.", LoopCall.__module__)
 
 

@@ -126,7 +126,7 @@ def test_a_node_that_outlives_its_run_hears_that_it_has_ended(tmp_path: Path) ->
             raise
 
     with hx.Lab(pool="dask", store="memory://", workers=1) as lab:
-        run = lab.start(hx.Dag.of(straggler))
+        run = lab.start(hx.Dag.of(hx.node(straggler, effects=True)))  # any other would be stopped
         until((said.parent / "began").exists)
         run.cancel()
         until(lambda: not lab.doors._pool._versions.runs, "the run is over")
