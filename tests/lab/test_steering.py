@@ -45,15 +45,15 @@ def test_a_node_goes_on_elsewhere_from_its_next_safe_point(walking: hx.Run) -> N
 
 
 def test_what_comes_to_no_safe_point_in_time_goes_on_from_the_last_and_its_late_step_is_refused(
-    walking: hx.Run,
+    lab: hx.Lab, walking: hx.Run
 ) -> None:
     walking.migrate("walk", grace=0.0)
     until(lambda: walking.nodes["walk"].attempt == 2)
     gates.open_gate("held")
     assert walking.wait(10) == {"walk": 4}
-    until(lambda: gates.calls.count("step 3") == 2)  # the first attempt may be the last to make it
+    until(lambda: not lab.workers()[0].nodes)  # the first attempt may be the last to end
     assert [call for call in gates.calls if call != "held"][:2] == ["step 1", "step 2"]
-    assert gates.calls.count("step 4") == 1, "the first attempt ends at its next safe point"
+    assert gates.calls.count("step 4") == 1, "the first attempt ends at its next safe point at the latest"
 
 
 def test_a_plain_function_is_not_moved_and_says_so_but_can_begin_anew(lab: hx.Lab, running: hx.Run) -> None:
