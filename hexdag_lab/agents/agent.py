@@ -120,9 +120,11 @@ class Agent:
 
     def _check_holds(self) -> None:
         if not isinstance(self.holds, bool):
-            is_many = isinstance(self.holds, Iterable) and not isinstance(self.holds, str)
-            self.holds = tuple(self.holds) if is_many else (self.holds,)  # type: ignore[assignment]  # checked below
-            for each in self.holds:
+            given: Any = self.holds  # it is checked here
+            is_many = isinstance(given, Iterable) and not isinstance(given, str)
+            events: tuple[Any, ...] = tuple(given) if is_many else (given,)
+            self.holds = events
+            for each in events:
                 if not (isinstance(each, str) and is_about_nodes(each)):
                     example = 'True, or events about nodes such as {"NodeSucceeded:research"}'
                     raise ValueError(f"{self.id}: holds must be {example}, not {each!r}")

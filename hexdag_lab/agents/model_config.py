@@ -178,7 +178,7 @@ class Mind:
                 raise SchemaError(f"{name} must be a whole number, {least} or more, not {value!r}")
         if self.tokens is not None and (type(self.tokens) is not int or self.tokens < 0):
             raise SchemaError(f"tokens must be a whole number, 0 or more, or None, not {self.tokens!r}")
-        if not all(isinstance(name, str) and name for name in self.reads):
+        if any(type(name) is not str or not name for name in self.reads):
             raise SchemaError(f"reads must have the names of nodes, such as reads={{'research'}}, not {self.reads!r}")
         if self.cost is not None:
             object.__setattr__(self, "cost", exact(self.cost, "cost"))

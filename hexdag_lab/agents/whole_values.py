@@ -22,7 +22,7 @@ MAX_CHARACTERS = 10_000_000  #: far more than any model reads; writing more woul
 #: methods that return all items as Python's own types: of polars, Arrow, NumPy and torch, sparse matrices, and Series
 _TO_ITEMS = ("to_dicts", "to_pylist", "tolist", "toarray", "to_list")
 _ABRIDGED = re.compile(r"\.\.\.|…| at 0x[0-9a-fA-F]+")
-_BRACKETS = {list: "[]", tuple: "()", set: "{}", frozenset: "{}", deque: "[]"}
+_BRACKETS: Mapping[type, str] = {list: "[]", tuple: "()", set: "{}", frozenset: "{}", deque: "[]"}
 
 
 class TooLarge(Exception):
@@ -67,11 +67,11 @@ class _Writer:
             return self._call(value, fields)
         if isinstance(value, Mapping):
             return "{" + ", ".join(f"{self.write(key)}: {self.write(item)}" for key, item in value.items()) + "}"
-        for kind, (opening, closing) in _BRACKETS.items():
+        for kind, brackets in _BRACKETS.items():
             if isinstance(value, kind):
-                return opening + self._items(value) + closing
+                return brackets[0] + self._items(value) + brackets[1]
         if isinstance(value, type):
-            return self._described(value, is_item)
+            return self._described(value)
         if isinstance(shape := getattr(value, "shape", None), tuple) and _cells(shape) > self._room:
             raise TooLarge
         pandas = sys.modules.get("pandas")
@@ -80,9 +80,9 @@ class _Writer:
         for method in _TO_ITEMS:
             if hasattr(type(value), method):
                 return self.write(getattr(value, method)(), is_item=is_item)
-        return self._described(value, is_item)
+        return self._described(value)
 
-    def _items(self, items: Iterable[Any]) -> str:
+    def _items(self, items: Any) -> str:
         return ", ".join(map(self.write, items))
 
     def _call(self, value: Any, fields: Mapping[str, Any]) -> str:
@@ -100,11 +100,9 @@ class _Writer:
         self._room = room
         return self._counted(table.to_csv(index=has_labels, lineterminator="\n").rstrip("\n"))
 
-    def _described(self, value: Any, is_item: bool) -> str:
+    def _described(self, value: Any) -> str:
         """Return the text that an object has for itself, and note if that seems to leave something out."""
-        has_own_str = type(value).__str__ is not object.__str__
-        has_own_repr = type(value).__repr__ is not object.__repr__
-        text = repr(value) if is_item and has_own_repr and not has_own_str else str(value)
+        text = str(value)
         if _ABRIDGED.search(text):
             self.summarized.add(type(value).__name__)
         return self._counted(text)
@@ -114,6 +112,10 @@ class _Writer:
         if self._room < 0:
             raise TooLarge
         return text
+
+
+def _defines(value: Any, method: str) -> bool:
+    return getattr(type(value), method) is not getattr(object, method)
 
 
 def _cells(shape: tuple[Any, ...]) -> int:
@@ -132,7 +134,7 @@ def _fields(value: Any) -> Mapping[str, Any] | None:
         return _masked({field.name: getattr(value, field.name) for field in fields}, unprinted)
     if isinstance(value, tuple) and hasattr(kind, "_fields"):
         return dict(zip(kind._fields, value, strict=True))
-    prints_its_address = kind.__repr__ is object.__repr__ and kind.__str__ is object.__str__
+    prints_its_address = not (_defines(value, "__repr__") or _defines(value, "__str__"))
     if prints_its_address:
         public = {name: item for name, item in getattr(value, "__dict__", {}).items() if not name.startswith("_")}
         return _masked(public, public) or None

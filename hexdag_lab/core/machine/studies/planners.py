@@ -53,7 +53,7 @@ def _reads_graph(spec: NodeSpec) -> bool:
 
 def _decisions(proposals: list[Proposal]) -> FrozenDict[str]:
     """The decisions on the changes that the graph has got, or had already, by each of their digests."""
-    found = {}
+    found: dict[str, str] = {}
     for proposal in sorted(proposals, key=lambda proposal: proposal.at):
         was_there = proposal.state is ProposalState.SUPERSEDED and not proposal.other
         if proposal.state is ProposalState.APPLIED or was_there:
