@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from hashlib import sha256
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple
 
 from cloudpickle import cloudpickle as inner
 
@@ -152,9 +152,19 @@ def _read_by(client: Any, statements: str) -> Iterator[tuple[str, str]]:
         yield from ((name, value) for name in spelled_out or of_its_library or names)
 
 
-def require(missing: Variables) -> NoReturn:
-    """Raise an error that names the variables which a worker lacks.
+def missing(variables: Variables) -> Variables:
+    """Return those of some variables that this process lacks."""
+    return {name: address for name, address in variables.items() if not os.environ.get(name)}
+
+
+@contextmanager
+def requiring(variables: Variables) -> Iterator[None]:
+    """Raise `ClientNotBuilt` if some variables are still missing after code is loaded. A module may set them itself.
 
     Without its address, a client would send the user's data to its provider's default one."""
-    text = f"this worker lacks {listed(list(missing))}, which a model client of this node reads from the environment"
-    raise ClientNotBuilt(f"{text}; set that where the worker is started, since keys are never sent to a cluster")
+    try:
+        yield
+    finally:  # this also replaces the error of an SDK, which may not name the variable
+        if names := list(missing(variables)):
+            text = f"this worker lacks {listed(names)}, which a model client of this node reads from the environment"
+            raise ClientNotBuilt(f"{text}; set that where the worker is started, since keys are not sent to a cluster")

@@ -14,7 +14,6 @@ import dataclasses
 import inspect
 import io
 import json
-import os
 import sys
 import threading
 from collections import OrderedDict
@@ -40,6 +39,7 @@ from ..core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_
 from ..core.dag.code.identity.function_code import code_of
 from ..core.dag.code.identity.live_objects import is_live
 from ..core.dag.code.identity.reading import Reading
+from ..core.dag.code.references import globals_of, module_of
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
 from . import clients, module_files, sent_modules
@@ -191,7 +191,7 @@ def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
     parts = value if isinstance(value, tuple) else (value,)
     own = frozenset(own_modules())
     named = own & {getattr(part, "__module__", None) or "" for part in parts}
-    own -= _with_clients(own - named)
+    own -= _with_used_clients(value, own - named)
     try:
         try:
             body = _pickled(value, own, given)
@@ -208,8 +208,24 @@ def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
     return _HEADER + _PYTHON.encode() + b"\n" + body
 
 
+def _with_used_clients(value: Any, modules: Iterable[str]) -> set[str]:
+    """Those of some modules with a model client that a value needs whole, or whose functions use that client.
+
+    A worker imports them, since their other statements may prepare the client, as `load_dotenv()` does."""
+    candidates = _with_clients(modules)
+    if not candidates:
+        return candidates
+    reading = Reading()
+    walk = FullDigest(value, reading)
+    walk.digest()
+    whole = {part.__name__ for part in walk.queue if type(part) is ModuleType}
+    functions = [part for part in walk.queue if type(part) is FunctionType and module_of(part) in candidates]
+    using = {module_of(fn) for fn in functions if any(is_client(used, reading) for used in globals_of(fn).values())}
+    return candidates & (whole | using)
+
+
 def _with_clients(modules: Iterable[str]) -> set[str]:
-    """Those of some modules that have a model client. A worker imports them, and so builds their clients once."""
+    """Those of some modules that have a model client."""
     reading = Reading()
     members = {name: list(getattr(sys.modules.get(name), "__dict__", {}).values()) for name in modules}
     return {name for name, values in members.items() if any(is_client(value, reading) for value in values)}
@@ -290,11 +306,11 @@ class _Unpickler(Unpickler):
 class RunCode(NamedTuple):
     """The run for which code is loaded. `on_load` gets the code and its bytes each time that it is asked for.
 
-    `on_missing` gets the environment variables that its model clients need and this process lacks."""
+    `stand_in` can set the environment variables that its model clients need and this process lacks."""
 
     scope: str
     on_load: Callable[[Loaded, bytes], None]
-    on_missing: Callable[[clients.Variables], None] = clients.require
+    stand_in: Callable[[clients.Variables], None] | None = None
 
 
 run_code: ContextVar[RunCode | None] = ContextVar("hexdag_lab_run_code", default=None)
@@ -312,15 +328,15 @@ class _Loaded:
         """The code of a node, loaded once for each run, so that no run sees the globals of another."""
         run = run_code.get()
         variables = variables_in(data) or {}
-        missing = {name: address for name, address in variables.items() if not os.environ.get(name)}
-        if missing and run is not None:
-            run.on_missing(missing)
+        if run is not None and run.stand_in is not None:
+            run.stand_in(clients.missing(variables))
         key = ("" if run is None else run.scope, digest, clients.environment_digest() if variables else b"")
         with self._lock:  # otherwise two threads could load the same code, with two copies of its global state
             found = self._found.get(key)
             if found is None:
                 classes: dict[tuple[str, str], type] = {}
-                found = Loaded(*unpack(data, digest, classes, key[0]))
+                with clients.requiring({} if run is None else variables):
+                    found = Loaded(*unpack(data, digest, classes, key[0]))
                 found = self._found[key] = found._replace(
                     parameters=parameters_of(found.fn), has_safe_points=has_safe_points(found.fn), brought=classes
                 )

@@ -209,6 +209,15 @@ def test_what_cannot_be_made_again_is_refused_by_name_and_works_from_a_module(ce
     assert on_worker(cells("from own_models import it")["f"])[0]() is sys.modules["own_models"].it
 
 
+def test_a_helper_that_does_not_use_its_modules_client_still_travels_by_value(cells, tmp_path):
+    text = f"{IMPORTS}\nclient = OpenAI()\ndef clean(): return 1\ndef ask(): return client"
+    (tmp_path / "own_models.py").write_text(text)
+    importlib.invalidate_caches()
+    names = cells("from own_models import ask, clean", "def f(): return clean", "def g(): return ask")
+    assert on_worker(names["f"])[0]() is not names["clean"]
+    assert on_worker(names["g"])[0]() is names["ask"]
+
+
 def test_nodes_share_one_client_unless_its_tools_share_a_variable_with_them(cells):
     names = cells(*CHAIN, "def f(): return it.last", "def g(): return llm")
     f, g = on_worker(names["f"], names["g"])
@@ -321,6 +330,7 @@ def test_sdks_and_frameworks_run_in_nodes_as_their_manuals_show(cells):
 SCRIPT = """
 from openai import OpenAI
 import hexdag_lab as hx
+import own_models
 
 client = OpenAI(max_retries=0)
 
@@ -332,7 +342,7 @@ def plan():
     return str(ctx.wait_for(ctx.propose(ctx.dag.add_node(hx.NodeSpec("proposed", ask)), reason="more")))
 
 def answers(calls: int = 0):
-    return [client.max_retries, *(ask() for _ in range(calls))]
+    return [client.max_retries, own_models.client.max_retries, *(ask() for _ in range(calls))]
 
 def score(answers):
     return len(answers)
@@ -354,6 +364,7 @@ if __name__ == "__main__":
 @MARKS[-1]
 def test_a_scripts_client_works_in_proposed_and_listed_nodes_and_explains_the_sandbox(endpoint, tmp_path):
     (tmp_path / "job.py").write_text(SCRIPT)
+    (tmp_path / "own_models.py").write_text("from openai import AsyncOpenAI\nclient = AsyncOpenAI()")
     environment = os.environ | environment_for(endpoint)
     done = subprocess.run([sys.executable, "job.py"], cwd=tmp_path, env=environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr

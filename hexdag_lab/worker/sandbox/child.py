@@ -232,7 +232,7 @@ class _Reply:
     def _stand_in_for(self, missing: clients.Variables) -> None:
         """Let model clients be built without the owner's keys. Only a call then fails, and is explained."""
         if self.observer is None:
-            clients.require(missing)
+            return
         for name, address in missing.items():
             os.environ[name] = address or WITHHELD_KEY
             if not address:

@@ -33,12 +33,13 @@ from ..identity.full_digest import IMPORT, FullDigest
 from ..identity.imported_modules import ImportWalk, Module
 from ..identity.reached_names import as_written
 from ..identity.reading import Reading, has_more_items, is_plain
+from ..lookups import Lookups, lookups_in
 from ..own_code import is_own, package_of
 from ..packages import file_of
 from ..references import module_of, plain_function
 from ..secrets import is_secret, masked, masked_code
 from ..signature.params import objects_in
-from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, tree_bytes
+from ..syntax import Function, first_line, is_node, lines_of_node_decorators, name_nodes, parsed, tree_bytes
 from .definitions import Definition, DefinitionKind, GlobalName, NodeSource, import_of, needed
 from .literals import Literals, described
 from .stored_texts import stored_source
@@ -354,6 +355,11 @@ class Capture:
             for variable, value in part.variables
             if not isinstance(value, Recipe) and variable not in part.key_variables
         ]
+        # A worker imports a helper module with a client, and a sandbox has only the files that are recorded here.
+        imports = [text for part in parts for text in part.statements]
+        if module in sys.modules and module not in ("__main__", module_of(self._walk.root)):
+            imports.append(f"from {module} import {name}")
+        uses += self._define_imported_files(lookups_in(parsed("\n".join(imports))), recipe.package)
         lacks = (
             f"{MODEL_CLIENT} with {SECRET}"
             if any(is_secret("", key) for key in recipe.literal_keys())
@@ -398,7 +404,7 @@ class Capture:
         yield from self._bind_variables(module, used_values, source, visible)
         yield from self._bind_submodules(module, source, visible)
         if source.lookups.imports:  # it has import statements in its body
-            yield from self._define_imported_files(source, package=str(visible.get("__package__") or ""))
+            yield from self._define_imported_files(source.lookups, package=str(visible.get("__package__") or ""))
 
     def _bind_variables(
         self, module: str, used_values: Mapping[str, Any], source: DefinitionSource, visible: Mapping[str, Any]
@@ -441,7 +447,7 @@ class Capture:
             yield self.bind(module.__name__, name, member)
             module = member
 
-    def _define_imported_files(self, source: DefinitionSource, package: str) -> Iterator[GlobalName]:
+    def _define_imported_files(self, lookups: Lookups, package: str) -> Iterator[GlobalName]:
         """Record the user's files that a function imports in its body, and those that they import; yield their places.
 
         Importing a file runs all of it, so it is one definition. `package` is where relative imports start."""
@@ -454,7 +460,7 @@ class Capture:
             return module
 
         # The walk calls `find_and_record` for each import that it meets, which fills `files`.
-        ImportWalk(find_and_record).follow(source.lookups.imports, package)
+        ImportWalk(find_and_record).follow(lookups.imports, package)
         for module_name, module in sorted(files.items()):
             place = (module_name, "")  # a whole file has no name in its module
             if place not in self._definitions:
