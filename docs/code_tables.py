@@ -142,7 +142,8 @@ class Returned(SphinxDirective):
     def run(self) -> list[nodes.Node]:
         lines = ["```{eval-rst}"]
         for name in self.arguments[0].split():
-            lines += [f".. autoclass:: {homes()[name]}.{name}", "   :inherited-members: tuple, Mapping, str", ""]
+            lines.append(f".. autoclass:: {homes()[name]}.{name}")
+            lines += ["   :inherited-members: tuple, Mapping, Sequence, str", ""]
         entries = self.parse_text_to_nodes("\n".join([*lines, "```"]))
         for entry in entries:
             for module in list(entry.findall(addnodes.desc_addname)):

@@ -44,6 +44,7 @@ from .agents.prompt_context import (
     framed_whole,
     nearest,
     neighbourhood,
+    operation_doc,
     proposal_text,
 )
 from .agents.whole_inputs import WholeInputs
@@ -466,7 +467,8 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
     read = WholeInputs(results)
     prompt = [
         f"Goal: {mind.goal or 'none was given'}",
-        "Operations: " + "; ".join(f"{o.name}: {o.doc or 'no description'} (risk {o.risk})" for o in operations),
+        "Operations: "
+        + "; ".join(f"{o.name}: {operation_doc(o) or 'no description'} (risk {o.risk})" for o in operations),
         brief(state, occasion.focus, mind.context_tokens, _previews(context.run)),
         *_surroundings(context.run, occasion.focus, None, mind),
         *_read_whole(read),

@@ -19,6 +19,7 @@ from ..core.machine import events as ev
 from ..core.machine.explain.story import story
 from ..core.machine.explain.why import why
 from ..core.machine.state import RunState
+from ..core.runs.items import NO_ITEMS
 from ..core.runs.run import Failure, NodeState
 from ..lab import Run
 from ..runtime.publish.run_view import Read, RunView
@@ -33,6 +34,7 @@ _METRIC = re.compile(
     re.IGNORECASE,
 )
 MAX_WHOLE_BYTES = 1_000_000
+MAX_FAILED_ITEMS, MAX_FAILED_WITHOUT_ROWS = 100, 5
 _NAME = re.compile(r"[^\W\d][\w./@-]*")
 _SPLIT = re.compile(r"train|training|val|valid|validation|dev|eval|test|holdout|metrics|scores")
 _CONSTANTS = ("True", "False", "None", "nan", "inf", "-inf")
@@ -68,6 +70,13 @@ class AssistantView:
     def log(self, node: str) -> list[str]:
         """The last lines that a node has printed."""
         return [] if node in self.hidden or node not in self.view.state.nodes else [x.text for x in self.run.log(node)]
+
+    def failed_items(self, node: str) -> list[str]:
+        """A line for each of the first failed items of a map. Errors can quote data, so without rows there are few."""
+        rec = self.view.state.nodes.get(node)
+        if rec is None:
+            return []
+        return rec.items.failed_lines(MAX_FAILED_ITEMS if self._rows else MAX_FAILED_WITHOUT_ROWS)
 
     def preview(self, node: str) -> Preview:
         """The preview of a node's result."""
@@ -220,7 +229,10 @@ def _without_errors(view: RunView, hidden: frozenset[str]) -> RunView:
     failures = {name: found for name in hidden & records.keys() if (found := records[name].failure)}
     for name, failure in failures.items():
         records[name] = records[name]._replace(failure=Failure(failure.kind, HIDDEN), why=HIDDEN)
-    return view.in_state(view.state._replace(nodes=Overlay(records))) if failures else view
+    maps = [name for name in hidden & records.keys() if records[name].items.total is not None]
+    for name in maps:
+        records[name] = records[name]._replace(items=NO_ITEMS)
+    return view.in_state(view.state._replace(nodes=Overlay(records))) if failures or maps else view
 
 
 def pictures_in(preview: Preview) -> Iterator[str]:

@@ -43,7 +43,14 @@ def node_text(run: Run | AssistantView, name: str, parts: Sequence[NodePart] = (
     return "\n".join(told)
 
 
-def _error(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
+def _errors(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
+    """The node's error, and those of a map's items. A map that still runs has only the latter."""
+    failed = "\n".join(seen.failed_items(name))
+    items = framed_lines(failed, f"failed items of {name}", tokens // 3) if failed else ""
+    return "\n".join(filter(None, (_error(seen, name, tokens - tokens_of(items)), items)))
+
+
+def _error(seen: AssistantView, name: str, tokens: int) -> str:
     node = seen.view.node(name)
     if not node.failure:
         return ""
@@ -120,6 +127,6 @@ def _story(seen: AssistantView, name: str, tokens: int, _: bool) -> str:
 
 
 _PARTS: Mapping[NodePart, Callable[[AssistantView, str, int, bool], str]] = {
-    "error": _error, "source": _source, "inputs": _inputs, "result": _result, "metrics": _metrics, "log": _log,
+    "error": _errors, "source": _source, "inputs": _inputs, "result": _result, "metrics": _metrics, "log": _log,
     "story": _story,
 }  # fmt: skip

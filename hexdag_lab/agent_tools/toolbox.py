@@ -22,7 +22,7 @@ from typing import Annotated, Any
 from pydantic import Field, ValidationError
 
 from ..agents.answers import ADD, BallotAnswer, change_form, change_of
-from ..agents.prompt_context import TOKENS, brief, framed, framed_lines, neighbourhood, proposal_text
+from ..agents.prompt_context import TOKENS, brief, framed, framed_lines, neighbourhood, operation_doc, proposal_text
 from ..core.base.errors import DagError, HexdagError, Refused
 from ..core.base.frozen import FrozenDict
 from ..core.base.limits import MOST_CALLS, RateLimit
@@ -494,7 +494,7 @@ class Toolbox:
             {
                 "name": one.name,
                 "do": f"{ADD}{one.name}",
-                "doc": one.doc,
+                "doc": operation_doc(one),
                 "params": compact(one.model.model_json_schema()),
                 "risk": one.risk,
                 "cost": float(one.spec.cost),

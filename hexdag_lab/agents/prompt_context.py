@@ -17,7 +17,7 @@ from itertools import islice
 from typing import Any
 
 from ..core.base.wording import counted, first_few, shortened
-from ..core.dag.catalog import operation_of
+from ..core.dag.catalog import Operation, operation_of
 from ..core.dag.changeset import Changeset
 from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
 from ..core.dag.code.display.text_diff import TextDiff, source_or_note
@@ -244,6 +244,7 @@ def node_line(state: RunState, name: str) -> str:
     entry, rec = state.dag.entries[name], state.nodes[name]
     ups, downs = sorted(wire.up for wire in entry.wires), sorted(state.dag.dependents(name))
     line = f"- {name} [{rec.state.value.lower()}] {call_text(entry.spec)}"
+    line += f" ({rec.items.summary})" if rec.items.total is not None else ""
     line += f" <- {_names(ups)}" if ups else ""
     line += f" -> {_names(downs)}" if downs else ""
     return line
@@ -268,7 +269,20 @@ def _names(names: list[str], most: int = 6) -> str:
 def call_text(spec: NodeSpec) -> str:
     """A node as a call: "fit(C=0.5)". Values other than numbers and single words are marked as untrusted."""
     params = ", ".join(f"{key}={_value(value)}" for key, value in own_params(spec).items())
-    return f"{spec.code.name.rpartition('.')[2]}({params})"
+    call = f"{spec.code.name.rpartition('.')[2]}({params})"
+    return call if spec.each is None else f"{call} for each item of {spec.each}"
+
+
+def operation_doc(operation: Operation) -> str:
+    """What an operation does. Of a map, also where its items come from."""
+    source = operation.spec.each
+    if source is None:
+        return operation.doc
+    as_map = (
+        f"It is a map: one node that is called for each item of the node or input `{source}`, and returns all results. "
+        "Leave the item's parameter unset. Its cost is for each item."
+    )
+    return f"{operation.doc} {as_map}".lstrip()
 
 
 def _value(value: Any) -> str:

@@ -53,6 +53,7 @@ from ..core.votes.budget import Budget
 from ..core.votes.steer import GRACE, End, Move
 from ..pickling.pickler import made_of
 from ..runtime.publish.feed import Feed
+from ..runtime.publish.item_list import ItemList
 from ..runtime.publish.node_output import Line
 from ..runtime.publish.receipts import with_study_scores
 from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
@@ -288,6 +289,23 @@ class Run:
         """
         await_previews(self.feed, [node_name(name)])
         return self.view.result_preview(node_name(name))
+
+    def items(self, node: NodeRef) -> ItemList:
+        """Return the items of a map as they are now, with their states, results and errors. Failed ones come first.
+
+        Args:
+            node: The map's name or function.
+
+        Raises:
+            UnknownNode: If the run has no such node.
+            SchemaError: If the node has no `each=`.
+
+        Example:
+            >>> run.items("read").table()
+        """
+        name = self._known(node)
+        await_previews(self.feed, list(self.dag.dependencies(name)))  # they tell whether the items may be shown
+        return self.view.items(name)
 
     @property
     def metrics(self) -> dict[str, dict[str, float]]:

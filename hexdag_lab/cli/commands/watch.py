@@ -230,6 +230,7 @@ def _code(options: argparse.Namespace) -> None:
 
 
 def _replay(options: argparse.Namespace) -> None:
+    from ...core.machine.events import ItemsReported
     from ...core.machine.explain.story import sentence
     from ...views.render import terminal
 
@@ -242,7 +243,8 @@ def _replay(options: argparse.Namespace) -> None:
         for event in run.events():
             when = time.strftime("%H:%M:%S", time.localtime(event.at))
             text = sentence(event, proposals=run.feed.state.proposals)
-            console.print(f"{event.seq:5}  {when}  {text}", soft_wrap=True)
+            if text or not isinstance(event, ItemsReported):
+                console.print(f"{event.seq:5}  {when}  {text}", soft_wrap=True)
 
 
 def _story(options: argparse.Namespace) -> None:

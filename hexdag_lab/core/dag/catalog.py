@@ -252,14 +252,23 @@ def _model_of(name: str, spec: NodeSpec) -> Any:
         p.name: p.default for p in inspect.signature(fn).parameters.values() if p.default is not inspect.Parameter.empty
     }
     fields: dict[str, Any] = {}
+    item = _item_parameter(spec)
     for param in spec.code.params:
         hint = hints.get(param.name)
         scalar = hint in _SCALARS or get_origin(hint) is Literal
-        if param.kind != "many" and (param.name in defaults or scalar):
+        if param.kind != "many" and param.name != item and (param.name in defaults or scalar):
             kind = hint if hint is not None else Any
             given = defaults.get(param.name)
             fields[param.name] = (kind if param.name in defaults else kind | None, Field(default=given))
     return create_model(f"{name}_params", __config__=ConfigDict(extra="forbid"), **fields)
+
+
+def _item_parameter(spec: NodeSpec) -> str | None:
+    """The parameter that gets the items of a map, if that does not depend on the graph."""
+    if spec.each is None or spec.each in spec.code.names():
+        return spec.each
+    unfilled: list[str] = [param.name for param in spec.required() if param.name != spec.each]
+    return unfilled[0] if len(unfilled) == 1 else None
 
 
 def _sentences(error: ValueError, model: Any) -> list[str]:

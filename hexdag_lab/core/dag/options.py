@@ -142,6 +142,9 @@ RULES: tuple[tuple[str, Callable[[Any], bool], str], ...] = (
     ("requires", lambda v: all(isinstance(item, str) and item for item in v), "a set of capabilities, as text"),
 )  # fmt: skip
 
+#: the options of a map that apply to each of its items
+FOR_EACH_ITEM = frozenset({"cost", "retries", "timeout", "concurrency"})
+
 #: the fields of a spec that many nodes of a graph share
 SHARED = attrgetter(
     "requires", "retries", "backoff", "timeout", "version", "agent", "in_model", "out_model", "cache", "effects",

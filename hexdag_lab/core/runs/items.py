@@ -11,8 +11,12 @@ from collections.abc import Mapping
 from typing import Any, Literal, NamedTuple
 
 from ..base.codec import record
-from ..base.field_types import check_nested
+from ..base.field_types import brief, check_nested
+from ..base.safe_text import safe_line
+from ..base.wording import dots_more, shortened
 from .value import Kept
+
+MAX_LINE = 400  #: characters about a failed item
 
 
 class Each(NamedTuple):
@@ -95,13 +99,18 @@ class ItemRow(NamedTuple):
     """What screens show of an item. A later row of the same position replaces an earlier one.
 
     Attributes:
-        key: Its key in a dict, or else its position.
-        item: The beginning of its value. Like `result`, it is empty if the node has a `preview` option.
+        position: Its place among the items, from 0.
+        key: Its key in a dict, or else its position, as text; empty until it starts.
+        state: "waiting", "running", "done", "failed", or "rescued" if `on_error` has given its result.
+        item: The beginning of its value; empty if the map or its source has a `preview` option.
+        result: The beginning of its result; empty if the map has a `preview` option.
+        error: Its error, in words.
+        trace: The traceback of that error.
     """
 
     position: int
     key: str
-    state: ItemState
+    state: ItemState | Literal["waiting"]
     item: str = ""
     result: str = ""
     error: str = ""
@@ -122,12 +131,16 @@ class Items(NamedTuple):
     failed: Mapping[Any, str]
 
     def __str__(self) -> str:
-        if self.total is None:
-            return "not started"
-        progress = f"{self.done:,} of {self.total:,}"
-        if self.failed:
-            return f"{progress}, {len(self.failed):,} failed"
-        return progress
+        return _summary(self.total, self.done, len(self.failed))
+
+
+def _summary(total: int | None, done: int, failed: int) -> str:
+    if total is None:
+        return "not started"
+    progress = f"{done:,} of {total:,}"
+    if failed:
+        return f"{progress}, {failed:,} failed"
+    return progress
 
 
 class ItemRecord(NamedTuple):
@@ -153,6 +166,18 @@ class ItemRecord(NamedTuple):
     @property
     def progress(self) -> Items:
         return Items(self.total, self.done, {item.key: item.error for item in self.failed})
+
+    @property
+    def summary(self) -> str:
+        """The progress in words: "42 of 50, 2 failed"."""
+        return _summary(self.total, self.done, len(self.failed))
+
+    def failed_lines(self, most: int) -> list[str]:
+        """Return a line for each of the first failed items, and one that counts the others."""
+        lines = [safe_line(shortened(f"item {brief(item.key)}: {item.error}", MAX_LINE)) for item in self.failed[:most]]
+        if len(self.failed) > most:
+            lines.append(dots_more(len(self.failed) - most))
+        return lines
 
     def after(self, report: ItemReport, allowed: int) -> ItemRecord:
         """Return the record after a report that was allowed to start this many items."""

@@ -11,7 +11,7 @@ from numbers import Integral
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError, NotFinished, UnknownNode
+from ...core.base.errors import HexdagError, NotFinished, SchemaError, UnknownNode
 from ...core.base.field_types import brief
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import natural
@@ -42,6 +42,7 @@ from ...core.votes.proposal import Check, Effect, Judgement, Proposal, ProposalS
 from ...core.votes.study import StudyTerms
 from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
+from .item_list import ItemList, ItemReader
 from .settings import defaults_of, flat, input_shown, inputs_of
 
 Read = Callable[[str, int, Kept], Any]
@@ -516,6 +517,15 @@ class RunView:
             return NONE._replace(metrics=dict(running.last), curves=running.curves)
         return preview_in(self, name, self._record(name))
 
+    def items(self, name: str) -> ItemList:
+        """Return the items of a map with their states, results and errors, failed ones first.
+
+        Raises:
+            UnknownNode: If the head version has no such node.
+            SchemaError: If the node is no map.
+        """
+        return items_in(self, name, ItemReader())
+
     @cached_property
     def _inputs(self) -> dict[str, Any]:
         return {name: input_shown(name, kept, partial(self._read, name, 0)) for name, kept in self.state.inputs.items()}
@@ -593,6 +603,26 @@ def diff_in(view: RunView, old: int, new: int, earlier: FunctionText | None = No
 def preview_in(view: RunView, name: str, rec: NodeRecord) -> Preview:
     """Return the preview of the result in a node's record, which may be of an earlier version."""
     return preview(view._read, name, rec)
+
+
+def items_in(view: RunView, name: str, reader: ItemReader) -> ItemList:
+    """Return the items of a map through a reader, which may have read most of them before."""
+    entry = view.dag.entries.get(name)
+    if entry is None:
+        raise UnknownNode(f"there is no node {name!r} in v{view.state.version} of run {view.id}")
+    if entry.spec.each is None:
+        raise SchemaError(f"{name} has no items, because it has no each=; use run.result({name!r})")
+    rec = view.state.nodes[name]
+    is_hidden = any(_hides_result(view, wire.up) for wire in entry.wires if wire.param == entry.spec.each)
+    return reader.items(name, rec, partial(view._read, name, rec.fence), shows_items=not is_hidden)
+
+
+def _hides_result(view: RunView, name: str) -> bool:
+    """Whether a node has a `preview` option. A spec from the journal lacks it, so its traces are looked for too."""
+    spec = view.dag.nodes[name]
+    if spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options)):
+        return True
+    return view.result_preview(name).kind == "none"
 
 
 def settings_of(view: RunView, name: str, *, defaults: bool = True) -> dict[str, Any]:

@@ -304,6 +304,7 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
             after = ", ".join(sorted(upstreams.get(name, ())))
             line = f"{sign} {name}"
             line += f" ({params})" if params and sign != "-" else ""
+            line += f" for each item of {spec.each}" if spec and spec.each and sign != "-" else ""
             lines.append(line + (f" after {after}" if after and sign == "+" else ""))
     told = {*changeset.added, *changeset.removed}
     for sign, edges in (("+", changeset.edges_added), ("-", changeset.edges_removed)):

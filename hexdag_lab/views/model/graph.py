@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import count
 from typing import Any
 
@@ -21,6 +21,7 @@ from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
 from ...core.machine.state import RunState
+from ...core.runs.items import ItemRecord
 from ...core.runs.run import STARTED, NodeRecord, NodeState
 from ...core.votes.proposal import Proposal
 from . import wording
@@ -60,7 +61,14 @@ class Stream:
             return []
         self._header = head
         self._seq += 1
-        return [{"t": "delta", "seq": self._seq, "nodes": changed, "head": head}]
+        progress = self._progress(state, [number for number, *_ in changed])
+        return [{"t": "delta", "seq": self._seq, "nodes": changed, "head": head, **progress}]
+
+    def _progress(self, state: RunState, numbers: Iterable[int]) -> dict[str, Any]:
+        """The field `items` of a message, for those of these nodes that are maps."""
+        maps = self._drawn.maps if self._drawn is not None else {}
+        found = [[number, *_counts(state.nodes[maps[number]].items)] for number in numbers if number in maps]
+        return {"items": found} if found else {}
 
     def _changed(self, state: RunState) -> list[list[Any]]:
         """The changed nodes as [number, code, began, seconds]. Unchanged nodes are skipped, so a large graph
@@ -86,7 +94,8 @@ class Stream:
         self._nodes, self._codes = state.nodes, drawn.codes
         self._header = self._head(state)
         self._seq += 1
-        return {"t": "graph", "seq": self._seq, "head": self._header, **drawn.arrays()}
+        progress = self._progress(state, drawn.maps)
+        return {"t": "graph", "seq": self._seq, "head": self._header, **drawn.arrays(), **progress}
 
     def _head(self, state: RunState) -> dict[str, Any]:
         return {"run": state.run, "status": state.status.value, "version": state.version, "open": len(state.open)}
@@ -94,6 +103,10 @@ class Stream:
 
 def _open(state: RunState) -> tuple[tuple[str, Changeset], ...]:
     return tuple((p.id, p.changeset) for p in state.open_proposals())
+
+
+def _counts(items: ItemRecord) -> tuple[int, int, int | None]:
+    return items.done, len(items.failed), items.total
 
 
 def _times(rec: NodeRecord) -> tuple[float, float]:
@@ -109,6 +122,7 @@ class Drawn:
     times                 per node: when its latest attempt started, how long it took
     edges                 pairs of node numbers;  dashed  how many of the last edges are only proposed
     groups                names of groups;  member  per node: the number of its group, -1 for none
+    maps                  the names of the nodes with `each=`, by their numbers
     """
 
     @in_bulk
@@ -120,6 +134,7 @@ class Drawn:
         self.names = list(entries)
         self.marks = [_mark(name, head, older) for name in self.names]
         self.notes = [_note(entry.spec) for entry in entries.values()]
+        self.maps = {number: name for number, (name, entry) in enumerate(entries.items()) if entry.spec.each}
         self._functions = {name: entry.spec.code.name for name, entry in entries.items()}
         edges = [(w.up, name) for name, entry in entries.items() for w in entry.wires]
         solid = len(edges)
@@ -176,11 +191,13 @@ class Drawn:
 
 
 def _note(spec: NodeSpec) -> str:
-    """The parameters of a node in a few words: "C 0.0312 · gamma 8"."""
-    if not spec.params:
+    """The parameters of a node in a few words: "C 0.0312 · gamma 8". A map also names its source."""
+    if not spec.params and spec.each is None:
         return ""
     texts = [f"{key} {wording.number(value)}" if isinstance(value, float) else f"{key} {value}"
              for key, value in sorted(own_params(spec).items()) if isinstance(value, str | int | float)]  # fmt: skip
+    if spec.each is not None:
+        texts.append(f"each of {spec.each}")
     return wording.clean(" · ".join(texts), LONGEST_NOTE)
 
 

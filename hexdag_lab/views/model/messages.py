@@ -40,6 +40,7 @@ class GoMessage(TypedDict):
     node: NotRequired[str]
     group: NotRequired[list[str]]
     tab: NotRequired[str]
+    items: NotRequired[tuple[str, int, int | None]]  # a map, the start of a page of its items, and the opened one
     pane: NotRequired[str]
     search: NotRequired[str]
     past: NotRequired[float | None]
@@ -400,6 +401,7 @@ class GraphMessage(TypedDict):
     member: list[int]
     edges: list[int]
     dashed: int
+    items: NotRequired[list[tuple[int, int, int, int | None]]]  # of each map: its number, done, failed and total
 
 
 class DeltaMessage(TypedDict):
@@ -409,6 +411,7 @@ class DeltaMessage(TypedDict):
     seq: int
     head: GraphHead
     nodes: list[tuple[int, int, float, float]]
+    items: NotRequired[list[tuple[int, int, int, int | None]]]  # of the maps among them, as in `GraphMessage`
 
 
 class LabelsMessage(TypedDict):

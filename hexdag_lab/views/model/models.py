@@ -12,6 +12,7 @@ from ...core.machine.state import RunState
 from ...core.runs import estimate
 from ...core.runs.run import SETTLED, STARTED, NodeRecord, NodeState
 from ...runtime.publish.node_output import Line
+from .items import progress_line
 
 #: states by shape: readable without colour
 MARKS: dict[NodeState, str] = {
@@ -28,13 +29,14 @@ MARKS: dict[NodeState, str] = {
 
 
 class NodeRow(NamedTuple):
-    """A node in its wave. `new`: the latest version has added it."""
+    """A node in its wave. `new`: the latest version has added it. `progress`: that of a map."""
 
     name: str
     state: NodeState
     mark: str
     note: str
     new: bool
+    progress: str = ""
 
 
 class Header(NamedTuple):
@@ -89,7 +91,8 @@ def waves(state: RunState) -> tuple[tuple[NodeRow, ...], ...]:
         for name in names:
             rec = state.nodes[name]
             note = " · ".join(part for part in (why(state, name) or _took(rec), *_remarks(state, name)) if part)
-            rows.append(NodeRow(name, rec.state, MARKS[rec.state], note, before is not None and name not in before))
+            is_new = before is not None and name not in before
+            rows.append(NodeRow(name, rec.state, MARKS[rec.state], note, is_new, progress_line(rec.items)))
         found.append(tuple(rows))
     return tuple(found)
 

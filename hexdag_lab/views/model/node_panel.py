@@ -13,6 +13,7 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.why import why
 from ...core.machine.state import RunState
+from ...core.runs.items import ItemRecord
 from ...core.runs.metrics import NodeMetrics, rankings
 from ...core.runs.run import NodeState
 from ...runtime.publish.node_output import Line
@@ -44,7 +45,13 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
             for up in sorted(state.dag.dependencies(name))[:MOST_INPUTS]
         ],
         "below": sorted(state.dag.dependents(name))[:MOST_INPUTS],
+        "map": None if spec.each is None else _map(spec.each, rec.items),
     }  # fmt: skip
+
+
+def _map(source: str, items: ItemRecord) -> dict[str, Any]:
+    counts = {"total": items.total, "done": items.done, "failed": len(items.failed)}
+    return {"each": source, "summary": items.summary, **counts}
 
 
 def shown_as_data(shown: Any) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import as_json
 from . import models, outcomes, wording
 from .decision import heading
+from .items import progress_line
 
 MOST_ROWS, MOST_EVENTS, MOST_LINES = 500, 300, 500  #: rows of a table, events of the history, lines of the log
 MOST_COLUMNS = 40  #: parameters, and metrics, in a table
@@ -252,6 +253,7 @@ def _wave(state: RunState, number: int, names: Sequence[str]) -> dict[str, Any]:
         "running": count[NodeState.RUNNING],
         "failed": count[NodeState.FAILED],
         "nodes": [[name, states[name].value] for name in sorted(listed, key=natural)],
+        "maps": {name: line for name in listed if (line := progress_line(state.nodes[name].items))},
     }
 
 

@@ -19,7 +19,9 @@ from ...runtime.publish.feed import Feed
 from ...runtime.publish.results_shown import missing_metric
 from ...runtime.publish.run_view import Read, RunView
 from ...worker.cell.recording import OutputItem
+from ..model.items import progress_line
 
+MOST_FAILED_ITEMS = 5  #: of a map
 PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote
 _ERROR = "background:var(--jp-rendermime-error-background,#fdd);color:var(--jp-content-font-color1,#000)"
 _STATE = "color:var(--jp-ui-font-color2,#666);font-size:var(--jp-ui-font-size1,13px)"
@@ -39,6 +41,14 @@ class Bundle(NamedTuple):
 
 def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
     """Return a mark, and the words that follow a node's name. `since` is when its cell ran."""
+    mark, words = _state_of(view, name, since)
+    rec = view.state.nodes.get(name)
+    if rec is not None and (progress := progress_line(rec.items)):
+        return mark, f"{words} {progress}"
+    return mark, words
+
+
+def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
     rec, behind = view.state.nodes.get(name), view.behind.get(name)
     if rec is None:
         return "○", f"has not run: {behind}" if behind else "is not in the graph"
@@ -94,6 +104,8 @@ def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> 
     if returned and not any(item.get("result") for item in items):
         preview = view.result_preview(name)
         bundles += [Bundle(preview._repr_mimebundle_())] if preview.text else []
+    if failed := rec.items.failed_lines(MOST_FAILED_ITEMS):
+        bundles.append(_bundle({"stream": "stderr", "text": "\n".join(failed)}))
     if missing := missing_metric(view, name):
         bundles.append(_bundle({"stream": "stderr", "text": missing}))
     return [bundle for bundle in bundles if bundle.data]

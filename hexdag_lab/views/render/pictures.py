@@ -18,6 +18,7 @@ from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff
 from ...core.dag.keys import outdated
 from ...core.dag.node import SOURCE, NodeSpec
+from ...core.dag.options import FOR_EACH_ITEM
 from ..model import wording
 from ..model.graph import ADDED, CHANGED, REMOVED, Places, layout
 from .svg import FRAMES, PLAIN, SIGNS, box, curve, dag_svg, sheet
@@ -277,7 +278,8 @@ def what_changed(old: NodeSpec, new: NodeSpec) -> list[str]:
     for name in _FIELDS:
         one, two = getattr(old, name), getattr(new, name)
         if one != two:
-            told.append(f"{name} {_short(one)} → {_short(two)}")
+            scope = " for each item" if new.each is not None and name in FOR_EACH_ITEM else ""
+            told.append(f"{name} {_short(one)} → {_short(two)}{scope}")
     told += [name for name in ("in_model", "out_model", "when", "on_error") if getattr(old, name) != getattr(new, name)]
     return told
 

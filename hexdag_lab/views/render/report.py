@@ -31,6 +31,7 @@ from ...worker.results.preview import Preview, fitted, size_of
 from ..model import models, run_panel, tables, wording
 from ..model.decision import decision
 from ..model.graph import Stream
+from ..model.items import ItemsAsked, item_page, whole_failure
 from ..model.messages import LabelsMessage
 from ..model.node_panel import failure_of, shown_as_data
 from ..model.shown_diff import between
@@ -41,6 +42,8 @@ from .versions import side_by_side
 MOST_FRAMES = 1500  #: steps of the slider
 MOST_PAIRS = 50  #: pairs of versions that are drawn, the latest ones
 MOST_FAILURES = 20
+MOST_MAPS = 10  #: whose first items are listed
+LONGEST_ITEM_ERROR = 1500  #: characters of an item's error, and of its traceback
 LONGEST_LINE = 400  #: characters of a printed line
 MOST_BYTES = 4_500_000  #: previews shrink to keep the file below this size
 LEAST_FOR_RESULTS, MOST_FOR_PICTURES = 300_000, 1_000_000  #: bytes of previews, and of the pictures of versions
@@ -90,6 +93,7 @@ def report(
         ],
         "spans": [astuple(span) for span in spans_of(events)],
         "failures": [{"node": name, **why} for name in failed if (why := failure_of(state, name))],
+        "items": [] if view is None else _items(view.in_state(state)),
         "versions": tables.versions(state, {} if view is None else VersionScores().of(view)),
         "steps": _steps(state, diffs),
         "code": _code(state, code),
@@ -100,6 +104,20 @@ def report(
     title = f"{state.run}: {state.status.value}, v{state.version}"
     room = max(LEAST_FOR_RESULTS, MOST_BYTES - len(_page(title, data).encode()))
     return _page(title, data | {"previews": [] if results is None else results.within(room)})
+
+
+def _items(view: RunView) -> list[dict[str, Any]]:
+    """The first page of each map that has items. A report cannot ask for errors, so it has them."""
+    nodes = view.state.nodes
+    maps = [name for name, rec in nodes.items() if rec.items.total and view.dag.nodes[name].each is not None]
+    pages = []
+    for name in sorted(maps, key=lambda name: (not nodes[name].items.failed, name))[:MOST_MAPS]:
+        items = view.items(name)
+        page = item_page(items, ItemsAsked())
+        for row in page["rows"]:
+            row["failure"] = whole_failure(items.at(row["position"]), LONGEST_ITEM_ERROR)
+        pages.append(page)
+    return pages
 
 
 class _Diffs:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from html import escape
 
 from ...core.base.wording import counted, shortened
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
+from ...core.runs.items import ItemRecord
 from ...core.runs.run import NodeState
 from ..model.graph import ADDED, CHANGED, EDITED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
+from ..model.items import progress_line
 from ..model.models import MARKS
 
 #: Okabe-Ito, safe for colour-blind eyes; the same in static/graph/theme.js
@@ -34,7 +37,8 @@ def run_svg(state: RunState) -> str:
     drawn = Drawn(state)
     nodes = [(name, STATES[code], mark) for name, code, mark in zip(drawn.names, drawn.codes, drawn.marks, strict=True)]
     edges = [(drawn.names[up], drawn.names[down]) for up, down in drawn.edges]
-    return _svg(drawn.places, nodes, edges, f"run {state.run}: {state.status}, v{state.version}")
+    bars = [_progress(state.nodes[name].items, drawn.places[name]) for name in drawn.maps.values()]
+    return _svg(drawn.places, nodes, edges, f"run {state.run}: {state.status}, v{state.version}", bars)
 
 
 def dag_svg(dag: Dag) -> str:
@@ -49,11 +53,22 @@ def _svg(
     nodes: list[tuple[str, NodeState | None, int]] | list[tuple[str, NodeState, int]],
     edges: list[tuple[str, str]],
     title: str,
+    above: Sequence[str] = (),
 ) -> str:
     curves = [curve(places[up], places[down], 'stroke="#8888"') for up, down in edges]
     labels = [_wave_label(column) for column in sorted({column for column, _ in places.values()})]
     boxes = [_node(name, state, mark, *places[name]) for name, state, mark in nodes]
-    return sheet(places, title, [*labels, *curves, *boxes])
+    return sheet(places, title, [*labels, *curves, *boxes, *above])
+
+
+def _progress(items: ItemRecord, place: tuple[int, int]) -> str:
+    """The progress of a map, in the gap below its box."""
+    line = progress_line(items)
+    if not line:
+        return ""
+    x, y = MARGIN + place[0] * COLUMN, MARGIN + place[1] * ROW + HEIGHT + 9
+    colour = COLOURS[NodeState.FAILED] if items.failed else "currentColor"
+    return f'<text x="{x + 8}" y="{y}" fill="{colour}" font-size="9">{escape(line)}</text>'
 
 
 def _wave_label(column: int) -> str:

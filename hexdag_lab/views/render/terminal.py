@@ -46,6 +46,7 @@ SIGNS = {"+": "green", "-": "red", "~": "yellow"}
 WRAPPED = "  ↪ "  #: starts the rest of a wrapped line; no line of a diff starts like that
 WIDEST_CARD = 110  #: columns
 MOST_ROWS = 14  #: nodes shown of a wave
+MOST_FAILED_ITEMS = 3  #: of a map
 VERDICT_STYLES = {"better": "bold green", "worse": "bold red"}
 NARROW = 76  #: columns; in a narrower terminal, tables become lists
 GAP = 3  #: columns between two waves
@@ -112,7 +113,16 @@ def run(
     lines = sum(height_of(part, width) for part in below)
     rows = min(MOST_ROWS, height - lines - 4)
     graph = [_graph(state, width, rows)] if rows >= 2 else []
-    return Group(header(state), history(state, width), *graph, *below)
+    tallest = max(map(len, state.dag.waves), default=0)
+    failed = _failed_items(state, room=height - lines - 4 - min(rows, tallest)) if graph else []
+    return Group(header(state), history(state, width), *graph, *failed, *below)
+
+
+def _failed_items(state: RunState, room: int) -> list[Text]:
+    """The first failed items of each map, in at most `room` lines."""
+    maps = sorted(name for name, rec in state.nodes.items() if rec.items.failed)
+    lines = [f"✕ {name}: {line}" for name in maps for line in state.nodes[name].items.failed_lines(MOST_FAILED_ITEMS)]
+    return [Text(line, "red", overflow="ellipsis", no_wrap=True) for line in lines[: max(0, room)]]
 
 
 _MEASURE = SafeConsole(io.StringIO())
@@ -218,6 +228,8 @@ def _wave(rows: tuple[models.NodeRow, ...], most: int) -> Text:
 
 def _node(row: models.NodeRow) -> Text:
     text = Text(f"{row.mark} {row.name}", STYLES.get(row.state, "" if row.new else "dim"))
+    if row.progress:
+        text.append(f" {row.progress}")
     if row.note and row.state is NodeState.SUCCEEDED:
         text.append(f" {row.note}", "dim")
     if row.new:

@@ -13,6 +13,7 @@ from ...core.machine.state import RunState
 from ...core.runs.run import NodeState
 from ...lab import Lab, Run
 from ...lab.run import reopener
+from ..model.items import ItemsAsked
 from ..model.messages import DoMessage, GoMessage, ShownParts, ToServer
 from ..model.shown_diff import without_known
 from .lab_pages import LabPages
@@ -120,6 +121,7 @@ class NodeResultPart(RunPart):
 
     def _parts(self, screen: RunScreen) -> ShownParts:
         screen.node, screen.tab = self._asked.get("node", ""), self._asked.get("tab", "Result")
+        screen.items = ItemsAsked.of(self._asked.get("items", ItemsAsked()))
         state = screen.run.feed.state
         if screen.node and screen.node not in state.nodes:
             names = ", ".join(sorted(state.nodes)[:8]) + (", …" if len(state.nodes) > 8 else "")

@@ -17,11 +17,13 @@ from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.evidence_text import verdict_line
 from ...core.votes.proposal import Proposal, ProposalState
 from ...lab import Run
+from ...runtime.publish.item_list import ItemReader
 from ...runtime.publish.receipts import VersionScores
-from ...runtime.publish.run_view import RunView
+from ...runtime.publish.run_view import RunView, items_in
 from ..model import models, run_panel
 from ..model.decision import decided, decision, expired
 from ..model.graph import Stream
+from ..model.items import ItemsAsked, item_page
 from ..model.messages import LabelsMessage, ShownParts
 from ..model.node_panel import group_panel, node_panel
 from ..model.questions import asked
@@ -60,6 +62,7 @@ class RunScreen:
         self.node, self.group, self.tab = "", list[str](), "Result"
         self.pane, self.search = PANES[0], ""
         self.compared = (0, 0)
+        self.items, self._item_reader = ItemsAsked(), ItemReader()
 
     @property
     def is_large(self) -> bool:
@@ -119,7 +122,7 @@ class RunScreen:
             "run": head, "questions": asked(state, self._viewer) if moment.live else [],
             "decisions": self._decisions(moment),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
-            "more": self._more(moment), "group": group_panel(view, self.group, found) if self.group else None,
+            "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
             "pane": self._pane(moment, view, found),
         }  # fmt: skip
 
@@ -135,7 +138,7 @@ class RunScreen:
         if self.node not in moment.state.nodes:
             return {"node": None}
         panel = node_panel(view, self.node, self._metrics(view, moment.state), moment.lines_of(self.node))
-        return {"node": panel, "more": self._more(moment)}
+        return {"node": panel, "more": self._more(moment, view)}
 
     def _seconds_left(self, moment: Moment) -> float | None:
         """The estimated remaining time. A slow estimate is reused for a while."""
@@ -188,8 +191,10 @@ class RunScreen:
             self._decided[proposal.id] = about, card
         return card
 
-    def _more(self, moment: Moment) -> dict[str, Any]:
-        """The code or the story of the selected node, while its tab is open."""
+    def _more(self, moment: Moment, view: RunView) -> dict[str, Any]:
+        """The items, the code or the story of the selected node, while its tab is open."""
+        if self.tab == "Result" and self.node in view.dag and view.dag.nodes[self.node].each is not None:
+            return {"items": item_page(items_in(view, self.node, self._item_reader), self.items)}
         if not self.node or self.tab not in ("Code", "Story"):
             return {}
         if self.tab == "Story":

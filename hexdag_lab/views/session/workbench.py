@@ -19,6 +19,7 @@ from ...core.votes.signed import LIFETIME
 from ...lab import Lab, Run
 from ...lab.run import reopener
 from ...lab.run_index import GOING_ON, RunRow
+from ..model.items import ItemsAsked
 from ..model.messages import DoMessage, GoMessage, HistoryRequest, ShownParts, ToPage, ToServer
 from ..model.shown_diff import without_known
 from .file_pages import FilePages
@@ -239,7 +240,7 @@ class Workbench:
         proposal, study = message.get("proposal", self._place.proposal), message.get("study", self._place.study)
         self._place = self._place._replace(proposal=str(proposal), study=str(study))
         if self._run is not None:
-            for key in ("node", "group", "tab", "pane", "search", "past", "compared"):
+            for key in ("node", "group", "tab", "items", "pane", "search", "past", "compared"):
                 if key in message:
                     setattr(self._run, key, _checked(key, message[key]))
             self._place = self._place._replace(node=self._run.node)
@@ -452,6 +453,8 @@ def _checked(key: str, value: Any) -> Any:
     if key == "compared":
         old, new = value
         return int(old), int(new)
+    if key == "items":
+        return ItemsAsked.of(value)
     if key == "pane":
         return value if value in PANES else PANES[0]
     return str(value or "")

@@ -64,6 +64,11 @@ export interface GoMessage {
   node?: string;
   group?: string[];
   tab?: string;
+  /**
+   * @minItems 3
+   * @maxItems 3
+   */
+  items?: [string, number, number | null];
   pane?: string;
   search?: string;
   past?: number | null;
@@ -430,6 +435,7 @@ export interface GraphMessage {
   member: number[];
   edges: number[];
   dashed: number;
+  items?: [number, number, number, number | null][];
 }
 /**
  * The run that a graph shows. `open` counts its open proposals.
@@ -448,6 +454,7 @@ export interface DeltaMessage {
   seq: number;
   head: GraphHead;
   nodes: [number, number, number, number][];
+  items?: [number, number, number, number | null][];
 }
 /**
  * The labels of nodes that have changed, and all stale nodes.

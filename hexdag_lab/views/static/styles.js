@@ -1,6 +1,7 @@
 // The style of all components, for whichever host draws them: the dashboard, a cell or a report.
 
 import FILE from "./file/file.css";
+import ITEMS from "./node/items.css";
 import PAGES from "./pages/pages.css";
 import { REVIEW_STYLE } from "./review/styles.ts";
 import BOARD from "./study/board.css";
@@ -8,4 +9,4 @@ import CELL from "./study/cell.css";
 import WAVES from "./waves/cell_waves.css";
 import WORKBENCH from "./workbench/workbench.css";
 
-export const STYLES = [WORKBENCH, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE].join("\n");
+export const STYLES = [WORKBENCH, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, ITEMS].join("\n");

@@ -61,6 +61,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
     With the run's `proposals`, a version is credited to the node that has proposed it."""
     if node is not None and not _concerns(event, node):
         return ""
+    if isinstance(event, ev.ItemsReported) and event.report.total is None:  # a map reports thousands of times
+        return ""
     if isinstance(event, ev.VersionCommitted):
         event = replace(event, by=made_by(event.by, proposals.get(event.proposal)))
     if event.node is not None:
@@ -250,7 +252,7 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
         case ev.NodeCheckpointed():
             return f"{name} has safe points: it can be moved"
         case ev.ItemsReported():
-            return f"{name}: {_items_told(event.report)}"
+            return f"{name} has {_items_told(event.report)}"
         case ev.HoldBegan():
             return f"the nodes below {event.node} wait for {event.agent}"
         case ev.HoldAnswered():
@@ -332,14 +334,10 @@ def _named(node: str | None, names: Collection[str], text: str) -> str:
 
 
 def _items_told(report: ItemReport) -> str:
-    parts = []
-    if report.total is not None:
-        parts.append(f"it has {counted(report.total, 'item')}")
+    items = counted(report.total or 0, "item")
     if report.done:
-        parts.append(f"{counted(report.done, 'item')} done")
-    if report.failed:
-        parts.append(f"{counted(len(report.failed), 'item')} failed")
-    return ", ".join(parts) or "it asks to go on"
+        return f"{items}, and keeps the results of {report.done:,}"
+    return items
 
 
 def _names(names: Collection[str]) -> str:

@@ -110,15 +110,30 @@ function paintNode(c, scene, item, colours, small, chosen) {
   GLYPHS[state.shape](c, 5);
   if (state.shape === "play" || state.shape === "square") c.fill(); else c.stroke();
   c.restore();
-  const told = scene.labels.get(n) ?? "", label = g.codes[n] === FAILED ? "" : told, wide = label && label.length * 7.5 + 6;
+  const items = scene.progress.get(n), [progress, failures] = scene.progressWords(n);
+  const told = scene.labels.get(n) ?? "", label = failures ?? (g.codes[n] === FAILED ? "" : told), wide = label && label.length * 7.5 + 6;
   if (label) {
     c.font = `600 13px ${FONT}`;
-    c.fillStyle = colours.ink;
+    c.fillStyle = failures ? (colours.dark ? "#ffa094" : "#b42318") : colours.ink;
     c.fillText(label, item.x + item.w - 7 - c.measureText(label).width, item.y + 18);
   }
   text(c, (mark ? mark.sign + " " : "") + g.names[n], { ...item, w: item.w - wide }, colours);
   const below = (g.codes[n] === FAILED && told) || (scene.stale.has(n) && STALE) || g.notes?.[n] || (g.seconds[n] ? `${g.seconds[n] < 10 ? g.seconds[n].toFixed(1) : Math.round(g.seconds[n])} s` : state.word);
-  secondLine(c, below, item, colours);
+  const saysMore = scene.stale.has(n) || (g.codes[n] === FAILED && told && !failures);
+  secondLine(c, items && !saysMore ? progress : below, item, colours);
+  if (items) progressBar(c, items, item);
+}
+
+const DONE = STATES.find((state) => state.word === "succeeded");
+
+// The shares of a map's items that are done and that have failed. Even one failure among many is visible.
+function progressBar(c, { done, failed, total }, item) {
+  const room = item.w - 16, x = item.x + 8, y = item.y + HEIGHT - 5, share = (count) => room * Math.min(1, total ? count / total : 1);
+  const red = failed ? Math.max(3, share(failed)) : 0, green = Math.min(room - red, share(done));
+  for (const [colour, from, w] of [["#9aa0a655", 0, room], [DONE.colour, 0, green], [STATES[FAILED].colour, green, red]]) {
+    c.fillStyle = colour;
+    if (w > 0) c.fillRect(x + from, y, w, 3);
+  }
 }
 
 // As much of a text as has room.

@@ -40,6 +40,8 @@ export class Scene {
       this.graph = message;
       this.labels = new Map(); // node -> the metric that stands on it, or its error
       this.stale = new Set(); // nodes whose results are older than their code or inputs
+      this.progress = new Map(); // node -> the counts of its items, for a map that has started
+      this.count(message);
       this.seq = message.seq;
       this.number = new Map(message.names.map((name, n) => [name, n]));
       this.place();
@@ -53,7 +55,22 @@ export class Scene {
       this.graph.began[n] = began;
       this.graph.seconds[n] = seconds;
     }
+    this.count(message);
     return message.nodes.map(([n]) => n);
+  }
+
+  count({ items = [] }) {
+    for (const [n, done, failed, total] of items) {
+      if (total === null) this.progress.delete(n);
+      else this.progress.set(n, { done, failed, total });
+    }
+  }
+
+  // The progress of a map in words: ["42 of 50", "2 failed"]. Empty for other nodes.
+  progressWords(n) {
+    const items = this.progress.get(n), count = (value) => value.toLocaleString("en");
+    if (!items) return [];
+    return [`${count(items.done)} of ${count(items.total)}`, ...(items.failed ? [`${count(items.failed)} failed`] : [])];
   }
 
   label({ labels, stale = [] }) {
@@ -259,7 +276,7 @@ export class Scene {
 
   words(n) {
     const g = this.graph, mark = MARK_WORDS[g.marks[n]];
-    return `${g.names[n]}: ${STATES[g.codes[n]].word}${mark ? ", " + mark : ""}${this.stale.has(n) ? ", stale" : ""}, wave ${g.columns[n] + 1}`;
+    return `${g.names[n]}: ${[STATES[g.codes[n]].word, ...this.progressWords(n)].join(", ")}${mark ? ", " + mark : ""}${this.stale.has(n) ? ", stale" : ""}, wave ${g.columns[n] + 1}`;
   }
 }
 

@@ -6,7 +6,7 @@ import { Said } from "../review/controls.tsx";
 import { useAction } from "../review/hooks.ts";
 import { duration } from "../workbench/format.js";
 import { Twice } from "../workbench/parts.js";
-import type { NodeData } from "./data.d.ts";
+import type { MapProgress, NodeData } from "./data.d.ts";
 
 type Form = "params" | "value" | "";
 type FieldProps = { label: string; value: string; set: (text: string) => void; placeholder?: string };
@@ -17,13 +17,23 @@ const Field = ({ label, value, set, placeholder }: FieldProps) => (
   </label>
 );
 
+const items = (count: number, kind = "") => `${count.toLocaleString("en")} ${kind}${count === 1 ? "item" : "items"}`;
+
+/** A retry keeps the items of a map that have a result. */
+function retryLabel(map: MapProgress | null): string {
+  if (!map?.total) return "Run again";
+  const left = map.total - map.done;
+  if (left === 0) return "Run again";
+  return `Retry ${items(left, left === map.failed ? "failed " : "unfinished ")}`;
+}
+
 export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
   const { said, say, send } = useAction(acts);
   const [form, setForm] = useState<Form>("");
   const [reason, setReason] = useState("");
   const [value, setValue] = useState("");
   const [edits, setEdits] = useState<Record<string, string>>({});
-  const { node, state } = data;
+  const { node, state, map } = data;
   const params = { ...data.params, ...edits };
   const hasParams = Object.keys(data.params).length > 0;
   const hasStopped = state === "FAILED" || state === "CANCELLED";
@@ -71,13 +81,13 @@ export function Actions({ node: data, acts }: { node: NodeData; acts: Acts }) {
       )}
       {hasStopped && (
         <button type="button" class="primary" onClick={submit({ act: "retry", node })}>
-          Run again
+          {retryLabel(map)}
         </button>
       )}
-      {isDone && (
+      {(isDone || (hasStopped && Boolean(map?.done))) && (
         <Twice
-          label="Run again"
-          again={`Run ${duration(data.seconds)} of work again?`}
+          label={map ? "Run all items again" : "Run again"}
+          again={map?.total ? `Run ${items(map.total)} again?` : `Run ${duration(data.seconds)} of work again?`}
           act={submit({ act: "rerun", node })}
         />
       )}

@@ -57,6 +57,37 @@ export interface NodeData {
   params: Record<string, string>;
   inputs: { node: string; state: NodeState; text: string }[];
   below: string[];
+  map: MapProgress | null;
+}
+
+/** A node with `each=`. `total` is null until it has started. */
+export interface MapProgress {
+  each: string;
+  summary: string;
+  total: number | null;
+  done: number;
+  failed: number;
+}
+
+/** What views/model/items.py sends. Only an opened item has its whole `failure`. */
+export interface ItemData {
+  position: number;
+  key: string;
+  state: "waiting" | "running" | "done" | "rescued" | "failed";
+  item: string;
+  result: string;
+  error: string;
+  failure: { error: string; trace: string } | null;
+  is_opened: boolean;
+}
+
+export interface ItemPage {
+  node: string;
+  first: number;
+  size: number;
+  total: number;
+  rows: ItemData[];
+  unreadable: string;
 }
 
 /** The parts of a node that are sent when their tab is open. */
@@ -64,6 +95,7 @@ export interface NodeDetails {
   code?: string;
   error?: string;
   story?: string[];
+  items?: ItemPage;
 }
 
 export type GroupCell = [node: string, state: NodeState, metric: Metric | null, down: string, across: string];

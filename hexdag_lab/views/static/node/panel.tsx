@@ -8,6 +8,7 @@ import { Empty, Failure, Lines, STATE_WORDS, StateChip, Tabs, useClock } from ".
 import { Actions } from "./actions.tsx";
 import { Bars } from "./charts.tsx";
 import type { NodeData, NodeDetails } from "./data.d.ts";
+import { Items, Progress } from "./items.tsx";
 import { Preview, Text } from "./preview.tsx";
 
 type TabProps = { node: NodeData; more: NodeDetails; go: Go };
@@ -25,6 +26,7 @@ export function NodePanel({ node, more, tab, go, acts }: Props) {
       <header>
         <h3>{node.node}</h3> <StateChip state={node.state} /> <span class="dim">{about(node)}</span>
       </header>
+      {node.map && <Progress of={node.map} />}
       {node.why && node.state !== "FAILED" && <p class="dim">{node.why}</p>}
       {node.stale && <p class="warn">Stale: {node.stale}</p>}
       {node.set_by && <p class="warn">Set by {node.set_by}, not by the function</p>}
@@ -37,21 +39,24 @@ export function NodePanel({ node, more, tab, go, acts }: Props) {
   );
 }
 
-function about({ began, seconds, worker, attempt, version }: NodeData): string {
+function about({ began, seconds, worker, attempt, version, map }: NodeData): string {
   const took = began === null ? seconds > 0 && duration(seconds) : `for ${duration(now() - began)}`;
   const where = took && worker ? `${took} on ${worker}` : took;
-  return [where, attempt > 1 && `attempt ${attempt}`, `code of v${version}`].filter(Boolean).join(" · ");
+  const each = map && `for each item of ${map.each}`;
+  return [each, where, attempt > 1 && `attempt ${attempt}`, `code of v${version}`].filter(Boolean).join(" · ");
 }
 
-function Result({ node: { node, state, result, peers, failure }, go }: TabProps) {
+function Result({ node: { node, state, result, peers, failure, map }, more, go }: TabProps) {
+  const items = more.items?.node === node && more.items.total > 0 ? more.items : null;
   const isEmpty = result.kind === "none" && !result.text && !failure && Object.keys(result.metrics ?? {}).length === 0;
   return (
     <>
-      {failure && <Failure {...failure} />}
+      {failure && <Failure error={failure.error} trace={map?.failed ? "" : failure.trace} />}
       <Preview shown={result} peers={peers}>
         {peers && <Bars peers={peers} chosen={node} pick={(name) => go({ node: name })} />}
       </Preview>
-      {isEmpty && (
+      {items && <Items page={items} turn={(first, opened) => go({ items: [node, first, opened] })} />}
+      {isEmpty && !items && (
         <Empty>{state === "SUCCEEDED" ? "Nothing of this result is shown." : "There is no result yet."}</Empty>
       )}
     </>

@@ -1,6 +1,7 @@
 // What views/render/report.py puts into a report.
 
 import type { DeltaMessage, GraphMessage, LabelsMessage, ListedRun, TableData } from "../messages";
+import type { ItemPage } from "../node/data.d.ts";
 import type { VersionPair } from "../pages/versions.js";
 
 /** A diff or a card whose lines are in `sources`, at this index. */
@@ -36,6 +37,7 @@ export interface ReportData {
   lines: [at: number, node: string, text: string, stream: string, omitted: number][];
   spans: [node: string, worker: string, attempt: number, began: number, ended: number | null, how: string][];
   failures: { node: string; error: string; trace: string }[];
+  items: ItemPage[];
   versions: TableData;
   steps: { number: number; pair: VersionPair | null; diff: Shared }[];
   code: string;

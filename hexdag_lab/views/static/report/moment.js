@@ -16,6 +16,7 @@ export function graphAfter(frames) {
   for (const message of messages.slice(start)) {
     if (message.t !== "delta") continue;
     graph.head = message.head;
+    if (message.items) (graph.items ??= []).push(...message.items); // the last entry of a node counts
     for (const [node, code, began, seconds] of message.nodes) {
       graph.codes[node] = code;
       graph.began[node] = began;

@@ -8,6 +8,7 @@ import { Sheet } from "../table/sheet.tsx";
 import { SideBySide } from "../pages/versions.js";
 import { STYLES } from "../styles.js";
 import { Card } from "../review/card.tsx";
+import { SavedItems } from "../node/items.tsx";
 import { Preview } from "../node/preview.tsx";
 import { Empty, Failure, Lines } from "../workbench/parts.js";
 import { Diff } from "../review/diff.tsx";
@@ -108,6 +109,7 @@ function Run({ history }) {
   const lines = data.lines.filter((line) => line[0] <= at && (node === null || line[1] === node));
   const printed = lines.slice(-MOST).map((line) => line.slice(1));
   const failures = number === last ? data.failures : [];
+  const maps = number === last ? data.items.filter((page) => node === null || page.node === node) : [];
   return html`<header id="head">
       <h1>${data.run}</h1>
       <span class="dim">v${head.version}</span>
@@ -121,6 +123,7 @@ function Run({ history }) {
         <h2>Timeline</h2>
         <${Timeline} pane=${timelineAt(data.spans, at)} chosen=${node} pick=${select} />
         <${Results} frames=${frames} node=${node} />
+        ${maps.map((page) => html`<${SavedItems} key=${page.node} page=${page} />`)}
         <h2>Output</h2>
         ${failures.map((each) => html`<${Failure} error=${`${each.node}: ${each.error}`} trace=${each.trace} />`)}
         <div id="lines">

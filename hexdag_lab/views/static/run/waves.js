@@ -14,12 +14,14 @@ import { STATE_SIGNS, STATE_WORDS } from "../workbench/parts.js";
  * @property {number} running
  * @property {number} failed
  * @property {[string, State][]} nodes
+ * @property {Record<string, string>} maps
  * @typedef {{ count: number, current: number, shown: Wave[] }} Waves
  */
 
 /** @param {{ wave: Wave, current: boolean, selected: string, select: (node: string) => void }} props */
 function Wave({ wave, current, selected, select }) {
   const { number, name, total, done, running, failed, nodes } = wave;
+  const maps = new Map(Object.entries(wave.maps));
   const progress = [`${done} of ${total} done`, running && `${running} running`, failed && `${failed} failed`];
   const text = progress.filter(Boolean).join(" · ");
   /** @param {[string, State]} node */
@@ -33,6 +35,7 @@ function Wave({ wave, current, selected, select }) {
       onClick=${() => select(node === selected ? "" : node)}
     >
       <span role="img" aria-label=${STATE_WORDS[state]}>${STATE_SIGNS[state]}</span> ${node}
+      ${maps.has(node) && html`<small class="dim">${maps.get(node)}</small>`}
     </button>`;
   return html`<li aria-current=${current ? "step" : undefined}>
     <h4 title=${name}><span class="dim">Wave ${number}</span> ${name}</h4>

@@ -24,6 +24,7 @@ from ...code_change import changed_names
 from ...dag import Dag
 from ...forms import form_of
 from ...node import REPLACED, NodeSpec
+from ...options import FOR_EACH_ITEM
 from ...structure.entry import Entry
 from ...wiring import MANY, Wire
 from ..identity.function_code import defaults_in
@@ -244,7 +245,9 @@ class Differ:
         params |= own_data(spec) | self._masked_secrets(own_data(spec))
         lines = [] if source.call == spec.name else [f"{spec.name} = {source.call}"]
         lines += [f"{spec.name}.{name} = {writer.write(value)}" for name, value in params.items()]
-        lines += [f"{spec.name}: {option}" for option in node_options(spec, dict(source.options), writer)]
+        for option in node_options(spec, dict(source.options), writer):
+            is_for_items = spec.each is not None and option.partition("=")[0] in FOR_EACH_ITEM
+            lines.append(f"{spec.name}: {option}{'  # for each item' if is_for_items else ''}")
         for upstream, param in entry.wires:
             if param is None:
                 lines.append(f"# {spec.name} runs after {upstream}.")

@@ -1,0 +1,178 @@
+"""The items of a map as people see them: `ItemList`, and `ItemReader`, which makes it from what workers have reported.
+
+A map can have 100,000 items. So the reader reads each batch once, and the list makes only the rows that are asked for.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from importlib import import_module
+from typing import Any, get_args, overload
+
+from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import dots_more, shortened
+from ...core.runs.items import ItemRow, ItemState
+from ...core.runs.run import NodeRecord, NodeState
+from ...core.runs.value import Kept
+
+FIRST: tuple[ItemState, ...] = ("failed", "rescued", "running")  #: items in these states lead the list, in this order
+MAX_PRINTED = 10  #: items in a repr
+MAX_LINE = 120  #: characters of an item in a repr
+MAX_ITEMS = 2**31  #: a larger total is a faulty report, and might not fit `len`
+
+ReadBatch = Callable[[Kept], Any]
+
+
+class ItemList(Sequence[ItemRow]):
+    """The items of a map at one moment: failed ones first, then rescued and running ones, then the rest in order.
+
+    Attributes:
+        node: The name of the map.
+        unreadable: Why the rows of some items are missing; empty if none is.
+    """
+
+    def __init__(
+        self,
+        node: str,
+        rec: NodeRecord,
+        rows: Mapping[int, ItemRow],
+        leading: Sequence[int],
+        *,
+        shows_items: bool,
+        unreadable: str = "",
+    ) -> None:
+        self.node, self.unreadable = node, unreadable
+        self._rec, self._rows, self._leading, self._shows_items = rec, rows, leading, shows_items
+        # For each leading item, how many others come before it. That finds the n-th of the others by bisection.
+        self._others_before = [position - count for count, position in enumerate(sorted(leading))]
+
+    def __len__(self) -> int:
+        return _total(self._rec)
+
+    @overload
+    def __getitem__(self, index: int) -> ItemRow: ...
+
+    @overload
+    def __getitem__(self, index: slice) -> list[ItemRow]: ...
+
+    def __getitem__(self, index: int | slice) -> ItemRow | list[ItemRow]:
+        if isinstance(index, slice):
+            return [self[place] for place in range(len(self))[index]]
+        if not -len(self) <= index < len(self):
+            raise IndexError(f"{self.node} has {len(self):,} items, so there is none at {index}")
+        place = index % len(self)
+        if place < len(self._leading):
+            return self.at(self._leading[place])
+        others = place - len(self._leading)
+        return self.at(others + bisect_right(self._others_before, others))
+
+    def at(self, position: int) -> ItemRow:
+        """Return an item by its position in the map's source.
+
+        :meta private:
+        """
+        row = self._rows.get(position)
+        if row is None or not _still_holds(row.state, self._rec):
+            key, item = (row.key, row.item) if row else ("", "")
+            row = ItemRow(position, key, "done" if self._rec.state is NodeState.SUCCEEDED else "waiting", item)
+        return row if self._shows_items else row._replace(item="")
+
+    def table(self) -> Any:
+        """Return a pandas DataFrame with a row for each item, indexed by its position.
+
+        Raises:
+            HexdagError: If pandas is not installed.
+        """
+        try:
+            pd: Any = import_module("pandas")
+        except ImportError as error:
+            raise HexdagError("a table of items needs pandas: pip install pandas") from error
+        return pd.DataFrame(list(self), columns=ItemRow._fields).set_index("position")
+
+    def __repr__(self) -> str:
+        if self._rec.items.total is None and self._rec.state is NodeState.SUCCEEDED:
+            return f"{self.node}: no items, because its result was not made in this run"
+        lines = [f"{self.node}: {self._rec.items.summary}", *map(_line, self[:MAX_PRINTED])]
+        if len(self) > MAX_PRINTED:
+            lines.append(f"  {dots_more(len(self) - MAX_PRINTED)}")
+        if self.unreadable:
+            lines.append(self.unreadable)
+        return "\n".join(shortened(safe_line(line), MAX_LINE) for line in lines)
+
+
+def _line(row: ItemRow) -> str:
+    outcome = row.result if row.state == "done" else row.error
+    return f"  {row.key or row.position} {row.state:7} {' -> '.join(filter(None, (row.item, outcome)))}".rstrip()
+
+
+def _total(rec: NodeRecord) -> int:
+    return min(max(0, rec.items.total or 0), MAX_ITEMS)
+
+
+def _still_holds(state: str, rec: NodeRecord) -> bool:
+    """Whether reported items are still in this state. Their rows outlive an attempt, and a retry."""
+    if state == "running":
+        return rec.state is NodeState.RUNNING
+    if state == "failed":
+        return bool(rec.items.failed)
+    if state == "rescued":
+        return bool(rec.items.rescued)
+    return True
+
+
+class ItemReader:
+    """Follows the items of one map. A list that it returns is valid until the next one is asked for."""
+
+    def __init__(self) -> None:
+        self._forget()
+
+    def _forget(self) -> None:
+        self._batches: tuple[Kept, ...] = ()
+        self._unread: list[Kept] = []
+        self._rows: dict[int, ItemRow] = {}
+        self._positions: dict[str, set[int]] = {state: set() for state in FIRST}
+
+    def items(self, node: str, rec: NodeRecord, read: ReadBatch, *, shows_items: bool) -> ItemList:
+        """Return the items of a node. Only new batches are read, and those that could not be read before."""
+        batches = rec.items.rows
+        if batches[: len(self._batches)] != self._batches:  # another attempt, or an earlier moment
+            self._forget()
+        todo = [*self._unread, *batches[len(self._batches) :]]
+        self._batches, self._unread, unreadable = batches, [], ""
+        for batch in todo:
+            try:
+                self._take(batch, read)
+            except (HexdagError, OSError) as error:
+                self._unread.append(batch)
+                unreadable = f"Some items cannot be shown: {error}"
+        states, total = [state for state in FIRST if _still_holds(state, rec)], _total(rec)
+        leading = [position for state in states for position in sorted(self._positions[state]) if position < total]
+        return ItemList(node, rec, self._rows, leading, shows_items=shows_items, unreadable=unreadable)
+
+    def _take(self, batch: Kept, read: ReadBatch) -> None:
+        if batch.codec != "json" or batch.where == "pool":  # a pickle would run code
+            return
+        for row in _rows_in(read(batch)):
+            known = self._rows.get(row.position)
+            if known is not None and row.state == "running":  # it may be of a batch that is read late
+                continue
+            if known is not None and known.state in FIRST:
+                self._positions[known.state].remove(row.position)
+            if row.state in FIRST:
+                self._positions[row.state].add(row.position)
+            self._rows[row.position] = row
+
+
+_TYPES = [int, *[str] * (len(ItemRow._fields) - 1)]
+_STATES = get_args(ItemState)
+
+
+def _rows_in(data: Any) -> Iterator[ItemRow]:
+    """Yield the rows of a batch that are well-formed. A worker can report anything."""
+    for fields in data if isinstance(data, list) else ():
+        if isinstance(fields, list) and list(map(type, fields)) == _TYPES:
+            row = ItemRow(*fields)
+            if row.position >= 0 and row.state in _STATES:
+                yield row
