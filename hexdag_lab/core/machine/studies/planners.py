@@ -9,7 +9,8 @@ from __future__ import annotations
 import re
 
 from ...base.frozen import FrozenDict
-from ...dag.code.secrets import HIDDEN, masked
+from ...base.secrets import HIDDEN
+from ...dag.code.secrets import masked
 from ...dag.code.source.text_nodes import full_source, is_text
 from ...dag.dag import Dag
 from ...dag.formats.spec_data import spec_from_data, spec_to_data
