@@ -415,6 +415,27 @@ def test_a_pause_lets_the_running_items_end_and_keeps_them(lab, calls):
     assert calls.since() == [*"cd"]
 
 
+def test_a_cancel_stops_the_running_items_and_a_retry_keeps_the_finished_ones(lab, calls):
+    def spins_at_b(paper, calls):
+        from tests.lab import gates
+
+        try:
+            while paper == "b" and "stopped" not in gates.calls:
+                gates.calls.append("spins")
+                time.sleep(0.001)
+        finally:
+            gates.called("stopped" if paper == "b" else "ended")
+        return read(paper, calls)
+
+    run = start(lab, calls, spins_at_b, concurrency=1)
+    until(lambda: "spins" in gates.calls)
+    run.cancel()
+    until(lambda: "stopped" in gates.calls)
+    assert calls.since() == ["a"]
+    run.retry().wait(30)
+    assert (run.wait(30)["read"], calls.since()) == (["A!", "B!", "C!"], [*"bc"])
+
+
 def test_finished_items_survive_the_end_of_the_lab(url, calls):
     with hx.Lab(pool="inline", store=url) as lab:
         id_ = start(lab, calls, held_at_b, concurrency=1).id

@@ -21,7 +21,7 @@ from ..calls import call_callback, named_arguments, validated_input, validated_o
 from ..context import RunContext, enter
 from ..failures import failure_of
 from ..files.audit_hook import Accesses
-from ..process.timeout import call_with_timeout
+from ..process.timeout import RunningCall, call_with_timeout
 from ..services import Services
 from .outcomes import Item, Outcome
 from .threads import Threads
@@ -118,21 +118,27 @@ class ItemCaller:
     async def _result(self, call: Callable[[], Any], on_loop: bool) -> Any:
         if on_loop:
             return await self._in_time(call())
-        value = await self._threads.call(partial(self._on_thread, call))
+        running = RunningCall()
+        try:
+            value = await self._threads.call(partial(self._on_thread, call, running))
+        except asyncio.CancelledError:
+            running.withdraw()
+            raise
         if inspect.isawaitable(value):
             return await self._in_time(value)
         return value
 
-    def _on_thread(self, call: Callable[[], Any]) -> Any:
-        def call_with_limits() -> Any:
+    def _on_thread(self, call: Callable[[], Any], running: RunningCall) -> Any:
+        in_context = copy_context().run
+
+        def call_with_limits(running: RunningCall) -> Any:
             if self._world.threads is not None:
                 self._world.threads.apply()
-            return call()
+            return in_context(running.run, lambda _: call())
 
         if self._timeout is None:
-            return call_with_limits()
-        run = copy_context().run
-        return call_with_timeout(self._timeout, lambda _: run(call_with_limits), self._world.stray)
+            return call_with_limits(running)
+        return call_with_timeout(self._timeout, call_with_limits, self._world.stray, running=running)
 
     async def _in_time(self, awaitable: Awaitable[Any]) -> Any:
         if self._timeout is None:

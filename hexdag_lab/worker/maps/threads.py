@@ -1,6 +1,6 @@
 """`Threads`: runs blocking calls for a map's event loop.
 
-Unlike those of an executor, its threads can be stopped, and do not delay the end of the process.
+Unlike those of an executor, its threads do not delay the end of the process.
 """
 
 from __future__ import annotations
@@ -9,13 +9,10 @@ import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
-
-from ..process.timeout import RunningCall, Stopped
 
 T = TypeVar("T")
 _Call = tuple[Callable[[], Any], Future[tuple[Any, BaseException | None]]]
@@ -28,7 +25,7 @@ class Threads:
         self._idle: list[_Thread] = []
 
     async def call(self, fn: Callable[[], T]) -> T:
-        """Return the result of a function. Cancelling this stops its thread at the next line of Python."""
+        """Return the result of a function. If this is cancelled, its thread ends when the function does."""
         thread = self._idle.pop() if self._idle else _Thread()
         done = Future[tuple[T, BaseException | None]]()
         thread.calls.put((partial(copy_context().run, fn), done))
@@ -36,7 +33,6 @@ class Threads:
             value, error = await asyncio.wrap_future(done)
         except asyncio.CancelledError:
             thread.calls.put(None)
-            RunningCall().stop(thread)
             raise
         self._idle.append(thread)
         if error is not None:
@@ -56,17 +52,14 @@ class _Thread(threading.Thread):
         self.start()
 
     def run(self) -> None:
-        with suppress(Stopped):
-            for fn, done in iter(self.calls.get, None):
-                if done.set_running_or_notify_cancel():
-                    done.set_result(_caught(fn))
+        for fn, done in iter(self.calls.get, None):
+            if done.set_running_or_notify_cancel():
+                done.set_result(_caught(fn))
 
 
 def _caught(fn: Callable[[], Any]) -> tuple[Any, BaseException | None]:
     """An error travels as a value, since asyncio refuses `StopIteration` and replaces some others by its own."""
     try:
         return fn(), None
-    except Stopped:
-        raise
     except BaseException as error:
         return None, error
