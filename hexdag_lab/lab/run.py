@@ -21,7 +21,7 @@ from ..core.base.errors import DagError, UnknownNode
 from ..core.base.safe_text import safe
 from ..core.base.wording import first_few
 from ..core.dag.cells import CELLS, has_regions
-from ..core.dag.changeset import Changeset
+from ..core.dag.changeset import Changeset, Running
 from ..core.dag.code.proposed_text.changes import with_params
 from ..core.dag.code.proposed_text.names import new_packages
 from ..core.dag.code.secrets import masked
@@ -45,7 +45,7 @@ from ..core.machine.explain.story import OrderedEvent, chronicle, story
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
 from ..core.runs.metrics import Direction
-from ..core.runs.run import RunStatus
+from ..core.runs.run import NodeState, RunStatus
 from ..core.runs.sandbox import Sandbox
 from ..core.runs.worker import Worker
 from ..core.votes.agent import Seat
@@ -600,8 +600,15 @@ class Run:
         """
         dag = self._dag_of(base)
         name = self._known(node, dag)
-        change = Changeset.on(dag).replace_node(name, with_params(dag.nodes[name], params), finished="rerun")
+        spec, running = with_params(dag.nodes[name], params), self._if_it_begins(name, dag)
+        change = Changeset.on(dag).replace_node(name, spec, running=running, finished="rerun")
         return self.propose(change, by=by, reason=reason or f"{name} with other parameters", in_reply_to=in_reply_to)
+
+    def _if_it_begins(self, name: str, dag: Dag) -> Running:
+        """A waiting node may begin during the vote on its change. It then restarts, unless it has side effects."""
+        rec = self.state.nodes.get(name)
+        is_waiting = rec is not None and rec.state in (NodeState.WAITING, NodeState.READY)
+        return "restart" if is_waiting and not dag.nodes[name].effects else "refuse"
 
     def remove(
         self,

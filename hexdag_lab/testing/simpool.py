@@ -288,7 +288,7 @@ class SimPool:
         """Report a safe point repeatedly, until there is an answer or the controller has crashed."""
         if attempt.state == "running" and attempt.run == run and attempt.passed < number:
             task, now = attempt.task, self.home.now
-            items = attempt.map and attempt.map.report
+            items = None if attempt.map is None else attempt.map.report
             self.home.post(ms.Checkpointed(now, task.node, task.fence, number, saved, attempt.worker, items=items))
             if not self.closed:
                 self.home.later(2.0, lambda: self._ask(attempt, run, number, saved))

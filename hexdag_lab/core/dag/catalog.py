@@ -265,8 +265,9 @@ def _model_of(name: str, spec: NodeSpec) -> Any:
 
 def _item_parameter(spec: NodeSpec) -> str | None:
     """The parameter that gets the items of a map, if that does not depend on the graph."""
-    if spec.each is None or spec.each in spec.code.names():
-        return spec.each
+    source: str | None = spec.each
+    if source is None or source in spec.code.names():
+        return source
     unfilled: list[str] = [param.name for param in spec.required() if param.name != spec.each]
     return unfilled[0] if len(unfilled) == 1 else None
 
