@@ -7,8 +7,9 @@ all earlier results is answered. So a kill costs only the items that were runnin
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
+from itertools import islice
 from typing import NamedTuple
 
 from .outcomes import Ended, Outcome
@@ -120,5 +121,15 @@ class Reporter:
         self._unstarted -= allowed
         if ended and were_quick and not self._has_slow_item:
             self._ahead = max(0, self._max_ahead - len(self._ended))
-        for place, (_, answer) in enumerate(asking):
-            answer.set_result(place < allowed)
+        _answer_in_turn(iter([(answer, place < allowed) for place, (_, answer) in enumerate(asking)]))
+
+
+def _answer_in_turn(answers: Iterator[tuple[asyncio.Future[bool], bool]]) -> None:
+    """Give one answer in each turn of the loop.
+
+    Items that start together take their steps side by side. So all would send their requests at the same moment, and
+    the loop would be idle until the first reply."""
+    for answer, may_start in islice(answers, 1):
+        if not answer.cancelled():
+            answer.set_result(may_start)
+        answer.get_loop().call_soon(_answer_in_turn, answers)

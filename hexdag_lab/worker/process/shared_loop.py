@@ -16,13 +16,14 @@ import os
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 from weakref import WeakSet
 
 from .stacks import frames_of, is_importing, starved, user_line
@@ -31,6 +32,7 @@ POLL_INTERVAL = 0.05  #: seconds between two looks at a step that takes long
 MAX_STEP = 1.0 - POLL_INTERVAL  #: seconds after which a step blocks the loop; `time.sleep(1)` must count
 MAX_SAMPLE = 0.25  #: seconds that one look can count; after a longer gap, the whole process has stood still
 MAX_WAIT = 10.0  #: seconds of one step, after which new attempts no longer wait for the loop
+MAX_STEPS = 16  #: in one handover
 
 Step = Callable[[], object]
 _log = logging.getLogger(__name__)
@@ -54,12 +56,27 @@ class NotBegun(Exception):
     """The shared loop has not touched an awaitable, which needs a loop of its own."""
 
 
+class _Handover(NamedTuple):
+    """Steps of one call that wait in the loop's queue, as one entry."""
+
+    call: LoopCall
+    steps: list[Step]
+    handle: asyncio.Handle
+
+    def takes_more(self, queue: deque[asyncio.Handle]) -> bool:
+        """Whether another step can join without overtaking anything."""
+        return len(self.steps) < MAX_STEPS and bool(queue) and queue[-1] is self.handle
+
+
 class _Loop(asyncio.SelectorEventLoop):
+    _ready: deque[asyncio.Handle]
+
     def __init__(self) -> None:
         super().__init__()
         self.set_debug(False)  # it would refuse the calls from the attempts' threads
         self.stalled = 0.0  #: seconds in long steps so far
         self.step_seconds = 0.0  #: of the current step, if that is a long one
+        self._last: _Handover | None = None
         threading.Thread(target=self._run, name="hexdag-loop", daemon=True).start()
 
     def _run(self) -> None:
@@ -77,7 +94,20 @@ class _Loop(asyncio.SelectorEventLoop):
         if context is None or not isinstance(task, asyncio.Task) or (call := context.get(_current)) is None:
             return super().call_soon(callback, *args, context=context)
         call.tasks.add(task)
-        return super().call_soon(call.hand_over, partial(context.run, callback, *args))
+        step = partial(context.run, callback, *args)
+        # A handover costs more than a short step, so steps of one call that follow each other share one.
+        last = self._last
+        if last is not None and last.call is call and last.takes_more(self._ready):
+            last.steps.append(step)
+            return last.handle
+        steps: list[Step] = [step]
+        self._last = _Handover(call, steps, super().call_soon(self._hand_over, call, steps))
+        return self._last.handle
+
+    def _hand_over(self, call: LoopCall, steps: list[Step]) -> None:
+        if self._last is not None and self._last.steps is steps:
+            self._last = None
+        call.hand_over(partial(call.run_in_order, steps))
 
     def run_in_executor(  # type: ignore[override]  # as above
         self, executor: Any, func: Callable[..., Any], *args: Any
@@ -188,14 +218,19 @@ class LoopCall:
     def _run_step(self, step: Step | None) -> None:
         assert step is not None
         assert self._main is not None
-        try:
-            step()
-        except BaseException as error:  # it would end a loop of its own, so it ends this call
-            if self._exit is None:
-                self._exit = error
-                self._main.cancel()
+        step()
         self._is_over = self._main.done()
         self._returned.put(None)
+
+    def run_in_order(self, steps: list[Step]) -> None:
+        """Run the steps of one handover."""
+        for step in steps:
+            try:
+                step()
+            except BaseException as error:  # it would end a loop of its own, so it ends this call
+                if self._exit is None and self._main is not None:
+                    self._exit = error
+                    self._main.cancel()
 
     @contextmanager
     def away(self) -> Iterator[None]:
