@@ -281,3 +281,25 @@ def test_an_approval_stands_if_a_node_has_finished_since_the_vote_opened(lab: hx
     p.vote("dana", "approve")
     assert (p.state, p.effect.rerun) == ("APPLIED", ("last",))
     assert run.wait(10)["last"] == 2
+
+
+def test_new_parameters_apply_to_a_node_that_has_begun_during_the_vote(lab: hx.Lab) -> None:
+    def first() -> None:
+        from tests.lab import gates
+
+        gates.pass_through("first")
+
+    def second(first: None, word: str = "old") -> str:
+        from tests.lab import gates
+
+        gates.pass_through(word)
+        return word
+
+    lab.add_agent(hx.Agent("scout", role="executor"))
+    run = lab.start(hx.Dag.of(first, second))
+    proposal = run.set_params("second", {"word": "new"}, by="scout")
+    gates.open_gate("first")
+    until(lambda: run.nodes["second"].state == "RUNNING")
+    gates.open_gate("new")
+    proposal.vote("dana", "approve")
+    assert (proposal.wait(20), run.wait(20)["second"]) == ("APPLIED", "new")
