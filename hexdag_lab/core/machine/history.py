@@ -58,12 +58,22 @@ def _origin(version: Version, *, is_reload: bool) -> RevisionOrigin:
 
 def wired_by_cells(state: RunState, up: str, down: str) -> bool:
     """Whether the notebook's cells have added an edge of the graph."""
+    return _version_of_edge(state, up, down).from_cells
+
+
+def wired_by_vote(state: RunState, up: str, down: str) -> bool:
+    """Whether a proposal that did not come from the cells has added an edge of the graph."""
+    added = _version_of_edge(state, up, down)
+    return added.number > 1 and not added.from_cells
+
+
+def _version_of_edge(state: RunState, up: str, down: str) -> Version:
     added = state.versions[-1]
     for version in reversed(state.versions):
         if down not in version.dag or up not in version.dag.dependencies(down):
             break
         added = version
-    return added.from_cells
+    return added
 
 
 # -- the merge

@@ -18,8 +18,8 @@ from ...core.dag.code_change import same_node
 from ...core.dag.dag import Dag, unbound_params
 from ...core.dag.node import NodeSpec, all_current, part_of
 from ...core.dag.structure.entry import Entry
-from ...core.dag.wiring import wire
-from ...core.machine.history import Divergence, divergence_of, rebased, wired_by_cells
+from ...core.dag.wiring import MANY, Wire, wire
+from ...core.machine.history import Divergence, divergence_of, rebased, wired_by_cells, wired_by_vote
 from ...core.machine.state import RunState
 from ...core.runs.inputs import differing
 from ...core.runs.value import Kept
@@ -81,7 +81,8 @@ def graph_update(
                 new[name] = spec if spec is cell else spec.after(sorted(_explicit(head, name) - cut))
         dropped = _dropped_parts(head, cells, rewritten)
         fresh = new or dropped or not _is_wired(head)
-        target, waiting = _wired(head, new, dropped, inputs) if fresh else (head, {})
+        approved = {name: _approved_wires(state, spec) for name, spec in new.items()}
+        target, waiting = _wired(head, new, approved, dropped, inputs) if fresh else (head, {})
     except DagError as error:
         return GraphUpdate(Changeset.on(head), problem=str(error), differing=frozenset(new))
     change = replace(Changeset.between(head, target), inputs=differing(state.inputs, inputs))
@@ -119,6 +120,18 @@ def _cut_edges(state: RunState, cell: NodeSpec) -> set[str]:
     return {up for up in ups if wired_by_cells(state, up, cell.name)}
 
 
+def _approved_wires(state: RunState, spec: NodeSpec) -> tuple[Wire, ...]:
+    """Return the wires that votes have given a node, and that its new code can take. No cell has them."""
+    if spec.name not in state.dag:
+        return ()
+    takes = {None, *spec.wiring.names} - spec.params.keys()
+    if spec.code.collector is not None:
+        takes.add(MANY)
+    by_name = {name for name in spec.wiring.names if name in state.dag}
+    unnamed = [w for w in state.dag.wires(spec.name) if w.up not in by_name and w.param in takes - by_name]
+    return tuple(w for w in unnamed if wired_by_vote(state, w.up, spec.name))
+
+
 def _explicit(head: Dag, name: str) -> set[str]:
     """Return the upstreams of a node that its parameters do not name."""
     return {w.up for w in head.wires(name) if w.param != w.up} if name in head else set()
@@ -136,7 +149,11 @@ def _is_wired(head: Dag) -> bool:
 
 
 def _wired(
-    head: Dag, new: Mapping[str, NodeSpec], dropped: set[str], inputs: Container[str]
+    head: Dag,
+    new: Mapping[str, NodeSpec],
+    approved: Mapping[str, tuple[Wire, ...]],
+    dropped: set[str],
+    inputs: Container[str],
 ) -> tuple[Dag, dict[str, str]]:
     """Return the graph with all nodes that have their inputs, and the others with the parameter that lacks one."""
     waiting: dict[str, str] = {}
@@ -146,7 +163,7 @@ def _wired(
         for name in sorted(names):
             fresh = name in new and name not in waiting
             spec = new[name] if fresh else head.nodes[name]
-            deps, present = (spec.deps, ()) if fresh else ((), head.wires(name))
+            deps, present = (spec.deps, approved[name]) if fresh else ((), head.wires(name))
             wires = wire(spec, [dep for dep in deps if dep in names], names.__contains__, present)
             entries.append((spec, wires))
             if fresh and (missing := unbound_params(Entry(spec.placed(), wires), inputs)):

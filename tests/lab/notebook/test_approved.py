@@ -158,3 +158,15 @@ def test_a_proposal_records_the_node_that_made_it_or_its_notebook(book):
     proposals = list(book.get("run.state.proposals").values())
     assert {(p.id, p.node) for p in proposals if p.node} == {("r/plan-data/a.csv", "plan")}
     assert {p.notebook for p in proposals if p.by == "dana"} == {"work.ipynb"}
+
+
+def test_an_approved_edge_survives_an_edit_of_its_node_while_the_function_takes_it(book):
+    report = "@hx.node\ndef report(features, **more):\n    return sorted(more)"
+    book.cells(report, "run.wait(20)")
+    change = "hx.Changeset.on(run.dag).add_node(features.as_node('deep')).add_edge('deep', 'report')"
+    change += ".replace_node('report', report, finished='rerun')"
+    approve(book, f"run.propose({change}, by='claude')")
+    book.cell(report.replace("sorted", "list"))
+    assert book.get("run.wait(20)['report']") == ["deep"]
+    book.cell("@hx.node\ndef report(features):\n    return features")
+    assert book.get("sorted(run.dag.dependencies('report'))") == ["features"]
