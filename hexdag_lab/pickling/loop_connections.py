@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import copy
 import threading
+from collections.abc import Callable
 from typing import Any
 
 from ..core.dag.code.identity.clients.libraries import held_by
@@ -19,11 +20,27 @@ _lock = threading.Lock()
 def separate_by_loop(client: Any) -> None:
     """Give each async transport of httpx in a client a pool for each loop. Unknown transports stay as they are."""
     for part in held_by(client):
+        # A provider of pydantic-ai makes a new HTTP client whenever it has closed its last one.
+        factory = getattr(part, "__dict__", {}).get("_http_client_factory")
+        if factory is not None and not isinstance(factory, _SeparatingFactory):
+            part._http_client_factory = _SeparatingFactory(factory)
         if any(base.__name__ == "AsyncHTTPTransport" for base in type(part).__mro__):
             with _lock:
                 pool = vars(part).get("_pool")  # httpx has no public way to replace it
                 if {"_connections", "_requests"} <= getattr(pool, "__dict__", {}).keys():
                     part._pool = _PoolByLoop(pool)
+
+
+class _SeparatingFactory:
+    """Makes HTTP clients that have a pool for each loop."""
+
+    def __init__(self, make: Callable[[], Any]) -> None:
+        self._make = make
+
+    def __call__(self) -> Any:
+        client = self._make()
+        separate_by_loop(client)
+        return client
 
 
 class _PoolByLoop:

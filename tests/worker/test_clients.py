@@ -19,7 +19,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.pickling import ship
-from hexdag_lab.testing.endpoint import ScriptedEndpoint, ToolCall
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
 from tests.worker.sandbox.confined import MARKS
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not find_spec("langgraph"), reason="needs the libraries for tests")]
@@ -371,3 +371,13 @@ def test_a_scripts_client_works_in_proposed_and_listed_nodes_and_explains_the_sa
     assert "[('listed', 'hello'), ('plan', 'APPLIED'), ('proposed', 'hello')]" in done.stdout
     assert "the sandbox denied" in done.stdout
     assert 'hx.Sandbox(env=["OPENAI_API_KEY"], network=True)' in done.stdout
+
+
+def test_the_threads_of_a_map_can_share_an_agent_that_reopens_its_connections(cells, monkeypatch):
+    with ScriptedEndpoint(Misbehaviour(text="hi", seconds=0.05)) as slow:
+        monkeypatch.setenv("OPENAI_BASE_URL", slow.url)
+        made = "from pydantic_ai import Agent\nagent = Agent('openai-chat:small')"
+        names = cells(made, "def ask(ticket):\n    return agent.run_sync(ticket).output")
+        with hx.Lab(pool="inline", store="memory://") as lab:
+            dag = hx.Dag.of(hx.NodeSpec("ask", names["ask"], each="tickets"))
+            assert lab.start(dag, inputs={"tickets": ["help"] * 40}).wait(90)["ask"] == ["hi"] * 40
