@@ -20,13 +20,14 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, NoRetry, SchemaError
 from ..core.base.field_types import encodable
-from ..core.base.secrets import masked_known, masked_text, secrets_among
+from ..core.base.secrets import masked_known, masked_text
 from ..core.base.wording import counted
 from ..core.dag.code.own_code import is_library_file
 from ..core.dag.code.secrets import masked, masked_code
 from ..core.dag.options import name_of_error
 from ..core.machine import messages as ms
 from ..core.runs.run import Failure
+from .error_secrets import secrets_near
 from .results.preview import is_plain
 
 MAX_MESSAGE, MAX_TRACE = 10_000, 20_000  #: characters
@@ -59,7 +60,9 @@ def failure_of(error: BaseException) -> Failure:
     failure = Failure(kind, _with_fix(error), encodable(trace[-MAX_TRACE:]), types, final, wait)
     with suppress(Exception):  # attributes may be the user's properties
         notes = getattr(error, "__notes__", ())[:MAX_DETAILS]
-        failure = replace(failure, notes=tuple(encodable(without_secrets(str(note))[:MAX_DETAIL]) for note in notes))
+        failure = replace(
+            failure, notes=tuple(encodable(without_secrets(str(note), error)[:MAX_DETAIL]) for note in notes)
+        )
         failure = replace(failure, attributes=_attributes(error))
     return failure
 
@@ -79,25 +82,26 @@ def _attributes(error: BaseException) -> tuple[tuple[str, str], ...]:
     for name in dict.fromkeys(("args", *slots, *vars(error))):
         value = getattr(error, name, None)
         if name.isidentifier() and not name.startswith("_") and is_plain(value) and len(repr(value)) <= MAX_DETAIL:
-            found.append((name, repr(_masked_attribute(value))))
+            found.append((name, repr(_masked_attribute(value, error))))
     return tuple(found[:MAX_DETAILS])
 
 
-def _masked_attribute(value: Any) -> Any:
+def _masked_attribute(value: Any, error: BaseException) -> Any:
     if type(value) is tuple:
-        return tuple(map(_masked_attribute, value))
-    return without_secrets(value) if isinstance(value, str) else masked("", value)
+        return tuple(_masked_attribute(item, error) for item in value)
+    return without_secrets(value, error) if isinstance(value, str) else masked("", value)
 
 
-def without_secrets(text: str) -> str:
-    """Return an error's text without secrets. Those of the environment are masked even where nothing names them."""
-    return masked_text(masked_known(text, secrets_among(dict(os.environ))))
+def without_secrets(text: str, error: BaseException) -> str:
+    """Return a text of an error without secrets, also where nothing in it names them."""
+    return masked_text(masked_known(text, secrets_near(error)))
 
 
 def message_of(error: BaseException) -> str:
     """The text of an error, without secrets, and short enough for the journal. It never raises."""
     try:
-        return encodable(without_secrets(str(error)[: 2 * MAX_MESSAGE])[:MAX_MESSAGE])  # a cut secret is not found
+        text = without_secrets(str(error)[: 2 * MAX_MESSAGE], error)  # a cut secret is not found
+        return encodable(text[:MAX_MESSAGE])
     except Exception as broken:  # __str__ may be the user's code
         return f"(str() of this error raised {type(broken).__name__})"
 

@@ -228,3 +228,27 @@ def test_values_settings_and_variables_follow_the_same_rules():
 )
 def test_a_line_that_an_earlier_release_has_masked_is_recognized(stored, now, is_same):
     assert is_same_but_for_masks(stored, now) == is_same
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "!git clone https://Zq3invented7X@host/a.git",
+        'headers = {"Authorization": "Token " + "Zq3invented7X"}',
+        'login = dict([("password", "Zq3invented7X")])',
+    ],
+)
+def test_a_secret_without_an_assignment_of_its_own_is_masked(code):
+    assert "invented" not in masked_code(code)
+
+
+def test_an_error_does_not_quote_the_secrets_in_the_variables_of_its_code():
+    def connect(token="invented1value", user="marie-curie"):
+        config = {"db": {"password": "invented2value"}}
+        raise ValueError(f"{user} cannot log in with {token} or {config['db']['password']}")
+
+    with pytest.raises(ValueError, match="log in") as raised:
+        connect()
+    failure = failure_of(raised.value)
+    assert failure.message == "marie-curie cannot log in with <hidden> or <hidden>"
+    assert "invented" not in str(failure.attributes)

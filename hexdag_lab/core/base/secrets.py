@@ -52,7 +52,7 @@ _KNOWN_KEY = re.compile(
 _PRIVATE_KEY = re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY-*(?:[\w+/=\s\\]*-----END [A-Z ]*-----|[\w+/=\s]*)")
 _LOGIN_IN_URL = re.compile(
     r"://(?!(?i:user:password|:token)@)[^/\s{}:]*:(?P<value>[^/\s{}\"']+)@"  # but not our own examples
-    r"|://(?P<token>(?=[a-z_-]*[A-Z\d])[\w-]{16,})@|oracle:\w+:\w+/(?P<oracle>[^\s@]+)@"
+    r"|://(?P<token>(?=[a-z_-]*[A-Z\d])[\w-]{12,})@|oracle:\w+:\w+/(?P<oracle>[^\s@]+)@"
 )
 _AUTHORIZATION = re.compile(
     r"(?i:(?P<header>authorization\W{1,6})?\b(?P<scheme>bearer|basic|token) +)(?P<value>[\w.~+/=-]+)"

@@ -37,6 +37,7 @@ _PART = re.compile(
 )
 _FIELD = re.compile(r"(\{\{|\{[^{}]*\})")  #: of an f-string
 _SETTER = re.compile(r"get|getenv|putenv|set\w*|add_header|option|config")  #: these take a name, and then its value
+_MIXED = re.compile(r"(?=.*\d.*[A-Za-z])\S{8,}")
 _LOGIN = re.compile(r"login|\w*Auth|basic_auth")  #: these take a user, and then a password
 
 
@@ -195,6 +196,8 @@ def _secret_literals(name: str, value: ast.AST | None) -> Iterator[ast.expr]:
             yield value
         case ast.BoolOp(values=values):  # `os.getenv("TOKEN") or "…"`
             parts = values
+        case ast.BinOp(ast.Constant(str(scheme)), ast.Add(), right) if scheme.endswith(" "):  # `"Token " + "…"`
+            parts = [right]
         case ast.IfExp(body=body, orelse=other):
             parts = [body, other]
         case ast.Tuple(items) | ast.List(items) if name != "token":  # `auth=("ada", "…")`, but no list of words
@@ -222,6 +225,8 @@ def _named_values(node: ast.AST) -> Iterator[tuple[str, ast.AST | None]]:
             yield from written_defaults(node).items()
         case ast.Call(func=ast.Attribute(attr=function) | ast.Name(function)):
             yield from _named_arguments(function, node)
+        case ast.Tuple([ast.Constant(str(name)), ast.Constant(str(text)) as value]) if _MIXED.fullmatch(text):
+            yield name, value  # `("password", "…")`, but no pair of column names
         case ast.Constant():
             yield "", node
 
