@@ -45,7 +45,7 @@ from ..core.machine.explain.story import OrderedEvent, chronicle, story
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
 from ..core.runs.metrics import Direction
-from ..core.runs.run import NodeState, RunStatus
+from ..core.runs.run import RunStatus
 from ..core.runs.sandbox import Sandbox
 from ..core.runs.worker import Worker
 from ..core.votes.agent import Seat
@@ -600,15 +600,10 @@ class Run:
         """
         dag = self._dag_of(base)
         name = self._known(node, dag)
-        spec, running = with_params(dag.nodes[name], params), self._if_it_begins(name, dag)
+        spec = with_params(dag.nodes[name], params)
+        running: Running = "refuse" if spec.effects else "restart"  # side effects must not be cut off unasked
         change = Changeset.on(dag).replace_node(name, spec, running=running, finished="rerun")
         return self.propose(change, by=by, reason=reason or f"{name} with other parameters", in_reply_to=in_reply_to)
-
-    def _if_it_begins(self, name: str, dag: Dag) -> Running:
-        """A waiting node may begin during the vote on its change. It then restarts, unless it has side effects."""
-        rec = self.state.nodes.get(name)
-        is_waiting = rec is not None and rec.state in (NodeState.WAITING, NodeState.READY)
-        return "restart" if is_waiting and not dag.nodes[name].effects else "refuse"
 
     def remove(
         self,
