@@ -285,6 +285,25 @@ def test_on_error_stands_in_for_one_item_and_its_value_is_not_kept(lab, calls):
     assert calls.since() == [*"bd"]
 
 
+def test_a_retry_repeats_the_items_for_which_on_error_stood_in(lab, calls):
+    calls.break_("b")
+    run = start(lab, calls, on_error=lambda failure: "?")
+    run.wait(30)
+    calls.repair()
+    calls.since()
+    run.retry().wait(30)
+    assert (run.wait(30)["read"], calls.since()) == (["A!", "B!", "C!"], ["b"])
+
+
+def test_a_forgotten_await_is_named(lab):
+    async def read(paper):
+        call = asyncio.sleep(0)
+        call.close()  # or Python would warn of it, in some later test
+        return call
+
+    assert "put await before it" in failure_of(mapped(lab, read, ["a"]))
+
+
 def test_a_timeout_is_for_each_item(lab):
     async def wait(paper):
         await asyncio.sleep(paper)

@@ -24,6 +24,7 @@ from ...core.dag.code.source.text_nodes import full_source
 from ...core.dag.code.syntax import body_of
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, part_of
+from ...core.machine.budget.item_costs import expected_cost
 from ...core.machine.execution.attempts import capable
 from ...core.machine.state import RunState
 from ...core.machine.studies.holdout import overruled, weak_spots
@@ -323,7 +324,7 @@ def _notes_on_agents(connection: Connection, state: RunState, terms: StudyTerms)
         if name in connection.agents and (foresee := getattr(connection.agents[name].experiment, "warnings", None)):
             yield from foresee(state.dag, terms, connection.shipping)
     nodes = sorted(chain(state.dag, terms.may_change, terms.objective))
-    if cost := sum(state.dag.nodes[name].cost for name in nodes):
+    if cost := sum(expected_cost(state, state.dag.nodes[name]) for name in nodes):
         yield f"Each experiment may cost {float(cost):g}, which the run's budget does not count."
 
 

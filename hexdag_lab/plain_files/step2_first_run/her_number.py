@@ -17,7 +17,7 @@ from .choosing import ScoreCandidate
 
 TOLERANCE = 1e-4  #: relative; her code may compute in float32, or on other threads
 NEGLIGIBLE = 1e-9
-REPRODUCED = passed("your_number", "The study computes the same score as your code")
+REPRODUCED = passed("your_number", "The score was computed again, and is the same as your code's")
 
 
 class OtherNumber(NamedTuple):

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
 from ...core.machine.history import code_from_cells
-from ...core.runs.run import NodeRecord, NodeState
+from ...core.runs.run import NodeRecord, NodeState, RunStatus
 from ...core.runs.value import Kept
 from ...lab.tracebacks import as_in_jupyter
 from ...runtime.publish.feed import Feed
@@ -61,8 +61,16 @@ def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
         return "✓", f"ran in {rec.seconds:.1f} s" if ran else f"is up to date (took {rec.seconds:.1f} s)"
     if rec.state is NodeState.FAILED:
         return "✗", f"failed after {rec.seconds:.1f} s" + (f" ({behind})" if behind else "")
-    why = behind or rec.why
+    why = behind or _why_it_waits(view, name) or rec.why
     return "●" if rec.state is NodeState.RUNNING else "○", f"is {rec.state.lower()}" + (f" ({why})" if why else "")
+
+
+def _why_it_waits(view: RunView, name: str) -> str | None:
+    """Return what keeps a node from starting although it has its inputs: a pause, or an agent's hold."""
+    is_ready = view.state.nodes[name].state is NodeState.READY
+    if is_ready and (view.status is RunStatus.PAUSED or view.state.holds):
+        return view.why(name)
+    return None
 
 
 def state_lines(lines: Iterable[tuple[str, str, str]]) -> Bundle:

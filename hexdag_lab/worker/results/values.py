@@ -187,6 +187,8 @@ def _dump(value: Any, pickler: Pickler) -> None:
     try:
         pickler.dump(value)
     except Exception as error:  # pickling runs any class's own code
+        if "'coroutine' object" in str(error):
+            raise SchemaError("cannot store a coroutine, a call that has not run; put await before it") from error
         raise SchemaError(
             f"cannot store a {type(value).__module__}.{type(value).__qualname__} ({error}); "
             "return plain data, an array or a frame, and open files, generators and connections inside the node"

@@ -89,7 +89,8 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
 def _items_kept(name: str, rec: NodeRecord, e: ev.VersionCommitted, *, is_asked: bool) -> ItemRecord:
     """What a map that runs again keeps of its items. `is_asked`: for its own sake, and not for new code or inputs."""
     is_rerun = name in e.changeset.results and e.changeset.handling.get(name) == FROM_SCRATCH
-    if is_rerun or rec.changed_file or (is_asked and rec.state is NodeState.SUCCEEDED):
+    is_complete = rec.state is NodeState.SUCCEEDED and not rec.items.rescued
+    if is_rerun or rec.changed_file or (is_asked and is_complete):
         return rec.items.forgotten()
     if is_asked:
         return rec.items.reopened()

@@ -26,6 +26,10 @@ _RESTORED = frozenset({NodeState.SUCCEEDED, NodeState.FAILED, NodeState.SKIPPED,
 def retried(state: RunState, node: str | None) -> Changeset:
     """The change by which a node that failed or was cancelled runs again; None: all of them. Raises `Refused`."""
     names = [name for name, rec in state.nodes.items() if rec.state in _TO_RETRY]
+    rescued = {name for name, rec in state.nodes.items() if rec.state is NodeState.SUCCEEDED and rec.items.rescued}
+    if node in rescued or (node is None and rescued and not names):  # maps in which `on_error` has stood in
+        maps = rescued if node is None else {node}
+        return rerun(state, maps | _resting_on(state, maps))
     if node is None and not names:
         text = f"no node of run {state.run} has failed"
         raise Refused(text, rule="nothing-failed", fix="run.rerun(node) reruns a node that has a result")
