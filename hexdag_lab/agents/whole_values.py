@@ -38,12 +38,12 @@ class WholeText(NamedTuple):
 
 def whole_text(value: Any) -> WholeText:
     """Return all of a value as text. Raises `TooLarge`."""
-    writer = _Writer()
+    writer = _TextWriter()
     text = writer.write(value, is_item=False)
     return WholeText(text, tuple(sorted(writer.summarized)))
 
 
-class _Writer:
+class _TextWriter:
     def __init__(self) -> None:
         self.summarized: set[str] = set()
         self._room = MAX_CHARACTERS

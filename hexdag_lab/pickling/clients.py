@@ -23,13 +23,13 @@ from ..core.base.canon import canonical, digest
 from ..core.base.errors import HexdagError
 from ..core.base.wording import listed
 from ..core.dag.code.identity.clients.libraries import held_by, library_of
-from ..core.dag.code.identity.clients.recipe import Recipe, Variable, remember
+from ..core.dag.code.identity.clients.recipe import ClientRecipe, Variable, remember
 from ..core.dag.code.identity.full_digest import FullDigest
 from ..core.dag.code.identity.reading import Reading
 from ..core.dag.code.secrets import is_secret
 from .loop_connections import separate_by_loop
 
-Variables = Mapping[str, str]
+ClientVariables = Mapping[str, str]
 """The environment variables that clients have read, each with its address, or with "" if it is a key."""
 
 _KEY = re.compile(r"\w*(KEY|TOKEN)")
@@ -47,13 +47,13 @@ _shared: OrderedDict[tuple[str, bytes, bytes], Any] = OrderedDict()  # by run, r
 _lock = threading.RLock()
 
 
-def reduced(recipe: Recipe, reading: Reading) -> tuple[Any, ...]:
+def reduced(recipe: ClientRecipe, reading: Reading) -> tuple[Any, ...]:
     """Return how to pickle a recipe: with its fingerprint, and without its client."""
     fingerprint = recipe.fingerprint or _fingerprint(recipe, reading)
-    return Recipe, (recipe.steps, recipe.result, recipe.module, recipe.package, recipe.is_shared, fingerprint)
+    return ClientRecipe, (recipe.steps, recipe.result, recipe.module, recipe.package, recipe.is_shared, fingerprint)
 
 
-def _fingerprint(recipe: Recipe, reading: Reading) -> bytes:
+def _fingerprint(recipe: ClientRecipe, reading: Reading) -> bytes:
     """Return a digest of a recipe with its keys. A class that was defined again counts as another one."""
     walk = FullDigest(recipe, reading)
     content = walk.digest()
@@ -72,7 +72,7 @@ def building(scope: str, own_builtins: Mapping[str, Any] | None) -> Iterator[Non
         _building.reset(token)
 
 
-def build(recipe: Recipe) -> Any:
+def build(recipe: ClientRecipe) -> Any:
     """Return the client of a recipe, made once for each run in this process. Stored code names this."""
     if recipe.client is not None:
         return recipe.client
@@ -90,12 +90,12 @@ def build(recipe: Recipe) -> Any:
     return recipe.client
 
 
-def _run(recipe: Recipe, own_builtins: Mapping[str, Any]) -> Any:
+def _run(recipe: ClientRecipe, own_builtins: Mapping[str, Any]) -> Any:
     """Run the steps of a recipe in globals of their own, and return its result."""
     names = {"__name__": recipe.module, "__package__": recipe.package, "__builtins__": own_builtins}
     for step in recipe.steps:
         if isinstance(step, Variable):
-            names[step.name] = build(step.value) if isinstance(step.value, Recipe) else step.value
+            names[step.name] = build(step.value) if isinstance(step.value, ClientRecipe) else step.value
             continue
         file = f"<{recipe.result} {sha256(step.encode()).hexdigest()[:12]}>"
         linecache.cache[file] = (len(step), None, step.splitlines(keepends=True), file)  # for tracebacks and `inspect`
@@ -121,7 +121,7 @@ def environment_digest() -> bytes:
     return digest(canonical([(name, os.environ.get(name)) for name in names]))
 
 
-def variables_of(clients: Iterable[Any], recipes: Iterable[Recipe]) -> dict[str, str]:
+def variables_of(clients: Iterable[Any], recipes: Iterable[ClientRecipe]) -> dict[str, str]:
     """Return the environment variables whose values some clients hold, unless their `recipes` bring those along."""
     every_recipe = list(recipes)
     statements = "\n".join(text for recipe in every_recipe for text in recipe.statements)
@@ -152,13 +152,13 @@ def _read_by(client: Any, statements: str) -> Iterator[tuple[str, str]]:
         yield from ((name, value) for name in spelled_out or of_its_library or names)
 
 
-def missing(variables: Variables) -> Variables:
+def missing(variables: ClientVariables) -> ClientVariables:
     """Return those of some variables that this process lacks."""
     return {name: address for name, address in variables.items() if not os.environ.get(name)}
 
 
 @contextmanager
-def requiring(variables: Variables) -> Iterator[None]:
+def requiring(variables: ClientVariables) -> Iterator[None]:
     """Raise `ClientNotBuilt` if some variables are still missing after code is loaded. A module may set them itself.
 
     Without its address, a client would send the user's data to its provider's default one."""

@@ -34,7 +34,7 @@ from ..core.base.typed import Typed
 from ..core.dag.code import own_code
 from ..core.dag.code.identity.clients.finding import Unbuildable, recipe_of
 from ..core.dag.code.identity.clients.libraries import is_client, is_compiled_graph, library_of
-from ..core.dag.code.identity.clients.recipe import Recipe
+from ..core.dag.code.identity.clients.recipe import ClientRecipe
 from ..core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
 from ..core.dag.code.identity.function_code import code_of
 from ..core.dag.code.identity.live_objects import is_live
@@ -174,7 +174,7 @@ def is_async(fn: Callable[..., Any]) -> bool:
     return any(inspect.iscoroutinefunction(each) or inspect.isasyncgenfunction(each) for each in candidates)
 
 
-def variables_in(data: bytes) -> clients.Variables | None:
+def variables_in(data: bytes) -> clients.ClientVariables | None:
     """The environment variables that the model clients in packed code need; None if it has no client."""
     end = _last_appendix(data, _MODULES, _async_mark(data)[1])[1]
     text = _last_appendix(data, _VARIABLES, end)[0]
@@ -310,7 +310,7 @@ class RunCode(NamedTuple):
 
     scope: str
     on_load: Callable[[Loaded, bytes], None]
-    stand_in: Callable[[clients.Variables], None] | None = None
+    stand_in: Callable[[clients.ClientVariables], None] | None = None
 
 
 run_code: ContextVar[RunCode | None] = ContextVar("hexdag_lab_run_code", default=None)
@@ -404,13 +404,13 @@ class _Pickler(Pickler):
 
     def _reduced_client(self, obj: Any) -> tuple[Any, ...] | None:
         """How to pickle a model client or its recipe; None for anything else."""
-        if type(obj) is Recipe:
+        if type(obj) is ClientRecipe:
             for text in obj.statements:
                 self.imported.update(module_files.imported_by(text, obj.package))
             self._variables += obj.variables
             return clients.reduced(obj, self._reading)
         recipe = recipe_of(obj, self._reading)
-        if isinstance(recipe, Recipe):
+        if isinstance(recipe, ClientRecipe):
             self.has_clients = True
             return clients.build, (recipe,)
         self.refused = self.refused or recipe
@@ -511,7 +511,7 @@ def _variables_for(value: Any) -> bytes:
     """The environment variables that the model clients need which some code reaches, as JSON."""
     walk = FullDigest(value, Reading())
     walk.digest()
-    variables = clients.variables_of(walk.clients, [part for part in walk.queue if type(part) is Recipe])
+    variables = clients.variables_of(walk.clients, [part for part in walk.queue if type(part) is ClientRecipe])
     return json.dumps(variables).encode()
 
 

@@ -22,7 +22,7 @@ SOURCE = "items"
 AT_ONCE = 3
 FAILING = 0.02  #: the share of items that fail
 
-Notes = Mapping[Any, Mapping[str, Any]]
+BatchNotes = Mapping[Any, Mapping[str, Any]]
 
 
 def with_maps(dag: Dag, rng: Random) -> Dag:
@@ -41,7 +41,7 @@ def _as_map(spec: NodeSpec, count: int) -> NodeSpec:
 class SimMap:
     """One execution of a map, which does what `worker.maps` does. `keep` stores a note."""
 
-    def __init__(self, task: Task, notes: Notes, keep: Callable[[dict[str, Any]], Kept]) -> None:
+    def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], Kept]) -> None:
         assert task.each is not None
         self._keep, self._total = keep, len(task.params[SOURCE])
         self._scope = task.each.code
@@ -81,7 +81,7 @@ class SimMap:
         )
 
 
-def audit_items(events: Iterable[ev.AnyEvent], notes: Notes) -> Iterator[str]:
+def audit_items(events: Iterable[ev.AnyEvent], notes: BatchNotes) -> Iterator[str]:
     """Yield a sentence for each finished item that was lost or counted twice."""
     done: dict[str, set[int]] = {}
     may_forget: set[str] = set()  # the nodes for which a change has said so

@@ -41,12 +41,12 @@ from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
 from .failures import failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
-from .maps.outcomes import Outcome
+from .maps.outcomes import ItemOutcome
 from .metrics import Metrics
 from .process.awaiting import Awaiting
 from .process.import_hooks import ImportClock, clock
 from .process.shared_loop import off_the_loop
-from .process.slots import Seat, function_of
+from .process.slots import SlotClaim, function_of
 from .process.stdout_capture import Output, printing
 from .process.timeout import RunningCall, call_with_timeout
 from .results import stored, values
@@ -266,7 +266,7 @@ def _called(
 def _mapped(
     loaded: Loaded,
     arguments: dict[str, Any],
-    earlier: Mapping[str, Outcome],
+    earlier: Mapping[str, ItemOutcome],
     ctx: RunContext,
     points: SafePoints,
     world: Services,
@@ -308,7 +308,7 @@ def _in_time(
     task: Task, call: Callable[[RunningCall], Any], world: Services, log: Callable[[str], None] = lambda _: None
 ) -> Any:
     run, imports = copy_context().run, clock.get()
-    running = RunningCall(Awaiting(world.seat or Seat(function_of(task)), task.label or task.node, log))
+    running = RunningCall(Awaiting(world.seat or SlotClaim(function_of(task)), task.label or task.node, log))
     if world.withdrawal is not None:
         world.withdrawal.watch(running)
 

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from ..core.dag.dag import Dag
 from ..core.runs.attempt import Task
-from .process.slots import Seat
+from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, plain_thread
 from .process.withdrawal import Withdrawal
@@ -42,5 +42,5 @@ class Services(NamedTuple):
     recent: Recent | None = None
     threads: ThreadLimits | None = None
     helper: Helper = plain_thread
-    seat: Seat | None = None
+    seat: SlotClaim | None = None
     withdrawal: Withdrawal | None = None

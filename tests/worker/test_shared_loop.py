@@ -19,7 +19,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.worker.context import Note
 from hexdag_lab.worker.process import shared_loop, slots
-from hexdag_lab.worker.process.slots import MAX_SHARING, Seat, Slots
+from hexdag_lab.worker.process.slots import MAX_SHARING, SlotClaim, Slots
 from hexdag_lab.worker.safepoint import Answers
 from tests.runtime.kit import until
 from tests.worker.attempts import Attempt, attempt
@@ -222,7 +222,7 @@ def test_a_slow_import_is_not_blocking(tmp_path: Path, monkeypatch: pytest.Monke
 # -- slots
 
 
-def is_admitted(worker: Slots, seat: Seat) -> bool:
+def is_admitted(worker: Slots, seat: SlotClaim) -> bool:
     refusals = []
     worker.take(seat, stops_waiting=lambda: refusals.append(seat) is None)
     if refusals:
@@ -232,20 +232,20 @@ def is_admitted(worker: Slots, seat: Seat) -> bool:
 
 def test_async_attempts_of_one_run_hold_one_slot_together() -> None:
     worker = Slots(1)
-    seats = [Seat("f", True, "run", worker) for _ in range(MAX_SHARING)]
+    seats = [SlotClaim("f", True, "run", worker) for _ in range(MAX_SHARING)]
     for seat in seats:
         assert is_admitted(worker, seat)
         seat.share()
-    assert not is_admitted(worker, Seat("f", True, "run", worker))
+    assert not is_admitted(worker, SlotClaim("f", True, "run", worker))
     worker.free(seats.pop())
-    assert not is_admitted(worker, Seat("f", True, "another run", worker))
-    assert not is_admitted(worker, Seat("g", False, "run", worker))
+    assert not is_admitted(worker, SlotClaim("f", True, "another run", worker))
+    assert not is_admitted(worker, SlotClaim("g", False, "run", worker))
     for seat in seats:
         worker.free(seat)
-    assert is_admitted(worker, Seat("g", False, "run", worker))
+    assert is_admitted(worker, SlotClaim("g", False, "run", worker))
 
 
 def test_an_attempt_that_awaits_for_a_plain_function_keeps_its_slot() -> None:
     lent = []
-    Seat("plain", False, "run", Slots(1), lambda: lent.append(1)).share()
+    SlotClaim("plain", False, "run", Slots(1), lambda: lent.append(1)).share()
     assert not lent

@@ -10,7 +10,7 @@ from ..dag.dag import Dag
 
 
 @record
-class Planner:
+class PlannerNode:
     """The version that a node saw in the run, and the decisions on its changes, by their digests (hexadecimal)."""
 
     version: int
@@ -28,7 +28,7 @@ class PlannerPast(NamedTuple):
 class Planners:
     """The planners by node, and each graph that one of them saw, without its code."""
 
-    nodes: FrozenDict[Planner]
+    nodes: FrozenDict[PlannerNode]
     graphs: tuple[Dag, ...]
 
     def past_of(self, node: str) -> PlannerPast | None:

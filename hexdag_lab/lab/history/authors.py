@@ -31,23 +31,23 @@ class Credit(NamedTuple):
     origin: VersionOrigin = "edit"
 
 
-class _Lines(NamedTuple):
+class _ChangedLines(NamedTuple):
     """The lines of code that a change adds and removes."""
 
     added: Counter[str]
     removed: Counter[str]
 
     @classmethod
-    def between(cls, old: Counter[str], new: Counter[str]) -> _Lines:
+    def between(cls, old: Counter[str], new: Counter[str]) -> _ChangedLines:
         return cls(new - old, old - new)
 
-    def includes(self, other: _Lines) -> bool:
+    def includes(self, other: _ChangedLines) -> bool:
         return any(other) and other.added <= self.added and other.removed <= self.removed
 
 
 def credit_for(log: HistoryLog, old: FileCode, new: FileCode) -> Credit:
     """Return who has made an edit: the owner, the authors of an approved change that it brings, or both."""
-    edit = _Lines.between(_lines_of_file(old), _lines_of_file(new))
+    edit = _ChangedLines.between(_lines_of_file(old), _lines_of_file(new))
     for state in _recent_runs(log):
         base, *versions = versions_to_pull(state)
         for start, before in enumerate([base, *versions[:-1]] if versions else []):
@@ -78,15 +78,15 @@ def _recent_runs(log: HistoryLog) -> Iterator[RunState]:
     for run in [*reversed(studies[-MAX_STUDIES:]), *log.fix_runs[-1:]]:
         with log.connect() as connection:
             state = state_of(connection, run)
-        if state is not None:
+        if state is not None and state.started:  # a deleted run has no journal
             yield state
 
 
-def _change_between(old: Version, new: Version) -> _Lines:
+def _change_between(old: Version, new: Version) -> _ChangedLines:
     regions = changed_regions(old.dag.nodes.get(CELLS), new.dag.nodes.get(CELLS)).values()
     before = _counted(line for text, _ in regions for line in text.splitlines())
     after = _counted(line for _, text in regions for line in text.splitlines())
-    return _Lines.between(before, after)
+    return _ChangedLines.between(before, after)
 
 
 def _lines_of_file(code: FileCode) -> Counter[str]:

@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 from ...core.dag.code.own_code import package_of
 
-Wait = Literal["asks for input", "starts a server", "waits for a window"]
+WaitKind = Literal["asks for input", "starts a server", "waits for a window"]
 
 _QT = {"PyQt5", "PyQt6", "PySide2", "PySide6"}
 #: By the name of a function that returns only when a person ends it, the packages that have one.
@@ -35,7 +35,7 @@ class EndlessWait(BaseException):
     """Ends a loop that waits again and again. It is no `Exception`, since such a loop catches those and asks again."""
 
 
-def wait_of(function: Any, name: str) -> Wait | None:
+def wait_of(function: Any, name: str) -> WaitKind | None:
     """Return what a library's function would wait for; None if it returns by itself."""
     # A compiled method has no module of its own.
     module = getattr(function, "__module__", None) or type(getattr(function, "__self__", None)).__module__

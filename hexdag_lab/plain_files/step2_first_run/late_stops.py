@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ...core.dag.code.slicing import bound_by, changed_by, read_by
 from ...core.dag.code.syntax import Function, run_at_once
-from ..execution.waiting import Wait
+from ..execution.waiting import WaitKind
 from ..tracing.following import CROSS_VALIDATIONS
 from ..tracing.watching import is_metric
 from .plain_run import PlainRun
@@ -24,7 +24,7 @@ class LateStops(NamedTuple):
         errors: Those that have failed by a fault of the file, with the rest of their cells.
     """
 
-    waits: dict[Wait, list[int]]
+    waits: dict[WaitKind, list[int]]
     errors: list[int]
 
     @property
@@ -36,8 +36,8 @@ class LateStops(NamedTuple):
 def find_stops(run: PlainRun) -> LateStops:
     """Return what has not run to its end from the first score on, apart from plots and stopped writes."""
     stops = LateStops({}, [])
-    unanswered: dict[str, Wait] = {}
-    wait: Wait | None = None
+    unanswered: dict[str, WaitKind] = {}
+    wait: WaitKind | None = None
     failures = run.failures()
     first = min((score.moment.statement for score in run.trace.scores), default=len(run.statements))
     for index in range(first, len(run.statements)):

@@ -31,7 +31,7 @@ from ..confinement.private_copy import PrivateCopy, project_folders
 from ..execution.generators import GeneratorStates, generator_states, pin_generators, watch_seeding
 from ..execution.namespace import FrozenNames, freeze_namespace
 from ..execution.running import Leniency, Names, NestedImprove, attempt, draws, enter
-from ..execution.waiting import EndlessWait, Wait, watch_input
+from ..execution.waiting import EndlessWait, WaitKind, watch_input
 from ..step1_source.namesakes import find_namesakes
 from ..step1_source.source import CellStatement, PlainFile
 from ..tracing import hooks
@@ -135,7 +135,7 @@ class PlainRun:
         watch_input(partial(self._recorder.note_wait, "asks for input"))
 
     @property
-    def waits(self) -> dict[int, Wait]:
+    def waits(self) -> dict[int, WaitKind]:
         """What statements have waited for after the first score, by their index."""
         return self.trace.waits
 

@@ -17,7 +17,7 @@ from ...core.dag.code.own_code import package_of
 from ...core.runs.sandbox import MB
 from ..execution.generators import generator_states
 from ..execution.namespace import PickledValue
-from ..execution.waiting import EndlessWait, Wait
+from ..execution.waiting import EndlessWait, WaitKind
 from ..splitters.time_order import as_times
 from ..tracing.cross_validation import CrossValidation
 from ..tracing.following import CodeFollower, OwnerCall, frames_above, her_frames, her_variables, plain_options
@@ -136,13 +136,13 @@ class Recorder(CodeFollower):
 
     # -- waiting for a person
 
-    def on_wait(self, wait: Wait, call: OwnerCall) -> Any:
+    def on_wait(self, wait: WaitKind, call: OwnerCall) -> Any:
         """Leave out a server or a window, unless the score is still to come and may need it."""
         if not self.trace.scores:
             return call.run()
         return self.note_wait(wait)
 
-    def note_wait(self, wait: Wait) -> None:
+    def note_wait(self, wait: WaitKind) -> None:
         """Note that the statement waits in vain. Raises `EndlessWait` if it goes on doing so."""
         if self.trace.scores:
             self.trace.waits.setdefault(self.statement, wait)

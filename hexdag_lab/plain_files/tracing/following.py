@@ -16,7 +16,7 @@ import numpy as np
 
 from ...core.dag.code.own_code import package_of
 from ..execution.running import PLOTTING, Names
-from ..execution.waiting import Wait, wait_of
+from ..execution.waiting import WaitKind, wait_of
 from ..values.labels import RowNumbers, as_array, length
 from ..values.scorers import OwnCall
 from ..values.tables import is_table
@@ -282,7 +282,7 @@ class CodeFollower(CodeListener):
         rows: tuple[RowNumbers, RowNumbers] = split()
         return rows
 
-    def on_wait(self, wait: Wait, call: OwnerCall) -> Any:
+    def on_wait(self, wait: WaitKind, call: OwnerCall) -> Any:
         """Leave out a call that returns only when a person ends it."""
 
     def as_written(self, call: OwnerCall) -> Any:

@@ -7,7 +7,7 @@ from typing import Any, Literal, NamedTuple
 
 from ..execution.generators import GeneratorStates
 from ..execution.namespace import PickledValue
-from ..execution.waiting import Wait
+from ..execution.waiting import WaitKind
 from ..values.labels import Array, RowNumbers
 from .cross_validation import FoldRepeat
 from .data_flow import DataFlow
@@ -160,7 +160,7 @@ class Trace:
     resamplings: list[Resampling] = field(default_factory=list)
     samples: list[Resampling] = field(default_factory=list)
     evaluators: list[tuple[RunMoment, str]] = field(default_factory=list)
-    waits: dict[int, Wait] = field(default_factory=dict)
+    waits: dict[int, WaitKind] = field(default_factory=dict)
     scoring_loops: set[int] = field(default_factory=set)
 
     def divisions_before(self, moment: RunMoment, kind: str) -> list[Division]:

@@ -35,7 +35,7 @@ from ...ports import Blobs, Put, ReadCode
 from ...worker.context import Say
 from ...worker.dask.resources import UNLIMITED, offered
 from ...worker.execute import NOTHING, AttemptOutcome, Services
-from ...worker.process.slots import Seat, Slots, function_of
+from ...worker.process.slots import SlotClaim, Slots, function_of
 from ...worker.process.withdrawal import Withdrawal
 from ...worker.safepoint import Answers
 from ...worker.sandbox.confine import obstacle
@@ -223,7 +223,7 @@ class InlinePool:
         task = held.task
         is_async = task.confined is None and is_async_code(held.code)
         lend = partial(self._nodes.replace, threading.current_thread())
-        seat = Seat(function_of(task), is_async, task.run, self._slots, lend)
+        seat = SlotClaim(function_of(task), is_async, task.run, self._slots, lend)
 
         def free_slot() -> None:
             self._slots.free(seat)
@@ -288,7 +288,7 @@ class InlinePool:
         around = self._surroundings.get(task.run)
         return execute_confined(task, held.code, say, world, surroundings=around, wanted=wanted)
 
-    def _world(self, seat: Seat, withdrawal: Withdrawal) -> Services:
+    def _world(self, seat: SlotClaim, withdrawal: Withdrawal) -> Services:
         blobs = self.blobs
         fetch, keep = (blobs.get, blobs.put) if blobs else (_nowhere, None)
         return Services(

@@ -19,7 +19,7 @@ from ...pickling.sent_modules import sent_modules
 from ...pickling.ship import is_async_code, modules_in
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, Services
-from ..process.slots import POLL_INTERVAL, Seat, Slots, function_of
+from ..process.slots import POLL_INTERVAL, SlotClaim, Slots, function_of
 from ..process.withdrawal import Withdrawal
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
@@ -29,7 +29,7 @@ from .lending import Lending
 
 _process = cache(WorkerProcess)
 _slots: WeakKeyDictionary[Worker, Slots] = WeakKeyDictionary()  # all labs on a worker share them
-_lingering: dict[Seat, Surroundings | None] = {}  # withdrawn attempts that still run, and what they were given
+_lingering: dict[SlotClaim, Surroundings | None] = {}  # withdrawn attempts that still run, and what they were given
 labs_here: set[str] = set()  #: the topics of the labs in this process, whose nodes can import the user's own files
 
 
@@ -48,7 +48,7 @@ class AttemptRunner:
         self._slots = _slots.setdefault(worker, Slots(worker.state.nthreads))
         self.lending = Lending(topic, worker)
         self._attempts: dict[AttemptId, tuple[str, Withdrawal]] = {}  # those that have a thread, with their task's key
-        self._running: set[Seat] = set()  # those that have the surroundings of this process
+        self._running: set[SlotClaim] = set()  # those that have the surroundings of this process
         self._imports_files = False  # whether one of them does
         self._lock = threading.Lock()
 
@@ -60,7 +60,7 @@ class AttemptRunner:
         key = str(self._worker.get_current_task())
         is_async = task.confined is None and is_async_code(code)
         lend = partial(self.lending.offer, key, task.run)
-        seat = Seat(function_of(task), is_async, (self._topic, task.run, surroundings), self._slots, lend)
+        seat = SlotClaim(function_of(task), is_async, (self._topic, task.run, surroundings), self._slots, lend)
         withdrawal = Withdrawal(task, partial(self._free_slot, seat, key, surroundings))
         self._attempts[task.id] = key, withdrawal
         try:
@@ -83,7 +83,7 @@ class AttemptRunner:
             if attempt in attempts or own_key == key:
                 withdrawal.request()
 
-    def _free_slot(self, seat: Seat, key: str, surroundings: str) -> None:
+    def _free_slot(self, seat: SlotClaim, key: str, surroundings: str) -> None:
         """Let other attempts start, although a withdrawn one has not ended."""
         _lingering[seat] = self._wanted(surroundings)
         self._leave(seat)
@@ -102,7 +102,7 @@ class AttemptRunner:
             return saved(self._folder, surroundings)
         return None
 
-    def _runs_beside(self, task: Task, seat: Seat) -> bool:
+    def _runs_beside(self, task: Task, seat: SlotClaim) -> bool:
         """Whether an attempt starts although async ones hold the slot. Dask cannot move it any more, and it must not
         wait for them while another worker is idle. But it cannot have other surroundings than theirs."""
         if seat.may_share:
@@ -161,7 +161,7 @@ class AttemptRunner:
         finally:
             self._leave(world.seat)
 
-    def _leave(self, seat: Seat) -> None:
+    def _leave(self, seat: SlotClaim) -> None:
         with self._lock:
             is_last = self._running == {seat}
             self._running.discard(seat)

@@ -17,7 +17,7 @@ from . import internals
 ASYNC = "_async"  #: ends the name in the key of a task whose function is async
 
 
-class _Holder(NamedTuple):
+class _SlotHolder(NamedTuple):
     """An attempt that awaits, by the parts of its key: the name of its function, and what all keys of its run have."""
 
     name: str
@@ -38,7 +38,7 @@ class Lending:
 
     def __init__(self, topic: str, worker: Worker) -> None:
         self._topic, self._worker = topic, worker
-        self._holders: dict[str, _Holder | None] = {}  # by key, those that Dask still counts; None: withdrawn
+        self._holders: dict[str, _SlotHolder | None] = {}  # by key, those that Dask still counts; None: withdrawn
         self._lent: set[str] = set()
         self._lock = threading.Lock()
 
@@ -48,7 +48,7 @@ class Lending:
             return
         mark = run_mark(self._topic, run)
         with self._lock:
-            self._holders[key] = _Holder(key.partition(mark)[0], mark)
+            self._holders[key] = _SlotHolder(key.partition(mark)[0], mark)
         self.look_soon()
 
     def look_soon(self) -> None:

@@ -25,17 +25,17 @@ from ..safepoint import Displaced, SafePoints
 from ..services import Services
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .identity import ContentIds
-from .outcomes import Ended, Item, Outcome, decode_batch, encode_batch, failed_item, failure_of_map, row_of
-from .reporter import Pending, Reporter
+from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
+from .reporter import ItemReporter, Pending
 from .source import source_of
 from .threads import Threads
 
 ASYNC_AT_ONCE, OTHERS_AT_ONCE = 16, 4  #: items, without `concurrency`
 
 
-def earlier_outcomes(each: Each, fetch: stored.ReadBlob) -> dict[str, Outcome]:
+def earlier_outcomes(each: Each, fetch: stored.ReadBlob) -> dict[str, ItemOutcome]:
     """Return the outcomes of earlier attempts that still count, by the ids of their items."""
-    found: dict[str, Outcome] = {}
+    found: dict[str, ItemOutcome] = {}
     for number, batch in enumerate(each.saved):
         with suppress(HexdagError, OSError):  # the items of a lost batch run again
             outcomes = decode_batch(stored.read(batch, fetch))
@@ -63,7 +63,7 @@ class MapAttempt:
         loaded: Loaded,
         ctx: RunContext,
         arguments: Mapping[str, Any],
-        earlier: Mapping[str, Outcome],
+        earlier: Mapping[str, ItemOutcome],
         *,
         points: SafePoints,
         accesses: Accesses,
@@ -81,10 +81,10 @@ class MapAttempt:
         parameter = item_parameter(loaded, task.node, task.each.source, named_arguments(loaded, task, others))
         self._scope, self._items = self._identified(others)
         known = earlier if self._scope == task.each.scope else {}
-        self._ended: Ended = {item.position: known[item.id] for item in self._items if item.id in known}
+        self._ended: EndedItems = {item.position: known[item.id] for item in self._items if item.id in known}
         for outcome in self._ended.values():  # so the result is stale if one of its files has changed since
             accesses.add_files_read(outcome.files)
-        self._unreported: Ended | None = dict(self._ended)  # the kept ones, until the first report
+        self._unreported: EndedItems | None = dict(self._ended)  # the kept ones, until the first report
 
         self._threads = Threads()
         self._caller = ItemCaller(
@@ -97,14 +97,14 @@ class MapAttempt:
             world=world,
         )
 
-    def _identified(self, others: Mapping[str, Any]) -> tuple[str, list[Item]]:
+    def _identified(self, others: Mapping[str, Any]) -> tuple[str, list[MapItem]]:
         """Return the scope of the items, and the items."""
         values, ids = self._source.values, ContentIds()
         scope, item_ids = "", [""] * len(values)
         if self._is_heard:
             scope = ids.of([self._each.code, *[(name, ids.of(others[name])) for name in sorted(others)]])
             item_ids = ids.of_items(values)
-        items = [Item(place, self._source.key(place), item_ids[place], value) for place, value in enumerate(values)]
+        items = [MapItem(place, self._source.key(place), item_ids[place], value) for place, value in enumerate(values)]
         return scope, items
 
     def result(self) -> list[Any] | dict[Any, Any]:
@@ -123,13 +123,13 @@ class MapAttempt:
     async def run(self) -> None:
         """Run the items that have no outcome yet, until all have one or the lab stops the map."""
         todo = [item for item in self._items if item.position not in self._ended]
-        reporter = Reporter(self._send, len(todo), is_costly=self._each.is_costly)
+        reporter = ItemReporter(self._send, len(todo), is_costly=self._each.is_costly)
         if not self._is_heard:
             reporter.allow_all()
         with closing(self._threads):
             await _together(reporter.run(), self._run_all(todo, reporter))
 
-    async def _run_all(self, todo: Iterable[Item], reporter: Reporter) -> None:
+    async def _run_all(self, todo: Iterable[MapItem], reporter: ItemReporter) -> None:
         places = asyncio.Semaphore(self._at_once)
         async with asyncio.TaskGroup() as running:
             for item in todo:
@@ -140,7 +140,7 @@ class MapAttempt:
                 running.create_task(self._run_item(item, reporter, places))
         reporter.close()
 
-    async def _run_item(self, item: Item, reporter: Reporter, places: asyncio.Semaphore) -> None:
+    async def _run_item(self, item: MapItem, reporter: ItemReporter, places: asyncio.Semaphore) -> None:
         """Run an item to its end. It holds one of the `places`, and gives it up while it waits for a retry."""
         each = self._each
         for failures in count():
@@ -174,7 +174,7 @@ class MapAttempt:
         batch = encode_batch(self._items, pending.ended) if pending.ended else None
         kept, self._unreported = self._unreported, None
         ended = {**(kept or {}), **pending.ended}
-        shown = {**dict.fromkeys(pending.starting, Outcome("running")), **ended}
+        shown = {**dict.fromkeys(pending.starting, ItemOutcome("running")), **ended}
         rows = [list(row_of(self._items[at], shown[at], shows_values=self._shows_values)) for at in shown]
         failures = {at: outcome.failure for at, outcome in ended.items() if outcome.state == "failed"}
         report = ItemReport(

@@ -23,7 +23,7 @@ from ..failures import failure_of
 from ..files.audit_hook import Accesses
 from ..process.timeout import RunningCall, call_with_timeout
 from ..services import Services
-from .outcomes import Item, Outcome
+from .outcomes import ItemOutcome, MapItem
 from .threads import Threads
 
 
@@ -62,7 +62,7 @@ class ItemCaller:
         each: Each,
         ctx: RunContext,
         *,
-        arguments: Callable[[Item], dict[str, Any]],
+        arguments: Callable[[MapItem], dict[str, Any]],
         threads: Threads,
         accesses: Accesses,
         world: Services,
@@ -71,7 +71,7 @@ class ItemCaller:
         self._arguments, self._threads, self._accesses = arguments, threads, accesses
         self._world = world
 
-    async def call(self, item: Item, failures: int) -> Outcome:
+    async def call(self, item: MapItem, failures: int) -> ItemOutcome:
         """Call the function for an item that has failed this many times."""
 
         def call_function(arguments: dict[str, Any]) -> Any:
@@ -81,11 +81,11 @@ class ItemCaller:
 
         return await self._outcome(item, failures, call_function, runs_on_loop(self._loaded.fn))
 
-    async def rescue(self, item: Item, failures: int, failure: Failure) -> Outcome:
+    async def rescue(self, item: MapItem, failures: int, failure: Failure) -> ItemOutcome:
         """Return what `on_error` makes of an item's last failure; without one, that failure."""
         on_error = self._loaded.on_error
         if on_error is None:
-            return Outcome("failed", failure=failure)
+            return ItemOutcome("failed", failure=failure)
 
         def call_on_error(arguments: dict[str, Any]) -> Any:
             arguments = named_arguments(self._loaded, self._task, arguments)
@@ -98,8 +98,8 @@ class ItemCaller:
         return outcome._replace(failure=replace(outcome.failure, message=message))
 
     async def _outcome(
-        self, item: Item, failures: int, call: Callable[[dict[str, Any]], Any], on_loop: bool
-    ) -> Outcome:
+        self, item: MapItem, failures: int, call: Callable[[dict[str, Any]], Any], on_loop: bool
+    ) -> ItemOutcome:
         arguments = self._arguments(item)
         enter(self._ctx.of_item(item.key, arguments, failures))
         accesses = Accesses(own_process=False)
@@ -110,10 +110,10 @@ class ItemCaller:
         except BaseException as error:  # the user's code may raise anything
             if _is_cancelled():
                 raise
-            return Outcome("failed", failure=failure_of(error))
+            return ItemOutcome("failed", failure=failure_of(error))
         finally:
             self._accesses.add(accesses)
-        return Outcome("done", value, files=accesses.files_read())
+        return ItemOutcome("done", value, files=accesses.files_read())
 
     async def _result(self, call: Callable[[], Any], on_loop: bool) -> Any:
         if on_loop:

@@ -26,7 +26,7 @@ _SHORT.maxstring = _SHORT.maxother = MAX_TEXT
 _SHORT.maxlevel = 3
 
 
-class Item(NamedTuple):
+class MapItem(NamedTuple):
     """One item of a map. `key` is its key in a dict, or else its position; `id` identifies it across attempts."""
 
     position: int
@@ -35,7 +35,7 @@ class Item(NamedTuple):
     value: Any
 
 
-class Outcome(NamedTuple):
+class ItemOutcome(NamedTuple):
     """How an item has ended.
 
     Attributes:
@@ -50,14 +50,14 @@ class Outcome(NamedTuple):
     files: Sequence[Sequence[str]] = ()
 
 
-Ended = dict[int, Outcome]
+EndedItems = dict[int, ItemOutcome]
 """Outcomes by the position of their items."""
 
 
 # -- for a later attempt
 
 
-def encode_batch(items: Sequence[Item], ended: Ended) -> Kept:
+def encode_batch(items: Sequence[MapItem], ended: EndedItems) -> Kept:
     """Encode some outcomes. In `ended`, one whose value cannot be stored is replaced by a failure."""
     try:
         return _encode(items, ended)  # together, so that a class from a notebook is written only once
@@ -67,7 +67,7 @@ def encode_batch(items: Sequence[Item], ended: Ended) -> Kept:
     return _encode(items, ended)
 
 
-def _encode(items: Sequence[Item], ended: Ended) -> Kept:
+def _encode(items: Sequence[MapItem], ended: EndedItems) -> Kept:
     rows = []
     for position, outcome in ended.items():
         files = [list(file) for file in outcome.files]
@@ -75,23 +75,23 @@ def _encode(items: Sequence[Item], ended: Ended) -> Kept:
     return values.encode(rows)
 
 
-def _storable(outcome: Outcome) -> Outcome:
+def _storable(outcome: ItemOutcome) -> ItemOutcome:
     try:
         values.written(outcome.value)
     except SchemaError as error:
-        return Outcome("failed", failure=failure_of(error))
+        return ItemOutcome("failed", failure=failure_of(error))
     return outcome
 
 
-def decode_batch(rows: Iterable[Sequence[Any]]) -> dict[str, Outcome]:
+def decode_batch(rows: Iterable[Sequence[Any]]) -> dict[str, ItemOutcome]:
     """Return the outcomes of a batch by the ids of their items."""
-    return {id_: Outcome(state, value, decode(failure), files) for id_, state, value, failure, files in rows}
+    return {id_: ItemOutcome(state, value, decode(failure), files) for id_, state, value, failure, files in rows}
 
 
 # -- for the journal and for screens
 
 
-def failed_item(item: Item, failure: Failure) -> FailedItem:
+def failed_item(item: MapItem, failure: Failure) -> FailedItem:
     """Return what the journal says of a failed item."""
     return FailedItem(_plain_key(item.key), shortened(str(failure), MAX_TEXT))
 
@@ -106,7 +106,7 @@ def _plain_key(key: Any) -> Any:
     return encodable(str(key))
 
 
-def row_of(item: Item, outcome: Outcome, *, shows_values: bool) -> ItemRow:
+def row_of(item: MapItem, outcome: ItemOutcome, *, shows_values: bool) -> ItemRow:
     """Return what screens show of an item."""
     row = ItemRow(item.position, _shown(_plain_key(item.key), MAX_LABEL), outcome.state)
     if outcome.failure is not None:
@@ -126,7 +126,7 @@ def _shown(value: Any, most: int) -> str:
         return brief(value)
 
 
-def failure_of_map(items: Sequence[Item], ended: Ended) -> Failure | None:
+def failure_of_map(items: Sequence[MapItem], ended: EndedItems) -> Failure | None:
     """Return the error of the first failed item as that of its node; None if no item has failed."""
     failures = {position: outcome.failure for position, outcome in ended.items() if outcome.state == "failed"}
     if not failures:

@@ -1,4 +1,4 @@
-"""`Reporter`: has the lab journal a map's finished items, and asks it before the next ones start.
+"""`ItemReporter`: has the lab journal a map's finished items, and asks it before the next ones start.
 
 One report is under way at a time, and the next has all that has come up since. An item starts when a report that holds
 all earlier results is answered. So a kill costs only the items that were running.
@@ -12,7 +12,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import NamedTuple
 
-from .outcomes import Ended, Outcome
+from .outcomes import EndedItems, ItemOutcome
 
 QUICK = 0.01  #: seconds; repeating a quicker item costs less than waiting for the journal
 AHEAD_SHARE = 1000  #: one in this many items may be unsaved if it was quick, so that a long map is not held up
@@ -29,17 +29,17 @@ class Pending(NamedTuple):
         stops: Whether the attempt ends with this report, although items are left.
     """
 
-    ended: Ended
+    ended: EndedItems
     starting: list[int]
     unstarted: int
     stops: bool = False
 
 
-Send = Callable[[Pending], Awaitable[int]]
+SendItems = Callable[[Pending], Awaitable[int]]
 """Sends a report. Returns how many items may start, and 0 if the map has to stop."""
 
 
-class Reporter:
+class ItemReporter:
     """Reports for one attempt, on its event loop. Keep `run` running until `close`.
 
     Args:
@@ -48,12 +48,12 @@ class Reporter:
         is_costly: Whether every item has to ask before it starts.
     """
 
-    def __init__(self, send: Send, count: int, *, is_costly: bool) -> None:
+    def __init__(self, send: SendItems, count: int, *, is_costly: bool) -> None:
         self._send = send
         self._unstarted = self._unfinished = count
         self._max_ahead = 0 if is_costly else count // AHEAD_SHARE
         self._ahead = 0  # how many more items may start without asking
-        self._ended: Ended = {}
+        self._ended: EndedItems = {}
         self._has_slow_item = False  # among those in `_ended`
         self._asking: list[tuple[int, asyncio.Future[bool]]] = []
         self._has_news, self._stopping = asyncio.Event(), asyncio.Event()
@@ -81,7 +81,7 @@ class Reporter:
         self._has_news.set()
         return await answer
 
-    def end(self, position: int, outcome: Outcome, seconds: float) -> None:
+    def end(self, position: int, outcome: ItemOutcome, seconds: float) -> None:
         """Add the outcome of an item to the next report."""
         self._ended[position] = outcome
         self._unfinished -= 1

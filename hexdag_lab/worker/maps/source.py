@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import SchemaError
 
 
-class Source(NamedTuple):
+class ItemSource(NamedTuple):
     """The items of a map. `keys` are those of a dict; None if the items have only positions."""
 
     values: list[Any]
@@ -27,7 +27,7 @@ class Source(NamedTuple):
         return dict(zip(self.keys, results, strict=True))
 
 
-def source_of(value: Any, what: str) -> Source:
+def source_of(value: Any, what: str) -> ItemSource:
     """Return the items of a sequence, a dict's values, or a table's rows as dicts. Raises `SchemaError`."""
     if isinstance(value, str | bytes | bytearray):
         text = f"{what} is a string, and each= would go over its characters"
@@ -35,12 +35,12 @@ def source_of(value: Any, what: str) -> Source:
     if isinstance(value, set | frozenset):
         raise SchemaError(f"{what} is a set, which has no order for the results; give it sorted(…)")
     if isinstance(value, Mapping):
-        return Source(list(value.values()), list(value))
+        return ItemSource(list(value.values()), list(value))
     if (rows := _rows_of(value, what)) is not None:
-        return Source(rows)
+        return ItemSource(rows)
     is_array = bool(getattr(value, "shape", ())) and hasattr(value, "__len__")
     if isinstance(value, Sequence) or is_array:
-        return Source(list(value))
+        return ItemSource(list(value))
     kind = "None" if value is None else f"of type {type(value).__name__}"
     raise SchemaError(f"{what} is {kind}, and each= needs a list, a dict or a table")
 

@@ -15,7 +15,7 @@ from queue import SimpleQueue
 from typing import Any, TypeVar
 
 T = TypeVar("T")
-_Call = tuple[Callable[[], Any], Future[tuple[Any, BaseException | None]]]
+_QueuedCall = tuple[Callable[[], Any], Future[tuple[Any, BaseException | None]]]
 
 
 class Threads:
@@ -48,7 +48,7 @@ class Threads:
 class _Thread(threading.Thread):
     def __init__(self) -> None:
         super().__init__(name="hexdag-item", daemon=True)
-        self.calls = SimpleQueue[_Call | None]()
+        self.calls = SimpleQueue[_QueuedCall | None]()
         self.start()
 
     def run(self) -> None:

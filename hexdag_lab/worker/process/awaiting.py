@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from .slots import Seat
+from .slots import SlotClaim
 
 #: Code with one of these names takes the loop for its own: it would cancel, await or run the tasks of other attempts.
 _OWNS_THE_LOOP = frozenset({"all_tasks", "nest_asyncio", "nest_asyncio2", "run_until_complete", "set_default_executor"})
@@ -15,7 +15,7 @@ _FIX = "use an async client, or `await asyncio.to_thread(…)`"
 class Awaiting:
     """The `Caller` of the shared loop for one attempt. `log` adds a line to the node's log."""
 
-    def __init__(self, seat: Seat, function: str, log: Callable[[str], None]) -> None:
+    def __init__(self, seat: SlotClaim, function: str, log: Callable[[str], None]) -> None:
         self.seat, self._function, self._log = seat, function, log
         self._has_lent = self._is_named = False
 

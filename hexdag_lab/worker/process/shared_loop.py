@@ -34,7 +34,7 @@ MAX_SAMPLE = 0.25  #: seconds that one look can count; after a longer gap, the w
 MAX_WAIT = 10.0  #: seconds of one step, after which new attempts no longer wait for the loop
 MAX_STEPS = 16  #: in one handover
 
-Step = Callable[[], object]
+TaskStep = Callable[[], object]
 _log = logging.getLogger(__name__)
 _current: ContextVar[LoopCall | None] = ContextVar("hexdag_lab_loop_call", default=None)
 
@@ -60,7 +60,7 @@ class _Handover(NamedTuple):
     """Steps of one call that wait in the loop's queue, as one entry."""
 
     call: LoopCall
-    steps: list[Step]
+    steps: list[TaskStep]
     handle: asyncio.Handle
 
     def takes_more(self, queue: deque[asyncio.Handle]) -> bool:
@@ -100,11 +100,11 @@ class _Loop(asyncio.SelectorEventLoop):
         if last is not None and last.call is call and last.takes_more(self._ready):
             last.steps.append(step)
             return last.handle
-        steps: list[Step] = [step]
+        steps: list[TaskStep] = [step]
         self._last = _Handover(call, steps, super().call_soon(self._hand_over, call, steps))
         return self._last.handle
 
-    def _hand_over(self, call: LoopCall, steps: list[Step]) -> None:
+    def _hand_over(self, call: LoopCall, steps: list[TaskStep]) -> None:
         if self._last is not None and self._last.steps is steps:
             self._last = None
         call.hand_over(partial(call.run_in_order, steps))
@@ -143,9 +143,9 @@ class LoopCall:
         self._main: asyncio.Task[Any] | None = None
         self._context: Context | None = None
         self._exit: BaseException | None = None  # what a step has raised past its task, such as SystemExit
-        self._steps = SimpleQueue[Step | None]()  # to the attempt's thread; None: it needs a loop of its own
+        self._steps = SimpleQueue[TaskStep | None]()  # to the attempt's thread; None: it needs a loop of its own
         self._returned = SimpleQueue[None]()  # to the loop's thread: it may go on
-        self._postponed: list[Step] | None = None  # while the attempt's thread is off the loop
+        self._postponed: list[TaskStep] | None = None  # while the attempt's thread is off the loop
         self._first_step = threading.Lock()  # taken by the thread that decides whether the call begins
         self._has_begun = self._is_over = False
         self._stalled_before, self._stalled_itself = self._loop.stalled, 0.0
@@ -193,7 +193,7 @@ class LoopCall:
             main.exception()  # or asyncio would log it
         raise self._exit
 
-    def _wait_for_first_step(self) -> Step:
+    def _wait_for_first_step(self) -> TaskStep:
         while True:
             with suppress(Empty):
                 step = self._steps.get(timeout=POLL_INTERVAL)
@@ -215,14 +215,14 @@ class LoopCall:
             asyncio._set_running_loop(None)
             sys.set_asyncgen_hooks(*hooks)
 
-    def _run_step(self, step: Step | None) -> None:
+    def _run_step(self, step: TaskStep | None) -> None:
         assert step is not None
         assert self._main is not None
         step()
         self._is_over = self._main.done()
         self._returned.put(None)
 
-    def run_in_order(self, steps: list[Step]) -> None:
+    def run_in_order(self, steps: list[TaskStep]) -> None:
         """Run the steps of one handover."""
         for step in steps:
             try:
@@ -291,7 +291,7 @@ class LoopCall:
         if self._main is not None:
             self._main.cancel()
 
-    def hand_over(self, step: Step) -> None:
+    def hand_over(self, step: TaskStep) -> None:
         """Have the attempt's thread run a step, and wait for it."""
         if not self._has_begun and not self._is_over:
             self._decide()

@@ -1,8 +1,8 @@
 """`Slots`: lets the async attempts of one run share a slot of a worker.
 
 A pool starts an attempt when one of its threads is free. An attempt that awaits lends its thread's place to the pool,
-which then starts more attempts than it has slots. So each takes a `Seat` first: one that is async joins the slot of its
-run, and any other waits until a whole slot is free.
+which then starts more attempts than it has slots. So each takes a `SlotClaim` first: one that is async joins the slot
+of its run, and any other waits until a whole slot is free.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def function_of(task: Task) -> str:
 
 
 @dataclass(eq=False, slots=True)
-class Seat:
+class SlotClaim:
     """The place of one attempt on a worker.
 
     Attributes:
@@ -78,11 +78,11 @@ class Slots:
 
     def __init__(self, count: int) -> None:
         self._count = count
-        self._whole: set[Seat] = set()
-        self._shared: dict[Hashable, set[Seat]] = {}  # by run
+        self._whole: set[SlotClaim] = set()
+        self._shared: dict[Hashable, set[SlotClaim]] = {}  # by run
         self._changed = threading.Condition()
 
-    def take(self, seat: Seat, stops_waiting: Callable[[], bool]) -> None:
+    def take(self, seat: SlotClaim, stops_waiting: Callable[[], bool]) -> None:
         """Wait until there is room for an attempt, or until `stops_waiting`. Call `free` afterwards in either case."""
         while True:
             with self._changed:
@@ -96,7 +96,7 @@ class Slots:
         with self._changed:
             self._whole.add(seat)
 
-    def _admit(self, seat: Seat) -> bool:
+    def _admit(self, seat: SlotClaim) -> bool:
         if seat.run in self._shared and seat.may_share and self.join(seat):
             return True
         # Without a shared slot, the pool's own count holds: it knows of nodes that have left theirs to wait for Dask.
@@ -105,7 +105,7 @@ class Slots:
         self._whole.add(seat)
         return True
 
-    def join(self, seat: Seat) -> bool:
+    def join(self, seat: SlotClaim) -> bool:
         """Move an attempt into the slot that its run shares. Returns False if that is full."""
         with self._changed:
             if seat.is_freed:
@@ -122,7 +122,7 @@ class Slots:
         """Return whether attempts of this run share a slot now."""
         return run in self._shared
 
-    def free(self, seat: Seat) -> None:
+    def free(self, seat: SlotClaim) -> None:
         """Give up the place of an attempt, if it still has one."""
         with self._changed:
             seat.is_freed = True

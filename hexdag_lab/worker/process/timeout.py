@@ -67,7 +67,7 @@ class RunningCall:
     def result(self, value: Any, *, of_node: bool = False) -> Any:
         """The result of a function; an awaitable is awaited. `of_node`: the node's own function has returned it.
 
-        While it waits, the attempt shares its slot if the node's function is async: see `Seat.may_share`."""
+        While it waits, the attempt shares its slot if the node's function is async: see `SlotClaim.may_share`."""
         if not inspect.isawaitable(value):
             return value
         try:

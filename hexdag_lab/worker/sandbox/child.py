@@ -229,7 +229,7 @@ class _Reply:
             task = task._replace(site=None, files=())
         execute(task, self._job.code, {}, self._hear, world)
 
-    def _stand_in_for(self, missing: clients.Variables) -> None:
+    def _stand_in_for(self, missing: clients.ClientVariables) -> None:
         """Let model clients be built without the owner's keys. Only a call then fails, and is explained."""
         if self.observer is None:
             return

@@ -13,6 +13,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
+from hexdag_lab.core.runs.items import ItemReport
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
@@ -85,6 +86,10 @@ SENTENCES = [
     (ev.RetryDue(1, 0.0, "fit", 1), "fit may be tried again"),
     (ev.NodeFailed(1, 0.0, "fit", 1, Failure("KeyError", "'x'")), "fit failed: KeyError: 'x'"),
     (ev.NodesBlocked(1, 0.0, "fit", 1, ("report",)), "report blocked: upstream fit failed"),
+    (
+        ev.ItemsReported(1, 0.0, "fit", 1, 2, 0, ItemReport(total=50, done=8)),
+        "fit has 50 items, and keeps the results of 8",
+    ),
     (ev.NodeCheckpointed(1, 0.0, "fit", 1, 2, 0), "fit has safe points: it can be moved"),
     (
         ev.NodeCheckpointed(1, 0.0, "fit", 1, 2, 7, result("fit")),

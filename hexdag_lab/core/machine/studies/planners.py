@@ -16,7 +16,7 @@ from ...dag.dag import Dag
 from ...dag.formats.spec_data import spec_from_data, spec_to_data
 from ...dag.node import TEXT_PARAMS, NodeSpec
 from ...runs.attempt import content_of
-from ...runs.planners import Planner, Planners
+from ...runs.planners import PlannerNode, Planners
 from ...votes.proposal import Proposal, ProposalState
 from ...votes.study import StudyTerms
 from ..state import RunState
@@ -34,7 +34,7 @@ def planners_of(state: RunState, terms: StudyTerms) -> Planners | None:
         proposed.setdefault(proposal.node or "", []).append(proposal)
     dag = state.versions[terms.version - 1].dag
     nodes = {
-        name: Planner(state.nodes[name].saw or terms.version, _decisions(proposed.get(name, [])))
+        name: PlannerNode(state.nodes[name].saw or terms.version, _decisions(proposed.get(name, [])))
         for name in terms.basis
         if name in proposed or _reads_graph(dag.nodes[name])
     }

@@ -31,7 +31,7 @@ from ..own_code import FILE_NODES, THIS, is_own, package_of
 from ..references import annotations_of, cells_of, globals_of, module_of, plain_function
 from .class_values import beyond, is_inside
 from .clients.finding import Unbuildable, recipe_of
-from .clients.recipe import Recipe, summary_of
+from .clients.recipe import ClientRecipe, summary_of
 from .definition_source import DefinitionSource, functions_in, parts_of, source_of
 from .reading import Plain, Reading, is_plain
 
@@ -117,7 +117,7 @@ class ContentDigest:
                 return [type(value).__name__.encode(), *map(self.refer, parts_of(value))]
             case CodeType():
                 return self.describe_bytecode(value)
-            case Recipe():
+            case ClientRecipe():
                 return self.describe_recipe(value)
         if type(value) in (list, tuple):
             return [type(value).__name__.encode(), *map(self.refer, value)]
@@ -200,7 +200,7 @@ class ContentDigest:
         recipe = recipe_of(value, self.reading)
         if recipe is not None:
             self.clients.append(value)
-        if isinstance(recipe, Recipe):
+        if isinstance(recipe, ClientRecipe):
             return [b"client", self.refer(recipe)]
         kind = type(value)
         reduced = None if isinstance(recipe, Unbuildable) else self.reading.reduced(value)
@@ -215,7 +215,7 @@ class ContentDigest:
             ]
         return [b"instance", *map(self.refer, reduced)]
 
-    def describe_recipe(self, recipe: Recipe) -> list[bytes]:
+    def describe_recipe(self, recipe: ClientRecipe) -> list[bytes]:
         """Describe a model client by the statements that make it and the values that they read, without its keys."""
         self.clients.append(recipe.client)
         summaries = [summary_of(text) for text in recipe.statements]

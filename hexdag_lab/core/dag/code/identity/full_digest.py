@@ -29,7 +29,7 @@ from ..own_code import THIS, is_own, package_of
 from ..packages import installed_release
 from ..references import module_of, plain_function
 from ..syntax import QUERIED, parsed
-from .clients.recipe import Recipe
+from .clients.recipe import ClientRecipe
 from .content_digest import ContentDigest, scope_of
 from .definition_source import DefinitionSource, source_of
 from .imported_modules import ImportWalk, Module
@@ -116,7 +116,7 @@ class FullDigest(ContentDigest):
             return super().describe_function(fn)
         return [b"named", _SHELL_OPEN.encode() + b"@" + self.shell_release()]
 
-    def describe_recipe(self, recipe: Recipe) -> list[bytes]:
+    def describe_recipe(self, recipe: ClientRecipe) -> list[bytes]:
         """Describe a model client as the first scheme does, and add what its statements import."""
         self.exceeds_first_scheme = True
         self.has_keys |= bool(recipe.literal_keys())

@@ -26,7 +26,7 @@ from ....base.secrets import HIDDEN
 from ....base.typed import Typed
 from ...node import NodeSpec, live_parts
 from ..identity.clients.finding import recipe_of
-from ..identity.clients.recipe import Recipe
+from ..identity.clients.recipe import ClientRecipe
 from ..identity.content_digest import scope_of
 from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
 from ..identity.full_digest import IMPORT, FullDigest
@@ -268,7 +268,7 @@ class Capture:
             if self._walk.is_own_module(value):
                 return import_of(module, name, whole_module)
             return _library_import(module, name, whole_module)
-        if isinstance(recipe := recipe_of(value, self._walk.reading), Recipe):
+        if isinstance(recipe := recipe_of(value, self._walk.reading), ClientRecipe):
             return self._client(module, name, recipe)
         is_users_code = _is_code(value) and self.is_users(as_written(value))
         if not is_users_code and not is_plain(value):  # numbers, strings and lists of them are always written out
@@ -342,7 +342,7 @@ class Capture:
         kind: DefinitionKind = "unknown" if callable(value) else "data"
         return assignment._replace(kind=kind, text=f"{assignment.text}  # {missing_data}", lacks=missing_data)
 
-    def _client(self, module: str, name: str, recipe: Recipe) -> Definition:
+    def _client(self, module: str, name: str, recipe: ClientRecipe) -> Definition:
         """Return a model client as data, with its statements in a comment, and the values that they read."""
         parts = list(dict.fromkeys(recipe.with_nested()))
         statements = "\n".join(text for part in parts for text in part.statements)
@@ -353,7 +353,7 @@ class Capture:
             self.bind(part.module, variable, value)
             for part in parts
             for variable, value in part.variables
-            if not isinstance(value, Recipe) and variable not in part.key_variables
+            if not isinstance(value, ClientRecipe) and variable not in part.key_variables
         ]
         # A worker imports a helper module with a client, and a sandbox has only the files that are recorded here.
         imports = [text for part in parts for text in part.statements]

@@ -1,4 +1,4 @@
-"""Looks for the global variable that holds a model client, and returns the client's `Recipe`."""
+"""Looks for the global variable that holds a model client, and returns the client's `ClientRecipe`."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from weakref import WeakKeyDictionary
 from ...own_code import is_library_file, is_own
 from ...syntax import ImportStatement, attribute_chain
 from ..reading import Reading
-from .history import History
+from .history import StatementHistory
 from .libraries import is_client, library_of, memory_in
-from .recipe import Recipe, Variable, built
+from .recipe import ClientRecipe, Variable, built
 from .slices import NotRebuildable, Recipes, changes
 
 _MAX_DEPTH, _MAX_ITEMS = 2, 100  #: of the containers and objects in which a client is looked for
@@ -36,7 +36,7 @@ class _Place(NamedTuple):
     path: str
 
 
-def recipe_of(value: Any, reading: Reading) -> Recipe | Unbuildable | None:
+def recipe_of(value: Any, reading: Reading) -> ClientRecipe | Unbuildable | None:
     """Return how to make a model client again, or why that cannot be done; None for any other value."""
     if not library_of(value):
         return None
@@ -49,17 +49,17 @@ class _ClientFinder:
     """Finds the recipes for one `Reading`."""
 
     def __init__(self) -> None:
-        self._found: dict[int, tuple[Any, Recipe | Unbuildable | None]] = {}
+        self._found: dict[int, tuple[Any, ClientRecipe | Unbuildable | None]] = {}
         self._recipes: dict[int, Recipes] = {}  # by the id of their globals
         self._namespaces: list[dict[str, Any]] = []
 
-    def find(self, value: Any, reading: Reading) -> Recipe | Unbuildable | None:
+    def find(self, value: Any, reading: Reading) -> ClientRecipe | Unbuildable | None:
         if id(value) not in self._found:
             is_wanted = is_client(value, reading)
             self._found[id(value)] = value, (built.get(id(value)) or self._search(value) if is_wanted else None)
         return self._found[id(value)][1]
 
-    def _search(self, client: Any) -> Recipe | Unbuildable:
+    def _search(self, client: Any) -> ClientRecipe | Unbuildable:
         self._namespaces = _own_namespaces()
         for depth in range(_MAX_DEPTH + 1):  # a variable of its own comes before a container
             if places := list(self._places(client, depth)):
@@ -82,7 +82,7 @@ class _ClientFinder:
 
     def _recipes_of(self, names: dict[str, Any]) -> Recipes:
         if id(names) not in self._recipes:
-            self._recipes[id(names)] = Recipes(History(names))
+            self._recipes[id(names)] = Recipes(StatementHistory(names))
         return self._recipes[id(names)]
 
     def _check_other_modules(self, home: _Place, places: list[_Place]) -> None:
@@ -104,7 +104,7 @@ class _ClientFinder:
 _FINDERS: WeakKeyDictionary[Reading, _ClientFinder] = WeakKeyDictionary()
 
 
-def _recipe_at(place: _Place, client: Any) -> Recipe:
+def _recipe_at(place: _Place, client: Any) -> ClientRecipe:
     """Return the recipe of the client at a place. Raises `NotRebuildable`."""
     recipes, name, path = place
     history = recipes.history
@@ -116,10 +116,12 @@ def _recipe_at(place: _Place, client: Any) -> Recipe:
         if history.module == "__main__" or history.binding(name, history.end) is None:
             raise
         # The import runs the whole module, as it did here.
-        return Recipe((f"from {history.module} import {name}",), name + path, "__main__", client=client)
+        return ClientRecipe((f"from {history.module} import {name}",), name + path, "__main__", client=client)
     if not path:
         return recipe
-    return Recipe((Variable(name, recipe),), name + path, history.module, is_shared=recipe.is_shared, client=client)
+    return ClientRecipe(
+        (Variable(name, recipe),), name + path, history.module, is_shared=recipe.is_shared, client=client
+    )
 
 
 def _origin_first(place: _Place) -> tuple[bool, bool, bool, int]:
@@ -182,5 +184,5 @@ def _items_of(value: Any) -> Iterator[tuple[str, Any]]:
         yield from ((f".{name}", item) for name, item in list(getattr(value, "__dict__", {}).items()))
 
 
-def _title(history: History) -> str:
+def _title(history: StatementHistory) -> str:
     return "the script or notebook" if history.module == "__main__" else f"the module {history.module}"

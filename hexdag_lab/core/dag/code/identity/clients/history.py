@@ -1,4 +1,4 @@
-"""`History`: the top-level statements that a script, a module or a notebook has run so far, in that order."""
+"""`StatementHistory`: the top-level statements that a script, a module or a notebook has run so far, in that order."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _ALL_LINES = sys.maxsize
 
 
 @dataclass(frozen=True, eq=False)
-class Statement:
+class PastStatement:
     """A statement that has run. `is_doubtful`: perhaps only in part, because its cell has failed."""
 
     tree: ast.stmt
@@ -114,7 +114,7 @@ def changes_in(nodes: Iterable[ast.AST]) -> list[ast.expr]:
     return changes
 
 
-class History:
+class StatementHistory:
     """The statements behind the globals `names`. An index is a place in `statements`, and `end` lies after the last.
 
     Attributes:
@@ -123,8 +123,8 @@ class History:
 
     def __init__(self, names: dict[str, Any]) -> None:
         self.names, self.module = names, str(names.get("__name__"))
-        self.statements: list[Statement] = []
-        self.running: Statement | None = None
+        self.statements: list[PastStatement] = []
+        self.running: PastStatement | None = None
         self._bindings = defaultdict[str, list[int]](list)
         self._last_touched: dict[str, int] = {}
         for statement in self._executed():
@@ -142,14 +142,14 @@ class History:
         """Return the index of the first statement from `start` on that may bind a name; `end` if there is none."""
         return next((index for index in self._bindings.get(name, ()) if index >= start), self.end)
 
-    def _append(self, statement: Statement) -> None:
+    def _append(self, statement: PastStatement) -> None:
         index = len(self.statements)
         self.statements.append(statement)
         for name in statement.binds:
             self._bindings[name].append(index)
         self._last_touched.update(dict.fromkeys(statement.binds | statement.changed_names, index))
 
-    def _is_idle_repeat(self, statement: Statement) -> bool:
+    def _is_idle_repeat(self, statement: PastStatement) -> bool:
         """Return whether a statement defines again what is defined already, as when a cell is run twice."""
         is_definition = isinstance(statement.tree, Function | ast.ClassDef)
         if len(statement.binds) != 1 or (statement.calls and not is_definition):
@@ -162,7 +162,7 @@ class History:
         has_effect = name in statement.reads or (isinstance(statement.tree, Function) and bool(statement.changes))
         return not has_effect and all(self._last_touched.get(read, -1) < earlier for read in statement.reads)
 
-    def _executed(self) -> Iterator[Statement]:
+    def _executed(self) -> Iterator[PastStatement]:
         line = _running_line(self.names)
         cells = self.names.get("_ih")  # IPython's name for `In`, which users do not overwrite
         if not isinstance(cells, list):
@@ -213,22 +213,22 @@ def _errors_by_cell(names: dict[str, Any]) -> dict[int, dict[str, Any]]:
     return {}
 
 
-def _of_failed_cell(cell: str, number: int, error: dict[str, Any]) -> Sequence[Statement]:
+def _of_failed_cell(cell: str, number: int, error: dict[str, Any]) -> Sequence[PastStatement]:
     """Return the statements that ran before a cell failed. If the traceback does not tell, all are doubtful."""
     traceback = _COLOUR.sub("", "\n".join(error.get("traceback") or ()))
     # The lines of functions end with their names. The last match belongs to the error, earlier ones to its causes.
     lines = re.findall(rf"(?:In\s?\[{number}\], line |<ipython-input-{number}-\w+>:)(\d+)$", traceback, re.MULTILINE)
     if not lines:
-        return [Statement(one.tree, is_doubtful=True) for one in _statements_before(cell, _ALL_LINES, True)[0]]
+        return [PastStatement(one.tree, is_doubtful=True) for one in _statements_before(cell, _ALL_LINES, True)[0]]
     return _statements_before(cell, int(lines[-1]), True, has_failed=True)[0]
 
 
 @lru_cache(maxsize=4096)
 def _statements_before(
     text: str, line: int, is_main: bool, has_failed: bool = False
-) -> tuple[Sequence[Statement], Statement | None]:
+) -> tuple[Sequence[PastStatement], PastStatement | None]:
     """Return the statements of a text that have ended when a line runs or fails, and the statement on that line."""
-    ended: list[Statement] = []
+    ended: list[PastStatement] = []
     todo = list(reversed(body_of(text)))
     while todo:
         tree = todo.pop()
@@ -236,7 +236,7 @@ def _statements_before(
             break
         holds_line = line <= (tree.end_lineno or 0)
         if (inner := _in_magic(tree)) is not None:
-            ended += [Statement(one.tree, has_failed) for one in _statements_before(inner, _ALL_LINES, True)[0]]
+            ended += [PastStatement(one.tree, has_failed) for one in _statements_before(inner, _ALL_LINES, True)[0]]
         elif isinstance(tree, ast.If) and has_no_effect(tree):  # `if __name__ == "__main__":`
             todo += reversed(tree.body) if is_main else ()
         elif isinstance(tree, ast.With | ast.AsyncWith):
@@ -245,12 +245,12 @@ def _statements_before(
         elif not holds_line:
             ended += _one_name_each(tree)
         elif has_failed and isinstance(tree, ast.For | ast.While):  # nobody knows how often it has run
-            return [*ended, Statement(tree, is_doubtful=True)], None
+            return [*ended, PastStatement(tree, is_doubtful=True)], None
         elif block := _block_with(tree, line):
             ended += [_header_of(tree)] if isinstance(tree, ast.For) else []
             todo = list(reversed(block))
         else:
-            return ended, Statement(tree)
+            return ended, PastStatement(tree)
     return ended, None
 
 
@@ -262,18 +262,18 @@ def _in_magic(tree: ast.stmt) -> str | None:
     return None
 
 
-def _header_of(block: ast.With | ast.AsyncWith | ast.For) -> Statement:
+def _header_of(block: ast.With | ast.AsyncWith | ast.For) -> PastStatement:
     """Return a statement for the variables that a block sets in its first line. It cannot be run again."""
     targets = [block.target] if isinstance(block, ast.For) else [item.optional_vars for item in block.items]
     names = [name.id for name in name_nodes(*filter(None, targets))]
-    return Statement(body_of(" = ".join([*names, "input()"]))[0])
+    return PastStatement(body_of(" = ".join([*names, "input()"]))[0])
 
 
-def _one_name_each(tree: ast.stmt) -> list[Statement]:
+def _one_name_each(tree: ast.stmt) -> list[PastStatement]:
     """Split `import a, b`, so that an import which is added to the line does not count as an edit of the others."""
     if isinstance(tree, ImportStatement):
-        return [Statement(body_of(text)[0]) for text in single_imports(tree).values()]
-    return [Statement(tree)]
+        return [PastStatement(body_of(text)[0]) for text in single_imports(tree).values()]
+    return [PastStatement(tree)]
 
 
 def _block_with(tree: ast.stmt, line: int) -> list[ast.stmt]:

@@ -1,4 +1,4 @@
-"""`Recipe`: the statements that make a model client, and the values that they read."""
+"""`ClientRecipe`: the statements that make a model client, and the values that they read."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _MAX_BUILT = 256  #: as many as a worker keeps of nodes' code
 
 
 class Variable(NamedTuple):
-    """A global that gets a value, which may be another `Recipe`. A dotted name only loads that module."""
+    """A global that gets a value, which may be another `ClientRecipe`. A dotted name only loads that module."""
 
     name: str
     value: Any
 
 
 @dataclass(eq=False)
-class Recipe:
+class ClientRecipe:
     """How to make a client again. Stored code names this class.
 
     Attributes:
@@ -59,10 +59,10 @@ class Recipe:
         """The names that are passed as keys, as in `api_key=KEY`."""
         return {name for text in self.statements for name in summary_of(text).key_variables}
 
-    def with_nested(self) -> Iterator[Recipe]:
+    def with_nested(self) -> Iterator[ClientRecipe]:
         """Yield the recipes of the clients that this one is made from, and then itself."""
         for variable in self.variables:
-            if isinstance(variable.value, Recipe):
+            if isinstance(variable.value, ClientRecipe):
                 yield from variable.value.with_nested()
         yield self
 
@@ -115,10 +115,10 @@ def summary_of(text: str) -> StatementSummary:
 
 
 #: The recipes that this process has built, by the `id` of their clients. A worker has no statements to find them in.
-built: OrderedDict[int, Recipe] = OrderedDict()
+built: OrderedDict[int, ClientRecipe] = OrderedDict()
 
 
-def remember(recipe: Recipe) -> None:
+def remember(recipe: ClientRecipe) -> None:
     """Keep a recipe that was just built, so that a node can propose code which uses its client."""
     built.setdefault(id(recipe.client), recipe)
     while len(built) > _MAX_BUILT:

@@ -1,4 +1,4 @@
-"""Picks the statements of a `History` that make a model client, and the values that they read.
+"""Picks the statements of a `StatementHistory` that make a model client, and the values that they read.
 
 A statement is run again if it binds the client, configures it, or defines a function or another part of it. Any other
 value travels as it is, provided that it has not changed since it was read. `at` is always the index of the statement
@@ -17,9 +17,9 @@ from typing import Any, is_typeddict
 from ...references import is_own_code, plain_function
 from ...syntax import Function, ImportStatement, attribute_chain, name_nodes, parsed, root_of, run_at_once
 from ..definition_source import source_of
-from .history import History, Statement, calls_in, changes_in
+from .history import PastStatement, StatementHistory, calls_in, changes_in
 from .libraries import held_by, library_of
-from .recipe import Recipe, Variable
+from .recipe import ClientRecipe, Variable
 
 _MODEL_CALL = re.compile(r"a?(batch|create|embed_\w+|generate|invoke|parse|stream)|post|run(_stream|_sync)?")
 _EMBEDDING_CALL = re.compile(r"a?(add|from)_(documents|texts)")
@@ -35,11 +35,11 @@ class NotRebuildable(Exception):
 class Recipes:
     """The recipes for the variables of one history. Each version of a variable has one."""
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: StatementHistory) -> None:
         self.history = history
-        self._known: dict[tuple[str, int | None], Recipe] = {}
+        self._known: dict[tuple[str, int | None], ClientRecipe] = {}
 
-    def of(self, name: str, at: int) -> Recipe:
+    def of(self, name: str, at: int) -> ClientRecipe:
         """Return the recipe for the value that a variable has at an index. Raises `NotRebuildable`."""
         version = name, self.history.binding(name, at)
         if version not in self._known:
@@ -47,7 +47,7 @@ class Recipes:
         return self._known[version]
 
 
-def changes(history: History, statement: Statement, name: str) -> bool:
+def changes(history: StatementHistory, statement: PastStatement, name: str) -> bool:
     """Return whether a statement visibly changes the value of a name in place."""
     if name not in statement.changed_names:
         return False
@@ -71,7 +71,7 @@ class _Slice:
         self._needed: set[tuple[str, int, bool]] = set()
         self._is_shared = True
 
-    def recipe(self) -> Recipe:
+    def recipe(self) -> ClientRecipe:
         """Return the recipe. Raises `NotRebuildable`."""
         self._replay(self._name, self._at)
         steps: list[tuple[int, str, str | Variable]] = [(index, "", self._text(index)) for index in self._kept]
@@ -81,7 +81,7 @@ class _Slice:
             has_one_version = name not in rebound and names.count(name) == 1
             steps.append((_FIRST if has_one_version else index, name, Variable(name, value)))
         steps.sort(key=lambda step: step[:2])
-        return Recipe(
+        return ClientRecipe(
             steps=tuple(step for _, _, step in steps),
             result=self._name,
             module=self._history.module,
@@ -127,7 +127,7 @@ class _Slice:
             self._is_shared &= _is_constant(name, self._names.get(name))
         self._need_submodules(statement)
 
-    def _obstacle(self, statement: Statement) -> str:
+    def _obstacle(self, statement: PastStatement) -> str:
         """Return why a statement cannot run again on a worker; "" if it can."""
         names = " and ".join(f"`{name}`" for name in sorted(statement.binds or statement.changed_names))
         if statement.is_doubtful:
@@ -145,7 +145,7 @@ class _Slice:
             return f"the block that makes {names} also does something else"
         return ""
 
-    def _calls_model(self, statement: Statement) -> bool:
+    def _calls_model(self, statement: PastStatement) -> bool:
         for call in statement.calls:
             method = call.func.attr if isinstance(call.func, ast.Attribute) else ""
             owner = self._names.get(root_of(call.func, through_calls=True))
@@ -153,7 +153,7 @@ class _Slice:
                 return True
         return False
 
-    def _check_unchanged(self, name: str, statement: Statement) -> None:
+    def _check_unchanged(self, name: str, statement: PastStatement) -> None:
         """Raise `NotRebuildable` if a statement may change a value through another name or in a function."""
         value = self._names.get(name)
         for other in statement.changed_names - {name}:
@@ -223,7 +223,7 @@ class _Slice:
         else:
             raise NotRebuildable(f"`{name}` has changed since `{self._name}` was made, which must be made again")
 
-    def _need_submodules(self, statement: Statement) -> None:
+    def _need_submodules(self, statement: PastStatement) -> None:
         """Add `a.b` for `a.b.c()`, since `import a` alone may not load it."""
         for chain in {attribute_chain(node)[:-1] for node in ast.walk(statement.tree)}:
             dotted = ".".join(chain)
@@ -236,7 +236,7 @@ class _Slice:
         later = self._history.statements[at : self._history.next_binding(name, at)]
         return any(changes(self._history, statement, name) for statement in later)
 
-    def _is_computed_again(self, name: str, earlier: Statement) -> bool:
+    def _is_computed_again(self, name: str, earlier: PastStatement) -> bool:
         """Return whether a cell was only run again, as with `MODEL = os.getenv("MODEL")`: the client has that text."""
         history, value = self._history, self._names.get(name)
         last = history.binding(name, history.end)
@@ -255,7 +255,7 @@ class _Slice:
         return self._name in names
 
 
-def _is_rerun_as_text(statement: Statement, value: Any) -> bool:
+def _is_rerun_as_text(statement: PastStatement, value: Any) -> bool:
     """Return whether a definition is run again. Libraries read its docstring and annotations, which a pickle may lose.
 
     Other classes travel by value, so that the client and the node have the same."""
@@ -265,7 +265,7 @@ def _is_rerun_as_text(statement: Statement, value: Any) -> bool:
     return isinstance(statement.tree, ast.ClassDef) and is_typeddict(value)
 
 
-def _assigns_globals(statement: Statement) -> bool:
+def _assigns_globals(statement: PastStatement) -> bool:
     return any(isinstance(node, ast.Global) for node in ast.walk(statement.tree))
 
 
