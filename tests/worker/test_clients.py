@@ -47,7 +47,7 @@ def environment_for(endpoint: ScriptedEndpoint) -> dict[str, str]:
 
 
 @pytest.fixture
-def cells(endpoint: ScriptedEndpoint, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Cells]:
+def cells(endpoint: ScriptedEndpoint, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, request) -> Iterator[Cells]:
     """`cells(*texts)` runs cells in a real shell, also failing ones, and returns its globals."""
     from IPython.core.interactiveshell import InteractiveShell
     from traitlets.config import Config
@@ -61,7 +61,7 @@ def cells(endpoint: ScriptedEndpoint, monkeypatch: pytest.MonkeyPatch, tmp_path:
 
     def run(*texts: str) -> dict[str, Any]:
         for text in texts:
-            shell.run_cell(text, store_history=True)
+            shell.run_cell(text, store_history=getattr(request, "param", "history") == "history")
         return shell.user_ns
 
     run(IMPORTS)
@@ -184,6 +184,13 @@ def test_an_edit_changes_the_digest_and_its_undoing_restores_it(cells, made, old
 def test_a_worker_has_the_client_that_the_notebook_has(cells, texts, read):
     names = cells(*texts, f"def f(): return {read}")
     assert on_worker(names["f"])[0]() == names["f"]()
+
+
+@pytest.mark.parametrize("cells", ["no history"], indirect=True)
+def test_a_client_travels_from_a_kernel_that_keeps_no_history_as_under_nbval(cells):
+    names = cells(*LLM, "MODEL = 'large'", "it = ChatOpenAI(model=MODEL)", "def f(): return it.model_name")
+    assert not any(names["In"])
+    assert on_worker(names["f"])[0]() == "large"
 
 
 REFUSED = [

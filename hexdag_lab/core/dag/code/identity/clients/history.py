@@ -169,8 +169,9 @@ class StatementHistory:
             statements, self.running = _statements_before(_file_text(self.names), line, self.module == "__main__")
             yield from statements
             return
+        cells = list(cells) if any(cells) else _compiled_cells(self.names)
         errors = _errors_by_cell(self.names)
-        for number, cell in enumerate(list(cells)):
+        for number, cell in enumerate(cells):
             if number in errors:
                 yield from _of_failed_cell(cell, number, errors[number])
             elif number == len(cells) - 1:
@@ -204,6 +205,14 @@ def _file_text(names: dict[str, Any]) -> str:
         linecache.checkcache(file)
         _TEXTS[file] = identity, "".join(linecache.getlines(file, names))
     return _TEXTS[file][1] if file else ""
+
+
+def _compiled_cells(names: dict[str, Any]) -> list[str]:
+    """Return the cells that IPython has compiled. They stand in for the history, which nbval switches off."""
+    with suppress(KeyError, AttributeError):
+        is_cell = names["get_ipython"]().compile.format_code_name
+        return ["".join(linecache.getlines(file)) for file in list(linecache.cache) if is_cell(file)]
+    return []
 
 
 def _errors_by_cell(names: dict[str, Any]) -> dict[int, dict[str, Any]]:
