@@ -33,7 +33,7 @@ PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 MANUAL = sorted((ROOT / "docs").glob("*.md"))
 RUNNABLE = [ROOT / "README.md", *(page for page in MANUAL if "```python" in page.read_text("utf-8"))]
 #: these take long, as pages go
-LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md"}
+LONG = {"check.md", "clusters.md", "quickstart.md", "service.md", "stores.md", "studies.md"}
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 NAMED = [ARCHITECTURE, ROOT / "CONTRIBUTING.md"]
 
