@@ -116,7 +116,7 @@ class ClientNotBuilt(HexdagError):
 
 
 def environment_digest() -> bytes:
-    """Return a digest of the keys and addresses in this process's environment. With another, clients are built anew."""
+    """Return a digest of the keys and addresses in this process's environment. If it changes, clients are rebuilt."""
     names = sorted(name for name in os.environ if _KEY.fullmatch(name) or _ADDRESS.fullmatch(name))
     return digest(canonical([(name, os.environ.get(name)) for name in names]))
 

@@ -31,7 +31,7 @@ from .steer import End, Steer
 from .study import THE_STUDY, StudyExtension, StudyTerms
 
 AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
-MANY_NODES = 10  #: from so many on, a title counts the nodes
+MANY_NODES = 10  #: with this many nodes or more, a title gives their number
 
 
 @enum

@@ -1,4 +1,4 @@
-"""Who has made a version of a file, if an approved change has reached it without a pull.
+"""Finds the author of a file's version when an approved change has reached the file without a pull.
 
 The user may copy it by hand, or approve it in an open notebook that was renamed meanwhile.
 """

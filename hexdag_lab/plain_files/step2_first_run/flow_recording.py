@@ -114,7 +114,7 @@ class FlowRecorder:
         seconds = time.monotonic() - began
         fit = SeenFit(clock, call.site, estimator, method, features, labels, call.fit_options(), output, seconds)
         self._flow.add(fit, statement)
-        self._partial_fits.pop(id(estimator), None)  # it has begun anew
+        self._partial_fits.pop(id(estimator), None)  # `fit` starts from scratch
         return result
 
     def _on_partial_fit(self, call: OwnerCall) -> Any:

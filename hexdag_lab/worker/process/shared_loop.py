@@ -1,7 +1,7 @@
 """The event loop that the attempts of a process share. It is never closed, so a client may keep its connections.
 
 The loop has a thread of its own, but the code of an attempt never runs there. A *step* of a task, from one `await` that
-waits to the next, is handed to the thread of the attempt that started the task, and the loop stands still until it is
+waits to the next, is handed to the thread of the attempt that started the task, and the loop waits until it is
 back. So one step runs at a time, as on any loop, and yet each attempt keeps what belongs to a thread: the settings of
 scikit-learn and OpenMP, a SQLite connection, its Dask task. The loop's thread sees which step takes long, and an
 attempt that waits for the lab in the middle of a step can let the loop go on (`off_the_loop`).
@@ -359,7 +359,7 @@ async def _all_of(tasks: Iterable[asyncio.Task[Any]]) -> None:
 
 @contextmanager
 def off_the_loop() -> Iterator[None]:
-    """Wait for something without `await`, and yet stall no other attempt. The attempt's own tasks stand still, as they
+    """Wait for something without `await`, and yet stall no other attempt. The attempt's own tasks pause, as they
     would on a loop of its own. Outside of a step, this does nothing."""
     call = _current.get()
     if call is None or call.thread is not threading.current_thread() or asyncio._get_running_loop() is None:
