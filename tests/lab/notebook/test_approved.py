@@ -141,6 +141,8 @@ def test_what_a_node_proposes_on_a_worker_is_outdated_only_after_an_edit(noteboo
     assert notebook.get("run.result('large')") == 20
     notebook.cell(DOUBLE.replace("2", "3"))
     assert "double changed since it was added" in notebook.read("run.result('small')")[1]
+    assert notebook.get("run.stale['large']") == "double changed"
+    notebook.cell("run.rerun('large').wait(60)")
     assert notebook.get("run.result('large')") == 30
 
 

@@ -173,6 +173,8 @@ def _cause(state: RunState, new: NodeSpec, version: int) -> str:
         names = changed_pieces(old, new)
     elif (old.code.own, old.data) == (new.code.own, new.data):
         names = changed_names(old.code, new.code)
+    elif not old.code.known:  # a node has proposed it, and a worker's digests cannot be compared with the notebook's
+        names = changed_pieces(old, new)
     return f"{first_few(names, 3)} changed" if names else f"it was changed in v{version}"
 
 
