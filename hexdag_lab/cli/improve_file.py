@@ -118,7 +118,8 @@ def improve_file(
             say_what_is_new(study, warned)
             if options.again:
                 _mention_earlier_change(study, options.by or lab.owner.id)
-        options.continues = f"`{_command(options)}` continues the study"
+        finish = f"for a verdict so far, first run `hexdag-lab finish-study {study.run.id}`"
+        options.continues = f"`{_command(options)}` continues the study; {finish}"
         code = _follow(lab, study, request, options, reminder)
         return code, as_data(lab, study)
 
