@@ -137,7 +137,7 @@ def test_what_happens_while_a_slow_browser_makes_the_page_is_on_it(start: Start,
     slow = page.context.new_cdp_session(page)
     slow.send("Emulation.setCPUThrottlingRate", {"rate": 20})
     served = dashboard_apart(start)
-    with page.expect_websocket() as waiting:  # the page is sent over it, and long in the making
+    with page.expect_websocket(timeout=60_000) as waiting:  # the page is sent over it, and long in the making
         page.goto(served, wait_until="commit")
     waiting.value.wait_for_event("framereceived")
     (tmp_path / "go").touch()
