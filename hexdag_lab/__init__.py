@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from .core.dag.dag import Dag
     from .core.dag.diff import Diff, diff
     from .core.dag.node import Node, NodeSpec, node
+    from .core.runs.model_calls import Models
     from .core.runs.run import NodeState, RunStatus
     from .core.runs.sandbox import Sandbox
     from .core.votes.agent import Caps
@@ -79,7 +80,8 @@ __all__ = [
     "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "CommandAgent", "Conflict",
     "CycleError", "Dag", "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "Endpoint", "Evidence",
     "Experiment", "FeatureFinder", "Finding", "FrozenNode", "HexdagError", "HumanAgent", "HumanApproval",
-    "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds", "Majority", "NoRetry", "Node", "NodeSpec",
+    "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds", "Majority", "Models",
+    "NoRetry", "Node", "NodeSpec",
     "NodeState", "NotAllowed", "NotFinished", "Note", "Operation", "OwnerDecides", "Owners", "Policy",
     "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused", "Report", "Run", "RunContext",
     "RunFailed", "RunStatus", "Sandbox", "SchemaError", "Score", "SharedDraft", "StaleBase", "StaleWarning",
@@ -105,6 +107,7 @@ _NAMES = {
     ".core.dag.dag": "Dag",
     ".core.dag.diff": "Diff diff",
     ".core.dag.node": "Node NodeSpec node",
+    ".core.runs.model_calls": "Models",
     ".core.runs.run": "NodeState RunStatus",
     ".core.runs.sandbox": "Sandbox",
     ".core.votes.agent": "Caps",

@@ -65,8 +65,9 @@ from .core.votes.ballot import Ballot
 from .core.votes.calls import Call, CallOutcome
 from .core.votes.proposal import Proposal
 from .lab import Run
+from .model_calls.agent_link import AgentLink
 from .runtime.agents.agent_runner import Context
-from .runtime.publish.run_view import ProposalView, RunView
+from .runtime.publish.run_view import ProposalView, RunView, has_no_preview
 from .worker.context import context as node_context
 from .worker.results.preview import Preview, parts_of
 
@@ -357,6 +358,7 @@ class Votes:
         question = ModelQuestion(
             "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, partial(state.spending, context.agent),
             called=context.called, look=_look(state, self.mind), matter=matter + read.recording_key,
+            link=context.link,
         )  # fmt: skip
         long_parts = WholeInputs({**results, "the proposal": described})
         answer: BallotAnswer = await _ask_about(self.mind, question, long_parts, _log.warning)
@@ -483,7 +485,7 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
         partial(state.spending, context.agent),
         objections=lambda answer: _wrong(answer, state, operations, occasion.by),
         called=context.called, look=_look(state, mind),
-        matter="\n".join([*prompt[:2], occasion.text, asked]) + read.recording_key,
+        matter="\n".join([*prompt[:2], occasion.text, asked]) + read.recording_key, link=context.link,
     )  # fmt: skip
     change = change_of(await _ask_about(mind, question, read, _log.warning), state.dag, operations)
     assert isinstance(change, Changeset)
@@ -524,6 +526,7 @@ class Runs:
         question = ModelQuestion(
             "run", "" if ctx is None else ctx.node, RUN, head + given.text, _returns(ctx),
             spending=lambda: spending, called=_ignore if ctx is None else ctx.called, matter=head + given.recording_key,
+            link=None if ctx is None else AgentLink.in_node(ctx.task.proposer),
         )  # fmt: skip
         return await _ask_about(self.mind, question, given, warn)
 
@@ -568,13 +571,8 @@ def _previews(run: RunView) -> Callable[[str], str | None]:
 
 
 def _is_hidden(run: RunView, node: str) -> bool:
-    """Whether `preview=False` hides a result, from models as well. A graph from the journal has lost that option."""
-    if run.state.dag.entries[node].spec.preview is False:
-        return True
-    if run.state.nodes[node].preview is None:
-        return False
-    shown = run.result_preview(node)
-    return shown.kind == "none" and not shown.text  # a preview that is still being made says so
+    """Whether `preview=False` hides a result, from models as well."""
+    return has_no_preview(run, run.state.dag.entries[node].spec, run.state.nodes[node])
 
 
 def _own(context: Context) -> str:

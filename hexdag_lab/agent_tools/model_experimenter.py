@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, ClassVar
 
 from ..agents.model_config import ContextFull, ConversationEnd, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
-from ..core.votes.calls import Call, CallOutcome
+from ..core.votes.calls import CallOutcome
 from ..core.votes.study import parent_of
 from ..lab.lab import connection_of
 from ..lab.study.study import Study
@@ -110,13 +110,16 @@ class _Work:
         from ..agents.model_client import converse  # takes seconds to import, and may not be installed
 
         goal = f"Goal: {self._mind.goal}\n\n" if self._mind.goal else ""
+        # Calls are journaled in the run, so that the agent's limits and the run's budget count them.
+        context = self._connection.client.desk.context(self._run.id, self._agent, self._run.view)
         question = ModelQuestion(
             purpose="experiment",
             about=self._study.id,
             instructions=INSTRUCTIONS,
             prompt=f"{goal}You are {self._agent}. Improve the score.",
             spending=lambda: self._run.state.spending(self._agent),
-            called=self._called,
+            called=context.called,
+            link=context.link,
         )
         tools = [
             ModelTool(name, tool.description, tool.schema, partial(self._use, name))
@@ -131,10 +134,6 @@ class _Work:
             remind=self._remind,
             retry=self._waits_out,
         )
-
-    def _called(self, made: Call) -> None:
-        """Calls are journaled in the run, so that the agent's limits and the run's budget count them."""
-        self._connection.client.desk.context(self._run.id, self._agent, self._run.view).called(made)
 
     def _use(self, name: str, arguments: dict[str, Any]) -> Sequence[str | ToolImage] | str:
         self._reminders = self._failures = 0

@@ -18,10 +18,12 @@ from ..core.base.errors import HexdagError, SchemaError
 from ..core.dag.options import exact
 from ..core.runs.attempt import Spending
 from ..core.votes.calls import Call, CallOutcome
+from ..model_calls.agent_link import AgentLink
+from ..model_calls.formats.format import TokenUsage
+from ..model_calls.prices import price_at
 from .prompt_context import TOKENS
 
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
-MILLION = 10**6
 SECONDS = 60.0
 EXAMPLE = "openai:gpt-6.1-terra"  #: the provider's model that messages and documentation name
 ANSWER = 4000  #: tokens of an answer, for models that reason first
@@ -67,7 +69,7 @@ class Endpoint:
         url: The address of an OpenAI-compatible server.
         key: The name of the environment variable with the key for `url`. Known providers have their own.
         output: How the schema of the answer is sent: "native" as a JSON schema, "tool" as a tool. None chooses one.
-        price: The price of a million tokens as (in, out). Defaults to the publicly known price, or 0.
+        price: The price of a million tokens as (in, out). Defaults to that of the lab's `Models`, or the public one.
 
     Raises:
         SchemaError: If an argument is invalid, or `key` or `url` contains a secret.
@@ -136,10 +138,7 @@ class Endpoint:
 
     def cost(self, tokens: tuple[int, int]) -> Fraction | None:
         """Return the cost of tokens, given as (in, out); None if there is no `price`."""
-        if self.price is None:
-            return None
-        price: Fraction = (tokens[0] * self.price[0] + tokens[1] * self.price[1]) / MILLION
-        return price
+        return None if self.price is None else price_at(self.price, TokenUsage(*tokens))
 
 
 @dataclass(frozen=True)
@@ -192,6 +191,7 @@ class ModelQuestion:
     objections    returns what is wrong with an answer;  called  records a call
     look          look(focus, depth) returns more of the graph
     matter        identifies the question in a recording, independent of the progress of the run
+    link          to the ledger of the run; None outside of a run
     """
 
     purpose: str
@@ -204,6 +204,7 @@ class ModelQuestion:
     called: Callable[[Call], None] = field(default=lambda call: None)
     look: Callable[[str, int], str] | None = None
     matter: str = ""
+    link: AgentLink | None = None
 
     @property
     def text(self) -> str:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
+import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
@@ -31,11 +32,16 @@ from pydantic_ai.profiles.openai import OpenAIModelProfile
 from pydantic_ai.providers import infer_provider, infer_provider_class
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
-from pydantic_ai.usage import RequestUsage
 
 from ..core.base.errors import SchemaError
 from ..core.base.wording import counted
+from ..core.runs.model_calls import DEFAULT_MODELS, CallIntent
 from ..core.votes.calls import Call, CallOutcome
+from ..model_calls import tap
+from ..model_calls.formats.format import TokenUsage
+from ..model_calls.listener import CallListener
+from ..model_calls.prices import price_at, price_of
+from ..model_calls.recorder import recording
 from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
 from .model_limits import Account, TokenAmount
 from .prompt_context import tokens_of
@@ -142,6 +148,8 @@ class ModelAttempt:
         self.began = time.monotonic()
         self.tokens, self.cost, self.requests = (0, 0), Fraction(0), 0
         self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
+        self.id, self.listener = secrets.token_hex(8), CallListener()
+        self.is_priced, self.is_estimate = True, False
         self.objections: list[str] = []  # against the latest answer
 
     def may_wait(self, seconds: float) -> bool:
@@ -149,6 +157,16 @@ class ModelAttempt:
         last = self.endpoint is self.mind.endpoints[-1]
         patience = self.seconds if last else min(self.seconds, BEFORE_FALLBACK)
         return time.monotonic() + seconds < self.began + 0.9 * patience
+
+    async def reserve_in_run(self, amount: Fraction | None) -> None:
+        """Set money aside in the run's budget, beside that of nodes and other agents. Raises `NoAnswer`."""
+        link = self.question.link
+        if link is None or not amount or self.mind.rehearse is not None or self.question.spending().budget is None:
+            return
+        # The call is journaled once, so its reservation also covers its earlier requests.
+        intent = CallIntent(self.id, self.endpoint.name, self.endpoint.host, self.cost + amount, seconds=self.seconds)
+        if why := await link.reserve(intent):
+            raise NoAnswer(CallOutcome.OVER_LIMIT, why)
 
     def book(self, reserved: TokenAmount, tokens: tuple[int, int], cost: Fraction) -> None:
         """Add a request to the totals."""
@@ -159,7 +177,10 @@ class ModelAttempt:
 
     def call(self, outcome: CallOutcome) -> Call:
         """Return the call for the journal."""
-        rehearsed = self.mind.rehearse is not None
+        rehearsed, link = self.mind.rehearse is not None, self.question.link
+        text = None
+        if link is not None and self.listener.calls and self.question.spending().models.text:
+            text = link.keep(self.listener.calls[-1])  # it has the earlier messages too
         return Call(
             purpose=self.question.purpose,
             model=self.endpoint.name,
@@ -172,6 +193,11 @@ class ModelAttempt:
             seconds=time.monotonic() - self.began,
             cost=Fraction(0) if rehearsed else self.cost,
             rehearsed=rehearsed,
+            is_priced=self.is_priced,
+            is_estimate=self.is_estimate and not rehearsed,
+            item=None if link is None else link.item,
+            reservation=self.id,
+            text=text,
         )
 
     def failure(self, error: Exception) -> NoAnswer:
@@ -258,6 +284,11 @@ class LimitedModel(WrapperModel):
         counted, text = _unsent(messages, parameters, self._attempt.question.instructions)
         prompt = counted + tokens_of(text)
         reserved = await self._reserve(prompt, counted + len(text.encode()), longest)
+        try:
+            await self._attempt.reserve_in_run(reserved.cost)
+        except BaseException:
+            self._attempt.account.book(reserved, (0, 0), Fraction(0))
+            raise
         tokens, cost = (0, 0), None
         try:
             response = await self._send(messages, parameters)
@@ -269,7 +300,7 @@ class LimitedModel(WrapperModel):
             return response
         except BaseException as error:
             if _may_be_billed(error):
-                tokens = prompt, self._attempt.answer_tokens
+                tokens, self._attempt.is_estimate = (prompt, self._attempt.answer_tokens), True
             raise
         finally:
             self._attempt.book(reserved, tokens, cost or self._price(tokens) or Fraction(0))
@@ -306,29 +337,34 @@ class LimitedModel(WrapperModel):
         reasons = self._endpoint.url is None and self.profile.get("supports_thinking")
         if mind.temperature is not None and (mind.temperature or not reasons):  # these models refuse the default
             settings["temperature"] = mind.temperature
-        response = await self.wrapped.request(messages, settings, parameters)
+        tap.install()
+        with recording(self._attempt.listener):  # in place of a node's recorder, which would charge it a second time
+            response = await self.wrapped.request(messages, settings, parameters)
         if mind.record is not None:
             tape_of(mind.record).record(self._recording_key(messages), ModelMessagesTypeAdapter.dump_json([response]))
         return response
 
     def _billed(self, response: ModelResponse) -> Fraction | None:
-        """The public price of an answer, with the discount for cached tokens; None if `price` overrides it."""
-        return _public_price(response) if self._endpoint.price is None else None
+        """The price of an answer, with the discount for cached tokens. Some gateways state it themselves."""
+        usage = response.usage
+        if usage.cost is not None and self._own_rates() is None:
+            return Fraction(usage.cost).limit_denominator(10**9)
+        return self._price((usage.input_tokens, usage.output_tokens, usage.cache_read_tokens, usage.cache_write_tokens))
 
-    def _price(self, tokens: tuple[int, int]) -> Fraction | None:
-        """The price of tokens as (in, out). An unknown one is 0 at a `url`, and None at a provider."""
-        endpoint = self._endpoint
-        if endpoint.price is not None:
-            return endpoint.cost(tokens)
-        usage = RequestUsage(input_tokens=tokens[0], output_tokens=tokens[1])
-        provider = endpoint.host if endpoint.url is None and self._mind.rehearse is not None else self.system
-        answer = ModelResponse(
-            [], usage=usage, model_name=endpoint.name, provider_name=provider, provider_url=self.base_url
-        )
-        price = _public_price(answer)
-        if price is None and self._mind.cost is not None and self._mind.rehearse is None:
+    def _own_rates(self) -> tuple[Fraction, Fraction] | None:
+        return self._endpoint.price or self._attempt.question.spending().models.price_of(self._endpoint.name)
+
+    def _price(self, tokens: tuple[int, ...]) -> Fraction | None:
+        """The price of tokens, as in `TokenUsage`. An unknown one is 0 at a `url`, and None at a provider."""
+        endpoint, usage = self._endpoint, TokenUsage(*tokens)
+        rates = self._own_rates()
+        price = _public_price(endpoint, usage) if rates is None else price_at(rates, usage)
+        if price is not None:
+            return price
+        self._attempt.is_priced = False
+        if self._mind.cost is not None and self._mind.rehearse is None:
             _warn_of_unknown_price(endpoint.name)
-        return Fraction(0) if price is None and endpoint.url is not None else price
+        return None if endpoint.url is None else Fraction(0)
 
 
 @cache
@@ -338,17 +374,11 @@ def _warn_of_unknown_price(model: str) -> None:
 
 def has_public_price(endpoint: Endpoint) -> bool:
     """Return whether a model's price is publicly known, without asking the model."""
-    provider = endpoint.host if endpoint.url is None else "openai"
-    answer = ModelResponse([], model_name=endpoint.name, provider_name=provider, provider_url=endpoint.url)
-    return _public_price(answer) is not None
+    return _public_price(endpoint, TokenUsage()) is not None
 
 
-def _public_price(response: ModelResponse) -> Fraction | None:
-    try:
-        price = response.cost().total_price if response.usage.cost is None else response.usage.cost
-    except (LookupError, ValueError, AssertionError):
-        return None
-    return Fraction(price).limit_denominator(10**9)
+def _public_price(endpoint: Endpoint, usage: TokenUsage) -> Fraction | None:
+    return price_of(DEFAULT_MODELS, endpoint.url or endpoint.host, endpoint.name, usage)
 
 
 def _may_be_billed(error: BaseException) -> bool:

@@ -27,6 +27,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
+from ..core.runs.model_calls import Models
 from ..core.runs.region import Region
 from ..core.runs.value import Kept
 from ..core.runs.worker import Worker
@@ -131,6 +132,7 @@ class Lab:
         grouping: Whether several short nodes may share one Dask task.
         previews: If False, screens and language models see no results, except for nodes with a `preview` function.
         capabilities: What nodes may require of the lab's own workers: `{"gpu"}`, or `{"gpu=1"}` for one node at a time.
+        models: Prices and settings for calls of language models, in the runs that this lab starts or attaches.
 
     Raises:
         StoreUnavailable: If the store does not answer within 5 seconds.
@@ -165,8 +167,11 @@ class Lab:
         grouping: bool = True,
         previews: bool = True,
         capabilities: Iterable[str] = (),
+        models: Models | None = None,
     ) -> None:
         check_system()
+        if not isinstance(models, Models | None):
+            raise TypeError(f"models must be hx.Models(…), not {type(models).__name__}")
         tolerate_any_text()  # also for what a script prints itself, such as the evidence
         keep_app_globals()
         store = checked_store(store)
@@ -182,6 +187,7 @@ class Lab:
                 registry.warn_of_ignored(given, {**self._given, "owner": self.owner.id}, type(self).__init__)
                 self.policy = policy_of(policy) if policy is not None else self.policy
                 self.catalog = catalog or self.catalog
+                self._use_models(models)
                 if leader:
                     self._connection.must_lead("lead it")
                 if controller == "process" and self.leads:
@@ -211,6 +217,7 @@ class Lab:
                 owner=person,
                 catalog=catalog or Catalog(),
             )
+            self._connection.models = models
             _labs[self._connection] = self
             registry.opened(self, self._store_key)
             if isinstance(owner, Agent) and (self.leads or self._connection.shares or launch is not None):
@@ -228,6 +235,11 @@ class Lab:
             return super().__new__(cls)
 
     wraps(__init__, assigned=())(__new__)  # so that `hx.Lab?` shows all parameters
+
+    def _use_models(self, models: Models | None) -> None:
+        self._connection.models = models or self._connection.models
+        for run_id in self._connection.held.unfinished() if models else ():
+            runs.use_models(self._connection, run_id)
 
     # -- runs
 
@@ -450,6 +462,11 @@ class Lab:
     @catalog.setter
     def catalog(self, catalog: Catalog) -> None:
         self._connection.catalog = catalog
+
+    @property
+    def models(self) -> Models:
+        """The prices and settings for calls of language models."""
+        return self._connection.models or Models()
 
     @property
     def agents(self) -> Mapping[str, Agent]:

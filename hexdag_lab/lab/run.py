@@ -51,7 +51,9 @@ from ..core.runs.worker import Worker
 from ..core.votes.agent import Seat
 from ..core.votes.budget import Budget
 from ..core.votes.steer import GRACE, End, Move
+from ..core.votes.study import DEFAULT_COST
 from ..pickling.pickler import made_of
+from ..runtime.publish.call_list import CallList
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.item_list import ItemList
 from ..runtime.publish.node_output import Line
@@ -198,6 +200,15 @@ class Run:
     def spent(self) -> Fraction:
         """The cost of all attempts so far, by the nodes' own estimates."""
         return self.view.spent
+
+    @property
+    def calls(self) -> CallList:
+        """The calls of language models by its nodes and its `LLMAgent`s, with prompts, answers and prices.
+
+        Example:
+            >>> run.calls.table()
+        """
+        return self.view.calls
 
     def node(self, name: NodeRef) -> NodeView:
         """Return the state of one node, even if it was removed.
@@ -652,6 +663,7 @@ class Run:
         timeout: float = 600,
         sandbox: Sandbox | bool = True,
         repeats: int = 5,
+        cost: Amount = DEFAULT_COST,
         by: Agent | str | None = None,
     ) -> Study:
         """Propose a study: agents try code and parameters beside the run, in a sandbox and without a vote.
@@ -676,6 +688,7 @@ class Run:
             sandbox: What the code may access. With False it runs unconfined, and every card says so. So it
                 does where nothing can confine it, unless an agent could send code.
             repeats: How often each side is fitted afresh for the verdict, if the code is random.
+            cost: The dollars that the experiments' calls of models may cost. They also count in the run's budget.
             by: The person who proposes it. Defaults to the lab's owner.
 
         Returns:
@@ -705,6 +718,7 @@ class Run:
             timeout=timeout,
             sandbox=Sandbox() if sandbox is True else sandbox or None,
             repeats=repeats,
+            cost=exact(cost, "cost"),
         )
         return open_study(self._connection, self.id, asked, name_of(by or self._connection.owner))
 

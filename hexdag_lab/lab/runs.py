@@ -16,6 +16,7 @@ from ..core.machine.proposals.other_results import restored
 from ..core.machine.proposals.outcomes import lessons
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import opened
+from ..core.runs.model_calls import DEFAULT_MODELS, Models
 from ..core.runs.run import NodeState, Outcome
 from ..core.runs.value import Kept
 from ..core.votes.agent import Seat
@@ -47,6 +48,7 @@ def start(
     done: Mapping[str, Kept] | None = None,
     known: Mapping[str, Outcome] | None = None,
     defined_in: str = "",
+    models: Models = DEFAULT_MODELS,
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -84,6 +86,7 @@ def start(
             known=FrozenDict(known or {}),
             fence=fence,
             defined_in=defined_in,
+            models=connection.models or models,
         )
         connection.surroundings.start(id_)
         try:
@@ -133,6 +136,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         policy=state.policy,
         budget=state.budget,
         defined_in=state.defined_in,
+        models=state.ledger.models,
         done=done,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )
@@ -164,6 +168,7 @@ def attach(connection: Connection, run_id: str) -> None:
     """Continue a run if it has no leader, and give this lab's agents their seats in it."""
     connection.check_open()
     _adopt(connection, run_id, hold=True)
+    use_models(connection, run_id)
     connection.resume(run_id)
     connection.held.add(run_id)
     for study in opened(connection.feed(run_id).state):
@@ -173,6 +178,13 @@ def attach(connection: Connection, run_id: str) -> None:
                 connection.keep_going(run_id)
     seat_guests(connection, [run_id])
     check_files(connection, run_id)
+
+
+def use_models(connection: Connection, run_id: str) -> None:
+    """Give a run the lab's settings for calls of models, if the lab was opened with any."""
+    state, models = connection.feed(run_id).state, connection.models
+    if models is not None and models != state.ledger.models and state.study is None and not state.finished:
+        connection.command(run_id, ms.SetModels(time.time(), connection.owner.id, models))
 
 
 def continue_study(connection: Connection, study: str) -> None:

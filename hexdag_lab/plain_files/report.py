@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from ..core.base import screens
 from ..core.base.errors import Refused
+from ..core.runs.model_calls import Models
 from ..core.runs.model_errors import ModelErrors
 from ..core.votes.evidence import Evidence
 from ..core.votes.file_check import FileCheck, MainScore, finite
@@ -26,6 +27,8 @@ from ..lab.history.history import FileHistory
 from ..lab.history.version import FileVersion
 from ..lab.kernel import in_main_thread, public_names
 from ..lab.tracebacks import short_refusals
+from ..runtime.publish.call_list import CallList
+from .checks.heard_calls import list_calls
 from .driver.first_stage import CheckedFile
 from .edit_text import EditText
 from .fix_run import propose_fix, run_of_file
@@ -105,6 +108,12 @@ class Report:
     def waves(self) -> list[list[int]]:
         """The positions of the notebook's cells, or the first lines of a script's blocks, wave by wave."""
         return [list(wave) for wave in self.cells.graph.waves]
+
+    @property
+    def calls(self) -> CallList:
+        """The calls of language models that the file has made; none if an earlier result has spared its run."""
+        heard = () if isinstance(self._checked, RunAgain) else self._checked.result.calls
+        return list_calls(heard, Models() if self._lab is None else self._lab.models)
 
     # -- fixes
 

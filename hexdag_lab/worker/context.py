@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from copy import copy
 from dataclasses import dataclass, field, replace
+from fractions import Fraction
 from hashlib import sha256
 from math import isnan
 from typing import Any, NoReturn
@@ -32,6 +33,8 @@ from ..core.runs.planners import PlannerPast
 from ..core.runs.run import Bookmark
 from ..core.votes.calls import Call
 from ..core.votes.question import Ask, Question, same_question
+from ..model_calls.attempt_calls import CallScope
+from ..model_calls.recorder import current_recorder
 from ..pickling.ship import pack
 from .failures import MAX_MESSAGE
 from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
@@ -62,6 +65,7 @@ class Note:
         passing: Whether the line will be overwritten, as in a progress bar.
         metric: The name, value and step (or None) of a number that `RunContext.metric` reported.
         output: Everything the attempt has displayed so far, as JSON. Only its cell in a notebook gets such a note.
+        call: The id of a call of a model, if the text is the end of its streamed answer. Only live screens get it.
     """
 
     at: float
@@ -75,6 +79,7 @@ class Note:
     passing: bool = False
     metric: tuple[Any, ...] = ()
     output: str = ""
+    call: str = ""
 
 
 @record
@@ -90,7 +95,9 @@ class Notes:
     def of(cls, notes: Sequence[Note]) -> Notes:
         """Pack the notes of one attempt. Common fields are stored once."""
         first = notes[0]
-        rows = tuple((n.at, n.text, n.fraction, n.stream, n.left_out, n.passing, n.metric, n.output) for n in notes)
+        rows = tuple(
+            (n.at, n.text, n.fraction, n.stream, n.left_out, n.passing, n.metric, n.output, n.call) for n in notes
+        )
         return cls(first.node, first.fence, first.attempt, rows)
 
     def each(self) -> Iterator[Note]:
@@ -103,12 +110,19 @@ UNCHANGED: Any = object()  #: default of `checkpoint`: there is no new state to 
 
 
 class Suspend(BaseException):
-    """Ends an attempt that waits for a proposal, or for an answer to what it `asks`. A BaseException, so that `except
-    Exception` does not catch it."""
+    """Ends an attempt that waits for a proposal, for an answer to what it `asks`, or for money. A BaseException, so
+    that `except Exception` does not catch it."""
 
-    def __init__(self, proposal: str, asks: Ask | None = None) -> None:
-        self.proposal, self.asks = proposal, asks
+    def __init__(self, proposal: str, asks: Ask | None = None, *, lacks_money: str = "") -> None:
+        self.proposal, self.asks, self.lacks_money = proposal, asks, lacks_money
         super().__init__(proposal)
+
+
+def stop_if_refused() -> None:
+    """Raise `Suspend` if a call of a model was refused. The code may have swallowed that, and so has a wrong value."""
+    recorder = current_recorder()
+    if recorder is not None and recorder.refusal:
+        raise Suspend("", lacks_money=recorder.refusal)
 
 
 class Skip(BaseException):
@@ -252,6 +266,7 @@ class RunContext:
             >>> ctx.wait_for(p)
             'APPLIED'
         """
+        stop_if_refused()
         if self._past is None:
             self._refuse_in_study("propose a change")
         changeset = Changeset.between(self.dag, change) if isinstance(change, Dag) else change
@@ -384,6 +399,7 @@ class RunContext:
                 before a side effect that must not happen twice.
         """
         self._refuse_in_item("checkpoint", "each finished item is saved by itself")
+        stop_if_refused()
         has_history = self._proposed or self.task.questions or self.task.proposals
         self._save(state, self._earlier.bookmark(resumed=self.goes_on) if has_history else None)
         if state is not UNCHANGED:
@@ -431,8 +447,11 @@ class RunContext:
         self._note(_text(text))
 
     def called(self, call: Call) -> None:
-        """Journal a call of this node to a language model. Its cost counts towards the run's budget."""
-        self._say(Called(time.time(), self.task.proposer, checked_as(Call, call, "a call of a model")))
+        """Journal a call of a language model that the lab does not see. Its cost counts towards the run's budget."""
+        call, scope = checked_as(Call, call, "a call of a model"), current_recorder()
+        if isinstance(scope, CallScope) and scope.has_priced_calls and not call.reservation:
+            call = replace(call, cost=Fraction(0), requests=0)  # the lab has seen it, and charged it
+        self._say(Called(time.time(), self.task.proposer, call))
 
     def _refuse_in_item(self, method: str, fix: str) -> None:
         if self._item_failures is not None:

@@ -43,8 +43,9 @@ from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
 from .maps.outcomes import ItemOutcome
 from .metrics import Metrics
+from .node_calls import recording_calls
 from .process.awaiting import Awaiting
-from .process.import_hooks import ImportClock, clock
+from .process.import_clock import ImportClock, clock
 from .process.shared_loop import off_the_loop
 from .process.slots import SlotClaim, function_of
 from .process.stdout_capture import Output, printing
@@ -126,7 +127,7 @@ def execute(
                     task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save,
                     asked=asked, returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
-                with imports, watch:
+                with imports, watch, recording_calls(task, say, world, is_private=loaded.preview is False):
                     if task.each is None:
                         value = _called(loaded, task, arguments, ctx, world, watch)
                     else:
@@ -140,11 +141,8 @@ def execute(
             say(ms.Skipped(time.time(), task.node, task.fence, seconds(), skip.why))
             return NOTHING
         except Suspend as suspend:
-            say(
-                ms.Suspended(
-                    time.time(), task.node, task.fence, seconds(), suspend.proposal, points.saved, suspend.asks
-                )
-            )
+            suspended = ms.Suspended(time.time(), task.node, task.fence, seconds(), suspend.proposal, points.saved)
+            say(replace(suspended, asks=suspend.asks, lacks_money=suspend.lacks_money))
             return NOTHING
         del value, params, arguments, earlier, ctx  # a node may return an input, and `apart` counts references to it
         outcome = _finished(task, made.apart(), took, showing.preview, say, world, sampled, files, showing.output())

@@ -115,6 +115,9 @@ def substitute(message: Any, error: Exception) -> ms.Message | None:
         case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Suspended() | ms.Checkpointed():
             failure = failure_of(SchemaError(f"the report of this attempt ({type(message).__name__}) {why}"))
             return ms.Failed(now, message.node, message.fence, 0.0, failure)
+        case ms.CallsReported():
+            failure = failure_of(SchemaError(f"a call of a model {why}"))
+            return ms.Failed(now, message.node, message.fence, 0.0, failure)
         case ms.CastBallot(via="rule"):
             return ms.VoterAbsent(now, message.proposal, message.by, f"its ballot {why}")
         case ms.VoterAbsent() | ms.AnswererAbsent():

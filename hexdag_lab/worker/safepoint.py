@@ -19,11 +19,16 @@ from ..core.base.errors import HexdagError
 from ..core.machine.messages import Checkpointed
 from ..core.runs.attempt import AttemptId, Task
 from ..core.runs.items import ItemReport
+from ..core.runs.model_calls import CallGrant
 from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
 
 RETRY_INTERVAL = 0.5  #: seconds without an answer after which a safe point is reported again
 TIMEOUT = 300.0  #: seconds without an answer after which the attempt fails; long, because the store may be unreachable
+
+
+Heard = int | tuple[CallGrant, ...]
+"""The content of an answer: see `Answer`."""
 
 
 class Displaced(BaseException):
@@ -34,20 +39,20 @@ class Answers:
     """The lab's answers to the attempts of this process at their safe points; thread-safe."""
 
     def __init__(self) -> None:
-        self._waiting: dict[tuple[AttemptId, int], list[int]] = {}
+        self._waiting: dict[tuple[AttemptId, int], list[Heard]] = {}
         self._changed = threading.Condition()
         self._ended = False
 
-    def give(self, attempt: AttemptId, number: int, go_on: int) -> None:
+    def give(self, attempt: AttemptId, number: int, content: Heard) -> None:
         """Answer an attempt at a safe point. Ignored if it does not wait there."""
         with self._changed:
             answer = self._waiting.get((attempt, number))
             if answer is not None:
-                answer.append(go_on)
+                answer.append(content)
                 self._changed.notify_all()
 
-    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None]) -> int:
-        """Report a safe point repeatedly until there is an answer, and return that: see `Answer.go_on`."""
+    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None]) -> Heard:
+        """Report a safe point repeatedly until there is an answer, and return that; False if there will be none."""
         key, deadline = (attempt, number), time.monotonic() + TIMEOUT
         with self._changed:
             answer = self._waiting[key] = []
@@ -60,7 +65,8 @@ class Answers:
         finally:
             with self._changed:
                 del self._waiting[key]
-        text = f"{attempt[1]}: the lab has not journaled safe point {number} within {TIMEOUT:g} s"
+        what = "its calls" if number < 0 else f"safe point {number}"
+        text = f"{attempt[1]}: the lab has not journaled {what} within {TIMEOUT:g} s"
         raise HexdagError(f"{text}; check that it is still running")
 
     def end(self) -> None:
@@ -98,7 +104,9 @@ class SafePoints:
         def say() -> None:
             self._say(Checkpointed(time.time(), task.node, task.fence, number, worker=self._worker, **news))
 
-        return self._answers.ask((task.run, task.node, task.fence), number, say)
+        go_on = self._answers.ask(task.id, number, say)
+        assert isinstance(go_on, int)
+        return go_on
 
 
 def _generates(fn: Callable[..., Any]) -> bool:

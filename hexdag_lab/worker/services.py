@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from ..core.dag.dag import Dag
 from ..core.runs.attempt import Task
+from ..model_calls.recorder import Recorder
 from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
 from .process.timeout import Helper, plain_thread
@@ -29,6 +30,7 @@ class Services(NamedTuple):
     helper   makes the thread of a node with a timeout
     seat     the place of this one attempt on its worker; None outside of a pool
     withdrawal  stops this one attempt; None if nothing can
+    broker   takes the calls of models in a sandbox
     """
 
     worker: str
@@ -44,3 +46,4 @@ class Services(NamedTuple):
     helper: Helper = plain_thread
     seat: SlotClaim | None = None
     withdrawal: Withdrawal | None = None
+    broker: Recorder | None = None

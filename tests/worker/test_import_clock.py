@@ -7,7 +7,7 @@ import sys
 def imported(folder, text):
     (folder / "library.py").write_text(text)
     (folder / "main.py").write_text(
-        "from hexdag_lab.worker.process.import_hooks import install_clock\ninstall_clock()\nimport library"
+        "from hexdag_lab.worker.process.import_clock import install_clock\ninstall_clock()\nimport library"
     )
     return subprocess.run([sys.executable, "main.py"], cwd=folder, capture_output=True, text=True, check=True)
 

@@ -45,7 +45,7 @@ class Handling:
     finished: str = "refuse"
 
 
-FROM_SCRATCH = Handling("restart", "rerun")  #: of a map that runs again: it repeats its finished items too
+FROM_SCRATCH = Handling("restart", "rerun")  #: of a rerun: it repeats finished items and calls of models too
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,13 +19,14 @@ from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, maps, run_control
+from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
 from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
-from .studies import file_data, opening, requests, study
+from .studies import file_data, money, opening, requests, study
 from .trials import trials
 
 
@@ -47,21 +48,33 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
     step = Step(state, message.at, least, sign)
     if state.study is not None:
         study.decide(step, message)
+        if step.state.ledger.open:
+            grants.charge_lost(step, message)
+        money.charge_run(step, state)
         return step
     if not state.started and not isinstance(message, ms.StartRun | ms.StartStudy):
         if isinstance(message, ms.COMMANDS):
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
         return step
-    if getattr(message, "fence", 0) < 0:
+    if getattr(message, "fence", 0) < 0 and not isinstance(message, ms.CallsReported):
         trials.report(step, message)
     else:
         _HANDLERS[type(message)](step, message)
+    if step.state.ledger.open and _may_lose_calls(step, message):
+        grants.charge_lost(step, message)
     if state.resting:
         _wake_if_needed(step)
     if step.events:
         holding.begin_holds(step)
         holding.end_holds(step)
     return step
+
+
+def _may_lose_calls(step: Step, message: ms.Message) -> bool:
+    """Whether an attempt may have ended. A busy map sends many messages that end none."""
+    if isinstance(message, ms.Attach | ms.WorkerSeen):
+        return True
+    return not all(isinstance(event, ev.CallsReserved | ev.ModelCalled | ev.ItemsReported) for event in step.events)
 
 
 def _wake_if_needed(step: Step) -> None:
@@ -108,7 +121,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
     step.emit(
         ev.RunStarted, run=m.run, dag=m.dag, inputs=m.inputs, policy=policy, seats=m.seats, owner=m.owner, by=m.by,
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
-        known=m.known, fence=m.fence, defined_in=m.defined_in,
+        known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models,
     )  # fmt: skip
     step.act(ef.Publish(1, step.state.dag))
     return step.reply(m.run)
@@ -245,6 +258,11 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.HooksReturned: agent_suspension.hooks_returned,
     ms.Reviewed: advice.record_review,
     ms.Called: agent_suspension.called,
+    ms.CallsReported: grants.on_report,
+    ms.ReserveCall: grants.on_agent_intent,
+    ms.SetModels: grants.set_models,
+    ms.AskRoom: money.tell_room,
+    ms.ChargeStudy: money.record_charge,
     ms.PoolChanged: attempts.pool_changed,
     ms.WorkerSeen: attempts.worker_seen,
     ms.Started: attempts.started,

@@ -8,6 +8,7 @@ from ..dag.changeset import Changeset
 from ..dag.dag import Dag
 from ..runs.attempt import Task
 from ..runs.files import Files
+from ..runs.model_calls import CallGrant
 from ..runs.reuse import Recipe
 from ..runs.value import Kept
 from .messages import Message
@@ -34,13 +35,19 @@ class Hold(NamedTuple):
 
 class Answer(NamedTuple):
     """Answer an attempt that waits at the safe point of that number. If it may not continue, its node runs
-    elsewhere. For a map, `go_on` is the number of items that it may start."""
+    elsewhere. For a map, `go_on` is the number of items that it may start. A report of calls gets `grants`."""
 
     worker: str
     node: str
     fence: int
     number: int
     go_on: int
+    grants: tuple[CallGrant, ...] = ()
+
+    @property
+    def content(self) -> int | tuple[CallGrant, ...]:
+        """What the attempt gets."""
+        return self.grants if self.number < 0 else self.go_on
 
 
 class Forget(NamedTuple):

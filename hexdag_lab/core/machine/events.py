@@ -16,6 +16,7 @@ from ..dag.conflict import Conflict
 from ..dag.dag import Dag
 from ..runs.files import Files
 from ..runs.items import ItemReport
+from ..runs.model_calls import DEFAULT_MODELS, Models
 from ..runs.region import Reach
 from ..runs.reuse import Made
 from ..runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
@@ -33,6 +34,11 @@ from ..votes.signed import Proof
 from ..votes.trust import Trust
 from .event import Base as Base
 from .event import Event as Event
+from .model_calls.events import CallRefused as CallRefused
+from .model_calls.events import CallsReserved as CallsReserved
+from .model_calls.events import ModelCalled as ModelCalled
+from .model_calls.events import ModelsSet as ModelsSet
+from .model_calls.events import StudyCharged as StudyCharged
 from .studies.events import ColumnDecided as ColumnDecided
 from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
@@ -84,6 +90,7 @@ class RunStarted(Event):
     known: FrozenDict[Outcome] = FrozenDict()
     fence: int = 0
     defined_in: str = ""
+    models: Models = DEFAULT_MODELS
 
 
 @record
@@ -850,7 +857,7 @@ AnyEvent = (
     | AgentCalled | AgentSuspended | AttemptsSubmitted | AttemptsWithdrawn | LeaseAwaited | LeaseHeld | LeasesClaimed
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
-    | ItemsReported
+    | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet
     | AdviceGiven | StudySlept | ExperimenterCharged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
@@ -865,7 +872,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    ItemsReported, HoldBegan, HoldAnswered, HoldEnded,
+    ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
     NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,

@@ -36,6 +36,8 @@ from .execution.evolve_execution import (
 from .execution.holds import HOLDS, with_freed, with_new_time
 from .execution.pruning import results_pruned
 from .execution.readiness import counted_below, lacks, recounted, with_downs
+from .model_calls.evolve_calls import CALL_FOLLOW_UPS, CALLS
+from .model_calls.ledger import CallLedger
 from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS, signature_used
 from .proposals.evolve_versions import version_committed
@@ -49,6 +51,8 @@ REMEMBERED = 4  #: earlier submissions of a node whose executions may still be r
 def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     """The state after an event."""
     changed = _EVOLVERS[type(event)](state, event)
+    if (follow_up := CALL_FOLLOW_UPS.get(type(event))) is not None:
+        changed = follow_up(state, changed, event)
     if changed.moves:
         changed = on_their_way(changed)
     if changed.claims:
@@ -83,7 +87,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         dag=dag, trust=e.trust, ranks=ranked(dag), operations=e.operations,
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
-        defined_in=e.defined_in,
+        defined_in=e.defined_in, ledger=CallLedger(e.models),
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)
@@ -465,6 +469,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodeResumed: _node_resumed,
     ev.VersionCommitted: version_committed,
     **AGENTS,
+    **CALLS,
     **HOLDS,
     **PROPOSALS,
     ev.QuestionAsked: _asked,

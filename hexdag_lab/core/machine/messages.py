@@ -18,6 +18,7 @@ from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
 from ..runs.files import Files, Stamp
 from ..runs.items import ItemReport
+from ..runs.model_calls import DEFAULT_MODELS, CallIntent, CallReport, Models
 from ..runs.planners import Planners
 from ..runs.region import Reach
 from ..runs.reuse import Found
@@ -75,6 +76,21 @@ class StartRun(_Sent):
     known: FrozenDict[Outcome] = FrozenDict()
     fence: int = 0
     defined_in: str = ""
+    models: Models = DEFAULT_MODELS
+
+
+@record
+class SetModels(_Order):
+    """Use other prices and settings for the run's further calls of models."""
+
+    models: Models
+
+
+@record
+class ReserveCall(_Sent):
+    """An agent is about to ask its model. The answer has the `kind` and the `why` of a `CallGrant`."""
+
+    intent: CallIntent
 
 
 @record
@@ -497,12 +513,48 @@ class WorkerSeen(_Sent):
 class Suspended(_OfAttempt):
     """An attempt ended to wait for a proposal, or for an answer to its question `asks`; the id is that of either.
 
-    `saved`: the state that the node gets back when it is called again."""
+    `saved`: the state that the node gets back when it is called again.
+    `lacks_money`: why a call of a model was refused, if that is what it waits for."""
 
     seconds: float
     proposal: str
     saved: Kept | None = None
     asks: Ask | None = None
+    lacks_money: str = ""
+
+
+@record
+class CallsReported(_OfAttempt):
+    """A running attempt announces calls of models, reports those that have ended, and waits for the answer.
+
+    number  counts these reports down from -1, so that they are no safe points
+    fit     in a study, the name of the fresh fit that the attempt belongs to
+    room    in a study, all that the run's budget leaves for its calls;  run_holds_money  whether that may yet grow
+    """
+
+    number: int
+    report: CallReport
+    worker: str = ""
+    fit: str = ""
+    room: Fraction | None = None
+    run_holds_money: bool = False
+
+
+@record
+class AskRoom(_Sent):
+    """A study asks its run for the `room` of a report."""
+
+    study: str
+    asked: CallsReported
+
+
+@record
+class ChargeStudy(_Sent):
+    """A study tells its run what its calls have cost so far, and what those under way may cost."""
+
+    study: str
+    paid: Fraction
+    held: Fraction
 
 
 @record
@@ -650,6 +702,7 @@ Message = (
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
+    | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
 )  # fmt: skip
@@ -661,7 +714,7 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    ChargeExperimenter,
+    ChargeExperimenter, SetModels, ReserveCall,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,

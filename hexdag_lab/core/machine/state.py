@@ -28,6 +28,7 @@ from ..votes.policy import Electorate, Policy, Verdict
 from ..votes.proposal import Proposal, ProposalState
 from ..votes.question import Question
 from ..votes.trust import Trust
+from .model_calls.ledger import CallLedger
 from .studies.state import StudyState
 
 
@@ -146,6 +147,7 @@ class RunState(NamedTuple):
     study        makes this the unlisted run of a study
     fence        the number after which the attempts of its nodes count;  produced  the bytes of all their results
     defined_in   the path of the script, module or notebook that defines its graph; empty if it is not known
+    ledger       its calls of language models
     """
 
     run: str = ""
@@ -206,6 +208,7 @@ class RunState(NamedTuple):
     produced: int = 0
     defined_in: str = ""
     holds: tuple[AgentHold, ...] = ()
+    ledger: CallLedger = CallLedger()
 
     @property
     def started(self) -> bool:
@@ -299,7 +302,7 @@ class RunState(NamedTuple):
         return [] if first is None else [first]
 
     def spent(self) -> Fraction:
-        """The cost of all attempts so far, by the nodes' own estimates."""
+        """What the run has been charged: its calls of models, and the `cost=` of its nodes."""
         return self.paid
 
     def spending(self, agent: str) -> Spending:
@@ -314,6 +317,7 @@ class RunState(NamedTuple):
             cost=usage.cost,
             last_answer=answers[-1] if answers else 0,
             budget=None if most is None else most - self.paid,
+            models=self.ledger.models,
         )
 
     def used(self, at: float) -> Budget:

@@ -10,6 +10,7 @@ from ..base.speedups import wide
 from ..dag.changeset import Changeset
 from .files import Site
 from .items import Each
+from .model_calls import DEFAULT_MODELS, CallSettings, Models
 from .run import Bookmark, Failure
 from .sandbox import Confined
 from .value import Kept
@@ -81,6 +82,7 @@ class Task(NamedTuple):
     first_fence: int = 0  # of its run, which tells that from a deleted run with the same id
     memory: int = 0  # the bytes that its worker should be allowed; it runs on a smaller one only if there is no other
     each: Each | None = None  # for a map
+    calls: CallSettings | None = None  # None: the defaults
 
     @property
     def id(self) -> AttemptId:
@@ -108,6 +110,7 @@ class Spending(NamedTuple):
         cost: The cost of its calls.
         last_answer: The tokens of its latest answer.
         budget: The cost that the run's budget has left; None if there is no limit.
+        models: The run's prices and settings.
     """
 
     run: str = ""
@@ -117,3 +120,4 @@ class Spending(NamedTuple):
     cost: Fraction = Fraction(0)
     last_answer: int = 0
     budget: Fraction | None = None
+    models: Models = DEFAULT_MODELS

@@ -13,6 +13,7 @@ from ..base.safe_text import safe
 from ..base.speedups import wide
 from .files import Files
 from .items import NO_ITEMS, ItemRecord
+from .model_calls import NO_CALLS, CallTotals
 from .reuse import UNUSED, Reuse
 from .value import Kept
 
@@ -146,6 +147,7 @@ class NodeRecord(NamedTuple):
     changed_file  how these files had changed when they were last compared: "data/a.csv changed"
     output     what its attempt printed and displayed, for its cell in a notebook
     items      of a map: its progress, and the results of its finished items
+    calls      the answered calls of models behind its result, as if none were replayed
     """
 
     state: NodeState = N.WAITING
@@ -191,6 +193,7 @@ class NodeRecord(NamedTuple):
     output: Kept | None = None
     items: ItemRecord = NO_ITEMS
     saw: int = 0
+    calls: CallTotals = NO_CALLS
 
     def is_new(self, fence: int, repeat: int) -> bool:
         """Whether an execution of one of its last submissions has not been counted yet."""

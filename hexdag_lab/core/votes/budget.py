@@ -18,7 +18,8 @@ class Budget:
 
     Args:
         seconds: The time during which the run has attempts in the pool. Pauses and waits for people do not count.
-        cost: The sum of `@hx.node(cost=…)` over all attempts, in money or other units.
+        cost: Dollars for calls of models. A node is charged its `cost=` instead if that is more, which may also be
+            in units of your own.
         nodes: The number of different nodes that may start.
 
     Raises:

@@ -1,16 +1,19 @@
 """`Call`: one request of an agent to a language model, as it is journaled; `Usage`: the totals of an agent's calls.
 
-A call has neither the prompt nor the answer, only the digest of the prompt and the outcome.
+A call has the digest of the prompt and the outcome. The prompt itself and the answer are in a blob.
 """
 
 from __future__ import annotations
 
+from dataclasses import field
 from enum import StrEnum
 from fractions import Fraction
+from typing import Any
 
 from ..base.codec import enum, record
 from ..base.errors import SchemaError
 from ..base.wording import counted
+from ..runs.model_calls import CallText
 
 MAX_RECENT = 20  #: the latest calls of an agent that a run's state keeps
 
@@ -39,7 +42,10 @@ class Call:
     purpose   "vote", "propose", "run" or "experiment"
     model     its name at the endpoint;  endpoint  the host, without secrets
     tokens    (in, out), as counted by the endpoint;  requests  how many were sent, including retries
-    seconds   its duration;  cost  in money; 0 if the price is unknown
+    seconds   its duration;  cost  in money; 0 if the price is unknown, which `is_priced` tells
+    is_estimate  the cost is an upper bound, because an answer was lost
+    item      in a map, the position or key of its item;  reservation  its id in the run's ledger
+    text      its last request, with the response
     """
 
     purpose: str
@@ -53,6 +59,11 @@ class Call:
     seconds: float = 0.0
     cost: Fraction = Fraction(0)
     rehearsed: bool = False
+    is_priced: bool = True
+    is_estimate: bool = False
+    item: Any = None
+    reservation: str = field(default="", repr=False, compare=False)
+    text: CallText | None = field(default=None, repr=False, compare=False)
 
     def __str__(self) -> str:
         """ "vote p1: answered by gpt-5, 310 + 24 tokens, 1.2 s, cost 0.0004, prompt 3fa4…"."""

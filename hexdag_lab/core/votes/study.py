@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import field, replace
+from fractions import Fraction
 
 from ..base.codec import STORED_AS, record
 from ..base.frozen import FrozenDict
@@ -10,6 +11,7 @@ from ..base.wording import counted, listed, span
 from ..dag.cells import Prompts
 from ..runs.experiment import Fingerprint
 from ..runs.metrics import Direction
+from ..runs.model_calls import ModelRoute, dollars
 from ..runs.sandbox import Measure, Sandbox
 from ..runs.value import Kept
 from .advice import Reviewer
@@ -25,6 +27,7 @@ PAUSES = (
     'With hx.Lab(controller="process") it keeps running.'
 )
 DEFAULT_EXPERIMENTS = 100
+DEFAULT_COST = 2  #: dollars for the calls of a study's experiments
 UNLIMITED = 10**9 - 1  #: the `experiments` of a study that only its time limits
 THE_STUDY = "study"  #: a proposal's `by` if people wrote all its experiments; they may then vote on it
 MEAN_OF = "mean of "  #: begins the name of a score that is the mean of a sequence
@@ -102,6 +105,42 @@ class StudyNote:
 
 
 @record
+class StudyCalls:
+    """Which calls of models the experiments of a study may make.
+
+    Attributes:
+        limit: The dollars that all of them may cost.
+        routes: Those that the run's own nodes have used.
+        has_budget: Whether the run has a limit of money, in which they count too.
+        run_calls: How many calls are behind the run's results.
+        experiment_calls: How many of these are of the nodes that an experiment runs.
+        experiment_cost: What those have cost. `holdout_cost` is the same for the nodes down to the holdout.
+        unpriced: A model whose price is unknown; empty if there is none.
+    """
+
+    limit: Fraction = Fraction(DEFAULT_COST)
+    routes: tuple[ModelRoute, ...] = ()
+    has_budget: bool = False
+    run_calls: int = 0
+    experiment_calls: int = 0
+    experiment_cost: Fraction = Fraction(0)
+    holdout_cost: Fraction = Fraction(0)
+    unpriced: str = ""
+
+    def describe(self) -> str:
+        """Say what experiments may call, and at which price; empty if they may call nothing."""
+        if not self.routes:
+            return ""
+        targets = listed(list(dict.fromkeys(route.name for route in self.routes)), most=3)
+        text = f"Through the lab, which holds the key, the code may call {targets}, for {dollars(self.limit)} in all."
+        calls = counted(self.experiment_calls, "call")
+        if self.unpriced:
+            most = f"so an experiment may make twice the run's {counted(self.run_calls, 'call')}"
+            return f"{text} The price of {self.unpriced} is unknown, {most}."
+        return f"{text} One experiment costs about {dollars(self.experiment_cost)}, for {calls}."
+
+
+@record
 class StudyTerms:
     """What a study may do. Approving them lets its agents run code in the sandbox without further votes.
 
@@ -123,6 +162,7 @@ class StudyTerms:
     plan       if the run was made from an ordinary notebook or script, the same in that file's words
     earlier_notes  the latest notes of that file's previous study
     counts_from_first_experiment  whether `seconds` does, as for a file; else from the end of a quick control
+    calls      which calls of models its experiments may make
     """
 
     id: str
@@ -161,6 +201,7 @@ class StudyTerms:
     reviewers: tuple[Reviewer, ...] = ()
     found: tuple[Finding, ...] = ()
     counts_from_first_experiment: bool = False
+    calls: StudyCalls = StudyCalls()
 
     @property
     def subject(self) -> Subject:
@@ -293,6 +334,8 @@ class StudyTerms:
         ]
         if self.sandbox is not None:
             said.append(f"The code runs in a sandbox: {'; '.join(self.sandbox.allows())}.")
+        if self.calls.routes:
+            said.append(self.calls.describe())
         if self.agents:
             said.append("These agents will see the rows that the code can read.")
         promise = f"{self.subject.words.whole} changes only if a person approves the study's proposal."
@@ -304,22 +347,26 @@ class StudyTerms:
 
 @record
 class StudyExtension:
-    """More experiments, time or agents for a study. One that has ended opens again."""
+    """More experiments, time, money or agents for a study. One that has ended opens again."""
 
     study: str
     experiments: int = 0
     seconds: float = 0.0
     agents: tuple[str, ...] = ()
+    cost: Fraction = Fraction(0)
 
     def added_to(self, terms: StudyTerms) -> StudyTerms:
         """Return the terms with the higher limits and the new agents."""
         terms = replace(terms, agents=tuple(dict.fromkeys((*terms.agents, *self.agents))))
+        terms = replace(terms, calls=replace(terms.calls, limit=terms.calls.limit + self.cost))
         return replace(terms, experiments=terms.experiments + self.experiments, seconds=terms.seconds + self.seconds)
 
     def __str__(self) -> str:
         amounts = [counted(self.experiments, "experiment")] if self.experiments else []
         if self.seconds:
             amounts.append(span(self.seconds))
+        if self.cost:
+            amounts.append(dollars(self.cost))
         if self.agents and not amounts:
             return f"invite {listed(self.agents)} into study {self.study}"
         amounts += self.agents

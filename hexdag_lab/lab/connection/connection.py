@@ -21,6 +21,7 @@ from ...core.dag.catalog import Catalog
 from ...core.dag.dag import Dag
 from ...core.machine.messages import DECISIONS, Message, StartRun
 from ...core.machine.state import RunState
+from ...core.runs.model_calls import Models
 from ...core.votes.signed import LIFETIME
 from ...ports import Store, StoreAway
 from ...runtime.agents.agent_runner import Functions
@@ -98,6 +99,7 @@ class Connection:
         self.store, self.shipping, self.keys = entrance.store, entrance.shipping, entrance.keys
         self.journal = Journal(entrance.store, entrance.blobs, entrance.shipping.key)
         self.address, self.owner, self.catalog = address, owner, catalog
+        self.models: Models | None = None  #: None: each run keeps its own
         self.agents: dict[str, Agent] = {}
         self.guests: dict[str, Agent] = {}
         self.held = HeldRuns(self.feed)

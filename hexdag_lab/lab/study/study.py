@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
+from fractions import Fraction
 from importlib import import_module
 from typing import Any, ClassVar
 
@@ -18,6 +19,7 @@ from ...core.dag.cells import CELLS, cells_in, files_in
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeRef
+from ...core.dag.options import Amount, exact
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
@@ -39,7 +41,9 @@ from ...core.votes.proposed_parts import ProposedPart, parts_to_leave_out
 from ...core.votes.study import StudyExtension, StudyNote, StudyTerms, describe_count, parent_of
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal import store_schema
+from ...runtime.publish.call_list import CallList
 from ...runtime.publish.feed import Feed
+from ...runtime.publish.run_view import RunView
 from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
@@ -53,6 +57,7 @@ from .experiment import Experiment, send_to_study, speaker
 from .ideas import NodeIdea
 from .short_search import seconds_to_add
 from .smaller import DEPENDS, rebuild
+from .study_calls import calls_in_study
 
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
 _FIX = "change that, and submit it again"
@@ -255,6 +260,15 @@ class Study:
         """The last error of each agent whose `experiment` function has failed or reached a limit since its last one."""
         state = self.state
         return {} if state is None else dict(state.errors)
+
+    @property
+    def calls(self) -> CallList:
+        """The calls of language models by its experiments. An agent gets only those of its own."""
+        state, run = self.feed.state, self._connection.feed(self._run).state
+        if state.study is None:
+            return CallList()
+        of_run = RunView(run, self._connection.client.reader(self._run))
+        return calls_in_study(state, of_run, self._connection.shipping.read, self._by)
 
     def experiment(self, id_: Experiment | str) -> Experiment:
         """Return an experiment.
@@ -587,7 +601,9 @@ class Study:
         if self.open:
             self._command(ms.EndStudy(time.time(), who))
 
-    def extend(self, *, experiments: int = 0, seconds: float = 0, by: Agent | str | None = None) -> ProposalHandle:
+    def extend(
+        self, *, experiments: int = 0, seconds: float = 0, cost: Amount = 0, by: Agent | str | None = None
+    ) -> ProposalHandle:
         """Propose to add to its limits. If it has ended, it then opens again, with all its experiments.
 
         The run's policy decides this like the opening. The study's next proposal replaces one that is still open.
@@ -595,6 +611,7 @@ class Study:
         Args:
             experiments: How many more experiments it may make.
             seconds: How much longer it stays open. The time since its end does not count.
+            cost: How many more dollars its calls of models may cost.
             by: The person who proposes it. Defaults to the lab's owner.
 
         Returns:
@@ -607,7 +624,7 @@ class Study:
         Example:
             >>> study.extend(experiments=50, seconds=3600)
         """
-        return self._propose_extension(_extension(study_of(self._started()), experiments, seconds), by)
+        return self._propose_extension(_extension(self._started(), experiments, seconds, exact(cost, "cost")), by)
 
     def _propose_extension(self, extension: StudyExtension, by: Agent | str | None) -> ProposalHandle:
         connection = self._connection
@@ -899,18 +916,21 @@ def _check_replaceable(proposal: ProposalHandle, experiment: str) -> None:
     raise Refused(f"{experiment} is proposed as {proposal.id}", rule="proposed", fix=fix)
 
 
-def _extension(study: StudyState, experiments: object, seconds: object) -> StudyExtension:
+def _extension(state: RunState, experiments: object, seconds: object, cost: Fraction) -> StudyExtension:
+    study = study_of(state)
     if type(experiments) is not int or not 0 <= experiments < 10**9:
         raise ValueError(f"experiments must be a whole number, 0 or more, not {experiments!r}")
     if isinstance(seconds, bool) or not isinstance(seconds, int | float) or not 0 <= seconds < 1e9:
         raise ValueError(f"seconds must be a number, 0 or more, not {seconds!r}")
-    if not (experiments or seconds):
-        raise ValueError("an extension needs more experiments, more seconds or both")
+    if not (experiments or seconds or cost):
+        raise ValueError("an extension needs more experiments, more seconds or both; or cost= for calls of models")
+    if state.ledger.refused and not cost and not study.terms.calls.has_budget:
+        raise ValueError("the study has used up its money for calls of models, so add cost, too")
     if study.full and not experiments:
         raise ValueError(f"the study has used all its {describe_count(study.terms.experiments)}, so add some, too")
     if study.ended_at is not None and study.ended_at >= study.deadline and not seconds:
         raise ValueError("the study's time is over, so add seconds, too")
-    return StudyExtension(study.terms.id, experiments, float(seconds))
+    return StudyExtension(study.terms.id, experiments, float(seconds), cost=cost)
 
 
 def _table_row(experiment: Experiment) -> dict[str, Any]:

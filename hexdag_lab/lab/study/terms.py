@@ -9,6 +9,7 @@ import shutil
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from fractions import Fraction
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -37,7 +38,7 @@ from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.finding import Finding, doubt, exposure, failed, remark
-from ...core.votes.study import PAUSES, Basis, StudyNote, StudyTerms, better, study_id
+from ...core.votes.study import DEFAULT_COST, PAUSES, Basis, StudyNote, StudyTerms, better, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ...worker.sandbox.access import Readable
@@ -48,6 +49,7 @@ from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
 from .file_warnings import closed_files, open_labels
 from .label_leak import describe_leak
 from .reviewers import enlist_reviewer
+from .study_calls import calls_for
 
 STORED_WITHIN = 2.0  #: seconds to wait for a large result to be stored, before the study makes its own copy
 LONGEST_GOAL = 4000  #: characters
@@ -72,6 +74,7 @@ class StudyRequest(NamedTuple):
     earlier_notes: tuple[StudyNote, ...] = ()
     is_shown: bool = False  #: whether a view shows its warnings and its control, so that they are not printed
     reviewers: tuple[Agent | str, ...] = ()
+    cost: Fraction = Fraction(DEFAULT_COST)
 
 
 def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:
@@ -126,7 +129,7 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         terms = replace(terms, baseline_seconds=asked.plan.seconds, earlier_notes=asked.earlier_notes)
         terms = replace(terms, counts_from_first_experiment=True)
     reviewers = tuple(enlist_reviewer(connection, terms.id, reviewer) for reviewer in asked.reviewers)
-    terms = replace(terms, reviewers=reviewers)
+    terms = replace(terms, reviewers=reviewers, calls=calls_for(state, terms, asked.cost))
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
     terms = _with_findings(terms, *(exposure("exposed_labels", text) for text in _open_modules(withheld, terms)))

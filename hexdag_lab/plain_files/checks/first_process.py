@@ -10,6 +10,9 @@ from pathlib import Path
 from ...core.base.errors import Refused
 from ...core.dag.cells import is_notebook
 from ...core.votes.finding import Finding, not_run
+from ...model_calls import tap
+from ...model_calls.listener import CallListener
+from ...model_calls.recorder import recording
 from ..confinement.child import FailedCell, Sender
 from ..confinement.private_copy import PrivateCopy
 from ..execution.running import Names
@@ -22,6 +25,7 @@ from ..tracing.own_modules import module_finder
 from . import CHECKS
 from .checked_run import CheckedRun
 from .error_analysis import find_errors
+from .heard_calls import calls_heard_by
 from .main_score import main_score
 from .recorded_run import record_run
 from .result import CheckOutcome, FixHint
@@ -46,14 +50,16 @@ def run_first(
     sys.path.insert(0, str(Path(path).parent))
     watch = InputWatch()
     run = PlainRun(request.file, Path(path), names, copy)
-    run.run(send)
+    tap.install()
+    with recording(listener := CallListener()):
+        run.run(send)
     modules = module_finder().imported(copy.twin(str(Path(request.path).parent)))
     choice = ScoreChoice(run, modules)
     paths = [module.path for module in modules.values()]
 
     def send_checks(checked: CheckedRun) -> None:
         result = run_checks(checked)._replace(errors=find_errors(checked), failure=_failure_above_score(run, choice))
-        send(result._replace(inputs=watch.inputs_of(run, modules)))
+        send(result._replace(inputs=watch.inputs_of(run, modules), calls=calls_heard_by(listener)))
         # It has her data, which the parent would hold for nothing if no further run can follow.
         send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
         send(describe and describe(checked, list(modules)))

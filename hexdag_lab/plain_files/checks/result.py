@@ -13,6 +13,7 @@ from ...core.votes.file_check import MainScore
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.finding import Finding
 from ..tracing.hooks import CallSite
+from .heard_calls import FileCall
 from .variant import Suspicion
 
 FixKind = Literal[
@@ -52,7 +53,7 @@ class CheckOutcome(NamedTuple):
         errors: Where the model of that score is wrong; None if that cannot be told.
         suspicions: The mistakes that only a further run can show.
         failure: Why the file does not reach a further score, below this one; None if it has lost none.
-        inputs: Known only for the first run.
+        inputs: Known only for the first run. So are its `calls` of language models.
     """
 
     findings: tuple[Finding, ...]
@@ -62,6 +63,7 @@ class CheckOutcome(NamedTuple):
     suspicions: tuple[Suspicion, ...] = ()
     failure: Refused | None = None
     inputs: RunInputs = RunInputs()
+    calls: tuple[FileCall, ...] = ()
 
     def add_to(self, plan: FilePlan) -> FilePlan:
         """Return a plan with the figures of the run. Agents read it, so it gets no errors on the test rows."""

@@ -17,7 +17,7 @@ import numpy as np
 
 from ...core.base.speedups import in_bulk
 from ...core.dag.code.own_code import FILE_NODES, is_library_file
-from ...worker.process.import_hooks import on_import
+from ...import_hooks import on_import
 from ..values.labels import Array, RowNumbers, as_array, length, take
 from ..values.scorers import DIRECTIONS, OwnCall
 from ..values.units import Units, units_of

@@ -31,10 +31,13 @@ from ...core.machine.messages import Message
 from ...core.machine.proposals.advice import reviewer_seats
 from ...core.machine.proposals.proposals import REST
 from ...core.machine.state import RunState
+from ...core.runs.model_calls import CallIntent
+from ...core.runs.value import Kept
 from ...core.votes.agent import ANSWER_SECONDS, Seat
 from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of
 from ...core.votes.calls import Call
 from ...core.votes.proposal import Proposal, ProposalState, Request
+from ...model_calls.agent_link import AgentLink
 from ...pickling.ship import parameters_of
 from ...ports import StoreAway
 from ...worker.context import check_printable
@@ -63,7 +66,7 @@ class Context(NamedTuple):
     """What an agent gets when it is called: its id, the run at this moment, and the proposal or question, if any.
 
     catalog   the operations of the lab;  called(call)  records the agent's call of a model
-    past      the event is from before the agent joined
+    past      the event is from before the agent joined;  link  how an `LLMAgent` reserves money for a call
     """
 
     agent: str
@@ -73,6 +76,7 @@ class Context(NamedTuple):
     called: Callable[[Call], None] = lambda call: None
     past: bool = False
     question: QuestionView | None = None
+    link: AgentLink | None = None
 
     @property
     def dag(self) -> Any:
@@ -205,7 +209,13 @@ class AgentRunner:
         def called(call: Call) -> None:
             self._door.put(run, ms.Called(time.time(), agent, checked_as(Call, call, "a call of a model")))
 
-        return Context(agent, view, proposal, self.catalog, called)
+        def reserve(intent: CallIntent) -> Future[Any]:
+            return self._door.command(run, ms.ReserveCall(time.time(), intent))
+
+        def store(texts: bytes) -> Kept:
+            return Kept("json", len(texts), self._shipping.blobs.put(texts), where="blob")
+
+        return Context(agent, view, proposal, self.catalog, called, link=AgentLink(agent, reserve, store))
 
     def _absent(self, run: str, proposal: str, agent: str, why: str) -> None:
         if self._is_reviewer(run, agent):

@@ -180,7 +180,7 @@ class InlinePool:
             return not begun
 
     async def answer(self, run: str, answer: Answer) -> None:
-        self._answers.give((run, answer.node, answer.fence), answer.number, answer.go_on)
+        self._answers.give((run, answer.node, answer.fence), answer.number, answer.content)
 
     async def unwritten(self) -> int:
         return self._keeping.left

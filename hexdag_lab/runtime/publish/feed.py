@@ -109,12 +109,15 @@ class Feed:
         if rec is None or rec.fence != said.fence:
             return  # it is from an attempt that is not wanted any more
         notes = [said] if isinstance(said, Note) else list(said.each())
-        if shown := [note for note in notes if note.output]:
-            self.displayed[said.node] = shown[-1]
-            notes = [note for note in notes if not note.output]
-            if not notes:
-                self._tell_readers()
-                return
+        for note in notes:
+            if note.call:
+                self.log.add_answer(note)
+            elif note.output:
+                self.displayed[said.node] = note
+        notes = [note for note in notes if not note.output and not note.call]
+        if not notes:
+            self._tell_readers()
+            return
         self.notes[said.node] = notes[-1]
         self.log.add_all(notes)
         self._measure(notes)

@@ -27,6 +27,8 @@ PER_NODE, PER_RUN = 200, 4000  #: lines
 LONGEST = 1100  #: characters of a line
 PACKED = 60_000  #: bytes in the store, at most
 KEEP_EVERY = 0.5  #: seconds between two commits of the output
+ANSWER = "answer "  #: with the id of a call, the stream of a line that has the end of a streamed answer
+MAX_ANSWERS = 16  #: of those in a run
 MOST_KEYS = 8  #: in one of them
 _log = logging.getLogger(__name__)
 
@@ -57,6 +59,7 @@ class Log:
     def __init__(self, lines: Iterable[Line] = ()) -> None:
         self.kept = 0
         self._nodes: dict[str, deque[Line]] = {}  # the node with the latest line is last
+        self._answers: dict[str, Line] = {}  # apart from the others, which agents and reports get too
         self._lock = threading.Lock()
         self._count = self.seq = 0
         for line in lines:
@@ -91,6 +94,9 @@ class Log:
 
     def _take(self, line: Line) -> None:
         self.seq = max(self.seq, line.seq)
+        if line.stream.startswith(ANSWER):
+            self._take_answer(line)
+            return
         lines = self._nodes.pop(line.node, None) or deque()
         self._nodes[line.node] = lines
         for old in reversed(lines):
@@ -106,6 +112,22 @@ class Log:
             self._forget(line.node)
         if self._count > PER_RUN:
             self._forget(next(iter(self._nodes)))
+
+    def add_answer(self, note: Any) -> None:
+        """Keep the end of an answer that is being streamed. An empty one has ended."""
+        with self._lock:
+            self._take(Line(self.seq + 1, note.at, note.node, note.attempt, note.text[-LONGEST:], ANSWER + note.call))
+
+    def _take_answer(self, line: Line) -> None:
+        self._answers[line.stream] = line  # also an empty one, which tells other processes of the change
+        if len(self._answers) > MAX_ANSWERS:
+            others = [each for each in self._answers.values() if each is not line]
+            del self._answers[min(others, key=lambda each: (bool(each.text), each.seq)).stream]
+
+    def answers(self, node: str) -> list[Line]:
+        """The ends of the answers that a node is getting."""
+        with self._lock:
+            return [line for line in self._answers.values() if line.node == node and line.text]
 
     def _forget(self, node: str) -> None:
         """Drop the oldest line of a node, and count it in the next one."""
@@ -154,7 +176,9 @@ class Log:
 
     def pack(self) -> bytes:
         """The latest lines, as many as a store takes under one key."""
-        lines = self.lines()
+        with self._lock:
+            answers = list(self._answers.values())
+        lines = sorted([*self.lines(), *answers])
         while len(data := zlib.compress(json.dumps(lines).encode(), 1)) > PACKED:
             lines = lines[len(lines) // 2 + 1 :]
         return data

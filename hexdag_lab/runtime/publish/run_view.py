@@ -21,11 +21,13 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
+from ...core.dag.node import NodeSpec
 from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
 from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated
 from ...core.machine.explain.title import title_of
 from ...core.machine.explain.why import why
+from ...core.machine.model_calls.ledger import CallEntry
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState, Version
@@ -42,6 +44,7 @@ from ...core.votes.proposal import Check, Effect, Judgement, Proposal, ProposalS
 from ...core.votes.study import StudyTerms
 from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
+from .call_list import CallList
 from .item_list import ItemList, ItemReader
 from .settings import defaults_of, flat, input_shown, inputs_of
 
@@ -49,6 +52,9 @@ Read = Callable[[str, int, Kept], Any]
 """`read(node, fence, kept)`: the value of a result."""
 Measured = Callable[[str], Metrics | None]
 """`measured(node)`: the metrics that a running node has reported so far."""
+
+
+_NO_CALL_LIST = CallList()
 
 
 def nothing(node: str) -> None:
@@ -99,6 +105,7 @@ class NodeView(NamedTuple):
         files_watched: False for a result of an earlier release, or of a worker on another machine.
         outdated: The cause, if it or a node above it is stale; otherwise empty.
         items: The progress of a map: `total`, `done` and `failed`. None for any other node.
+        calls: Its calls of language models, in all attempts.
     """
 
     name: str
@@ -121,6 +128,7 @@ class NodeView(NamedTuple):
     files_watched: bool = True
     outdated: str = ""
     items: Items | None = None
+    calls: CallList = _NO_CALL_LIST
 
 
 class ProposalView:
@@ -381,6 +389,7 @@ class RunView:
         behind: Mapping[str, str] | None = None,
     ) -> None:
         self.state, self._read, self._viewer, self._measured = state, read, viewer, measured
+        self._private: dict[tuple[str, int, bool], str] = {}
         self.behind = behind or {}  # nodes whose cells are not in the graph, with the reason for each
 
     def in_state(self, state: RunState) -> RunView:
@@ -466,8 +475,27 @@ class RunView:
             rec.failure.trace if rec.failure else "", not rec.in_pool,
             rec.reuse.origin or None, rec.reuse.why or None, rec.code, rec.why_stale or None, rec.set_by or None,
             files.paths if files else (), files is not None or not made, outdated,
-            rec.items.progress if entry and entry.spec.each else None,
+            rec.items.progress if entry and entry.spec.each else None, self._calls_of(name),
         )  # fmt: skip
+
+    @cached_property
+    def calls(self) -> CallList:
+        """The calls of language models by its nodes and its `LLMAgent`s. An agent sees only their figures."""
+        return CallList(self.state.ledger.entries.values, partial(self._read, "", 0), self._why_no_text)
+
+    def _calls_of(self, name: str) -> CallList:
+        if not self.state.ledger.totals.calls:
+            return _NO_CALL_LIST
+        return self.calls.where(lambda entry: entry.source.node == name)
+
+    def _why_no_text(self, entry: CallEntry) -> str:
+        seat = self.state.seats.get(self._viewer or "")
+        if seat is not None and not seat.human:
+            return "agents do not read the calls of a run"
+        key = entry.source.node, entry.version, entry.receipt.is_private
+        if key not in self._private:
+            self._private[key] = why_private(self, entry)
+        return self._private[key]
 
     @property
     def proposals(self) -> Mapping[str, ProposalView]:
@@ -569,7 +597,7 @@ class RunView:
 
     @property
     def spent(self) -> Fraction:
-        """The cost of all attempts so far, by the nodes' own estimates."""
+        """What the run has been charged: its calls of models, and the `cost=` of its nodes."""
         return self.state.spent()
 
     @property
@@ -623,6 +651,31 @@ def _hides_result(view: RunView, name: str) -> bool:
     if spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options)):
         return True
     return view.result_preview(name).kind == "none"
+
+
+def why_private(view: RunView, entry: CallEntry) -> str:
+    """Say which node with `preview=False` hides the text of a call; empty if none does."""
+    node, version = entry.source.node, view.version(entry.version)
+    if entry.receipt.is_private:
+        return f"{node} has preview=False"
+    if not node:
+        return ""
+    names = tuple(version.dag.nodes)  # the node of a trial may have got any result
+    if node in version.dag:
+        names = (node, *sorted(version.dag.above(node)))
+    records = view.state.nodes if version.number == view.state.version else version.nodes
+    hidden = (name for name in names if has_no_preview(view, version.dag.nodes[name], records.get(name)))
+    return next((f"{name} has preview=False" for name in hidden), "")
+
+
+def has_no_preview(view: RunView, spec: NodeSpec, rec: NodeRecord | None) -> bool:
+    """Whether a node has `preview=False`. A spec from the journal lacks that option, so its result is looked at too."""
+    if spec.preview is False:
+        return True
+    if rec is None or rec.preview is None or rec.state is not NodeState.SUCCEEDED:
+        return False
+    shown = preview_in(view, spec.name, rec)
+    return shown.kind == "none" and not shown.text  # a preview that is still being made says so
 
 
 def settings_of(view: RunView, name: str, *, defaults: bool = True) -> dict[str, Any]:

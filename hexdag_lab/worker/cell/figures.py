@@ -8,7 +8,7 @@ from types import ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ..process.import_hooks import on_import
+from ...import_hooks import on_import
 from ..process.open_figures import close, managers
 from .recording import Recording, current
 

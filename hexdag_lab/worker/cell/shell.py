@@ -21,8 +21,8 @@ from IPython.core.interactiveshell import InteractiveShell
 from IPython.lib.pretty import pretty
 from traitlets.config import Config
 
+from ...import_hooks import on_import
 from ..failures import message_of
-from ..process.import_hooks import on_import
 from ..process.timeout import Stopped
 from . import figures
 from .recording import Recording, current

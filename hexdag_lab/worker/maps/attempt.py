@@ -148,7 +148,7 @@ class MapAttempt:
                 break
             began = time.perf_counter()
             outcome = await self._caller.call(item, failures)
-            failure = outcome.failure
+            failure = None if outcome is None else outcome.failure
             if failure is not None and failures < each.retries and not is_final(failure, each.retry_on):
                 places.release()
                 await reporter.back_off(retry_delay(failure, each.backoff, failures + 1))
@@ -156,7 +156,10 @@ class MapAttempt:
                 continue
             if failure is not None:
                 outcome = await self._caller.rescue(item, failures, failure)
-            reporter.end(item.position, outcome, time.perf_counter() - began)
+            if outcome is None:
+                reporter.stop()
+            else:
+                reporter.end(item.position, outcome, time.perf_counter() - began)
             break
         places.release()
 

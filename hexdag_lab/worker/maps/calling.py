@@ -11,10 +11,12 @@ from functools import partial
 from typing import Any
 
 from ...core.base.errors import UnboundParameter
+from ...core.base.field_types import brief
 from ...core.base.wording import listed
 from ...core.dag.wiring import no_item_parameter
 from ...core.runs.items import Each
 from ...core.runs.run import Failure
+from ...model_calls.recorder import current_recorder, recording
 from ...pickling.ship import Loaded, is_async
 from ..agent_node import Given
 from ..calls import call_callback, named_arguments, validated_input, validated_output, with_positional
@@ -71,8 +73,8 @@ class ItemCaller:
         self._arguments, self._threads, self._accesses = arguments, threads, accesses
         self._world = world
 
-    async def call(self, item: MapItem, failures: int) -> ItemOutcome:
-        """Call the function for an item that has failed this many times."""
+    async def call(self, item: MapItem, failures: int) -> ItemOutcome | None:
+        """Call the function for an item that has failed this many times. Return None if it has to wait for money."""
 
         def call_function(arguments: dict[str, Any]) -> Any:
             arguments = validated_input(self._loaded, self._task, arguments)
@@ -81,7 +83,7 @@ class ItemCaller:
 
         return await self._outcome(item, failures, call_function, runs_on_loop(self._loaded.fn))
 
-    async def rescue(self, item: MapItem, failures: int, failure: Failure) -> ItemOutcome:
+    async def rescue(self, item: MapItem, failures: int, failure: Failure) -> ItemOutcome | None:
         """Return what `on_error` makes of an item's last failure; without one, that failure."""
         on_error = self._loaded.on_error
         if on_error is None:
@@ -91,13 +93,32 @@ class ItemCaller:
             arguments = named_arguments(self._loaded, self._task, arguments)
             return call_callback(on_error, self._loaded.fn, arguments, failure)
 
-        outcome = await self._outcome(item, failures, call_on_error, is_async(on_error))
+        outcome = await self._outcome(item, failures, call_on_error, is_async(on_error), is_rescue=True)
+        if outcome is None:
+            return None
         if outcome.failure is None:
             return outcome._replace(state="rescued", failure=failure)
         message = f"{outcome.failure.message} (in on_error, after {failure})"
         return outcome._replace(failure=replace(outcome.failure, message=message))
 
     async def _outcome(
+        self,
+        item: MapItem,
+        failures: int,
+        call: Callable[[dict[str, Any]], Any],
+        on_loop: bool,
+        *,
+        is_rescue: bool = False,
+    ) -> ItemOutcome | None:
+        of_node = current_recorder()
+        label = item.key if type(item.key) in (int, str) else brief(item.key)
+        # In a sandbox, items have no ids.
+        recorder = of_node and of_node.of_item(label, item.id or str(item.position), failures + is_rescue)
+        with recording(recorder):
+            outcome = await self._call_item(item, failures, call, on_loop)
+        return None if recorder and recorder.refusal else outcome
+
+    async def _call_item(
         self, item: MapItem, failures: int, call: Callable[[dict[str, Any]], Any], on_loop: bool
     ) -> ItemOutcome:
         arguments = self._arguments(item)

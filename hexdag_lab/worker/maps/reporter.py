@@ -89,6 +89,11 @@ class ItemReporter:
             self._has_slow_item, self._ahead = True, 0
         self._has_news.set()
 
+    def stop(self) -> None:
+        """An item was refused the money for a call. It runs again in the next attempt, and no other starts."""
+        self._unstarted += 1
+        self._stopping.set()
+
     async def back_off(self, seconds: float) -> None:
         """Wait before the retry of an item, but not if the map stops."""
         self._unstarted += 1

@@ -14,6 +14,8 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
 
+from ...model_calls.recorder import recording
+
 T = TypeVar("T")
 _QueuedCall = tuple[Callable[[], Any], Future[tuple[Any, BaseException | None]]]
 
@@ -49,7 +51,8 @@ class _Thread(threading.Thread):
     def __init__(self) -> None:
         super().__init__(name="hexdag-item", daemon=True)
         self.calls = SimpleQueue[_QueuedCall | None]()
-        self.start()
+        with recording(None):  # it will work for other items too
+            self.start()
 
     def run(self) -> None:
         for fn, done in iter(self.calls.get, None):

@@ -9,7 +9,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from contextlib import closing, nullcontext, suppress
 from dataclasses import replace
 from functools import lru_cache
 from hashlib import sha256
@@ -30,10 +30,12 @@ from ...core.runs.run import Failure
 from ...core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
+from ...model_calls.broker.server import WITHHELD_KEY, Broker
 from ..context import CodeBlob, Say
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import MAX_MESSAGE, failure_of
 from ..files.stamps import working_directory
+from ..node_calls import calls_of
 from ..process.thread_limits import ALL
 from ..results import plain, stored, values
 from ..results.original import Original
@@ -83,7 +85,9 @@ def execute_confined(
     say(ms.Started(time.time(), task.node, task.fence, world.worker))
     is_ours = False
     try:
-        end = _ConfinedAttempt(task, say, world, surroundings).run(code, wanted)
+        attempt = _ConfinedAttempt(task, say, world, surroundings)
+        end = attempt.run(code, wanted)
+        is_ours = attempt.lacks_key
     except Exception as error:  # this machine cannot confine, an input cannot be read, or the result cannot be stored
         failure = with_disk_hint(replace(failure_of(error), trace=""))
         end = ms.Failed(time.time(), task.node, task.fence, 0.0, failure, world.worker)
@@ -106,6 +110,28 @@ class _ConfinedAttempt:
         self._variables = variables_for(self._sandbox, self._environment)
         self._shared: list[tuple[SharedInput, Original]] = []  # keeps their files open
         self._withheld = None if self._sandbox is None else self._withheld_by(self._sandbox)
+        self._broker: Broker | None = None
+
+    @property
+    def lacks_key(self) -> bool:
+        """Whether it has to wait until the owner's process has the key of a model."""
+        return self._broker is not None and bool(self._broker.missing_key)
+
+    def _open_broker(self) -> Broker | None:
+        settings, has_network = self._task.calls, self._sandbox is None or self._sandbox.network
+        if settings is None or self._world.answers is None or not (settings.routes or has_network):
+            return None
+        broker = Broker(calls_of(self._task, self._say, self._world), self._environment, has_network=has_network)
+        broker.start()
+        return broker
+
+    def _stand_ins(self) -> dict[str, str]:
+        variables: dict[str, str] = {}
+        for route in self._task.calls.routes if self._task.calls else ():
+            variables |= route.address_variables
+            if route.key_variable:
+                variables[route.key_variable] = WITHHELD_KEY
+        return {name: value for name, value in variables.items() if name not in self._variables}
 
     def _withheld_by(self, sandbox: Sandbox) -> Restrictions:
         confined, directory = self._confined, self._directory
@@ -113,7 +139,8 @@ class _ConfinedAttempt:
         hidden = (*(self._task.site.own if self._task.site else ()), str(Path(directory, LAB_FOLDER)), *outputs)
         readable = _readable(confined.study, sandbox.read, directory, (self._home, *sys.path))
         readable = readable.with_files(confined.files, directory).without(hidden)
-        return Restrictions(sandbox, directory, readable, self._environment.keys() - self._variables.keys(), outputs)
+        unset = self._environment.keys() - self._variables.keys() - self._stand_ins().keys()
+        return Restrictions(sandbox, directory, readable, unset, outputs)
 
     def run(self, code: bytes, wanted: Callable[[], bool]) -> ms.Message:
         """Return the report that ends the attempt."""
@@ -121,10 +148,29 @@ class _ConfinedAttempt:
             return self._compare(self._confined.compare)
         if self._sandbox is not None and obstacle():
             raise HexdagError(f"worker {self._world.worker} cannot confine code: {obstacle()}")
-        task, worker = self._task, self._world.worker
-        got = self._exchange(pickle.dumps(self._job(code), protocol=5), wanted)
+        broker = self._broker = self._open_broker()
+        with nullcontext() if broker is None else closing(broker):
+            got = self._exchange(pickle.dumps(self._job(code), protocol=5), wanted)
         if got.withdrawn:
-            return ms.Lost(time.time(), task.node, task.fence, "it was withdrawn")
+            return ms.Lost(time.time(), self._task.node, self._task.fence, "it was withdrawn")
+        return self._end_by_broker(got.seconds) or self._end_of(got)
+
+    def _end_by_broker(self, seconds: float) -> ms.Message | None:
+        """Code that has swallowed a refusal has a result that says nothing about it."""
+        broker, task, worker = self._broker, self._task, self._world.worker
+        if broker is None or not (broker.objection or broker.refusal):
+            return None
+        if broker.missing_key:
+            text = f"its calls of a model need the variable {broker.missing_key}, which worker {worker} lacks"
+            failure = Failure("MissingKey", f"{text}; set it where the lab or that worker runs")
+        elif broker.objection:
+            failure = Failure("CallNotForwarded", safe(f"a call of a model was not sent: {broker.objection}"))
+        else:
+            return ms.Suspended(time.time(), task.node, task.fence, seconds, "", lacks_money=broker.refusal)
+        return ms.Failed(time.time(), task.node, task.fence, seconds, failure, worker)
+
+    def _end_of(self, got: Exchanged) -> ms.Message:
+        task, worker = self._task, self._world.worker
         reply, requests = reply_of(got), requests_in(got.requests)
         if reply is None:
             failure = failure_without_reply(got, task.timeout, self._memory, str(task.params.get(SOURCE, "")))
@@ -183,10 +229,11 @@ class _ConfinedAttempt:
     def _exchange(self, job: bytes, wanted: Callable[[], bool]) -> Exchanged:
         # A server may end just when it is asked, and a module that it imports may crash it.
         imports = (self._confined.preload, well_known(text_in(self._task.params)))
+        door = None if self._broker is None else self._broker.door
         for preload, more in (imports, imports, ((), ())):
             server = warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
             show = LiveOutput(self._task, self._say).write
-            got = exchange(server, job, self._task.timeout, self._memory, wanted, more, show)
+            got = exchange(server, job, self._task.timeout, self._memory, wanted, more, show, door)
             if got.code is None and not got.withdrawn:
                 server.ended.wait(1.0)  # so that the next attempt gets a new one
             if got.pid is not None or got.withdrawn:
@@ -211,7 +258,7 @@ class _ConfinedAttempt:
         for_child = confined._replace(modules=None, against=None, directory=self._directory)
         for_child = for_child._replace(first_fold=self._first_fold_rule())
         return Job(
-            task=task._replace(inputs=inputs, confined=for_child),
+            task=task._replace(inputs=inputs, confined=for_child, calls=None),
             code=code,
             modules={} if modules is None else json.loads(modules.inline or b""),
             environment=self._variables,
@@ -221,6 +268,8 @@ class _ConfinedAttempt:
             home=self._home,
             threads=self._world.threads.share() if self._world.threads else ALL,
             shared=tuple(given for given, _ in self._shared),
+            has_broker=self._broker is not None,
+            stand_ins=self._stand_ins(),
         )
 
     def _first_fold_rule(self) -> FirstFoldRule | None:

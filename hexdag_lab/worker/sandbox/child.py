@@ -32,11 +32,14 @@ from ...core.runs.early_stop import StoppedAtFirstFold
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, MB, Confined, Sandbox
 from ...core.runs.value import Kept
+from ...model_calls import tap
+from ...model_calls.broker.client import BrokerClient
+from ...model_calls.broker.server import WITHHELD_KEY
 from ...pickling import clients
 from ...pickling.ship import Loaded, RunCode, run_code, source_in
 from ..execute import Services, execute
 from ..failures import failure_of
-from ..process.import_hooks import install_clock
+from ..process.import_clock import install_clock
 from ..process.thread_limits import ALL, ThreadLimits
 from ..results import plain, preview, values
 from ..results.original import Handle
@@ -56,14 +59,13 @@ from .project_modules import ProjectFinder, SentFinder
 from .stand_in import StandInFolder
 
 CHANNEL = 3  #: the descriptor on which the job arrives and the reply leaves
-_SUPERVISOR = 4
-WITHHELD_KEY = "withheld-by-the-sandbox"
+_SUPERVISOR, _DOOR = 4, 5
 
 
-def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, supervisor: int) -> NoReturn:
+def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, door: int, supervisor: int) -> NoReturn:
     """Run the attempt in this new fork of the server. Its temporary folder is made in `parent`."""
     try:
-        _detach(server, channel, stdout, stderr, supervisor)
+        _detach(server, channel, stdout, stderr, supervisor, door)
         with os.fdopen(CHANNEL, "rb", closefd=False) as file:
             job: Job = pickle.load(file)
         pid, reply = os.getpid(), _Reply(job)
@@ -91,7 +93,7 @@ def spawned() -> NoReturn:
     main(server, Path(sys.argv[1]), *descriptors)
 
 
-def _detach(server: int, channel: int, stdout: int, stderr: int, supervisor: int) -> None:
+def _detach(server: int, channel: int, stdout: int, stderr: int, supervisor: int, door: int) -> None:
     """Keep nothing of the server, and die with it."""
     os.setpgid(0, 0)
     stop_logging_variables()
@@ -104,7 +106,7 @@ def _detach(server: int, channel: int, stdout: int, stderr: int, supervisor: int
             Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
     if os.getppid() != server:
         os._exit(1)
-    kept = (os.open(os.devnull, os.O_RDONLY), stdout, stderr, channel, supervisor)
+    kept = (os.open(os.devnull, os.O_RDONLY), stdout, stderr, channel, supervisor, door)
     for number, descriptor in enumerate([fcntl.fcntl(one, fcntl.F_DUPFD, len(kept)) for one in kept]):
         os.dup2(descriptor, number, inheritable=number < CHANNEL)
     os.closerange(len(kept), max(int(entry.name) for entry in Path("/dev/fd").iterdir()) + 1)
@@ -129,6 +131,7 @@ def _enter(job: Job, folder: Path, supervisor: socket.socket) -> RequestObserver
         os.environ.update({**job.environment, "TMPDIR": str(temporary), "MPLBACKEND": "agg"})
         log_writes(RequestLog(str(folder / REQUESTS)))
     else:
+        os.environ.update(job.stand_ins)
         observer = _enter_sandbox(job, confined.sandbox, confined.directory, folder, supervisor)
     libraries.reseed()
     compile_without_files()
@@ -221,7 +224,7 @@ class _Reply:
         install_clock()
         run_code.set(RunCode("", _remember_source, self._stand_in_for))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
-        world = world._replace(recent=self._shared)
+        world = world._replace(recent=self._shared, broker=self._connect_to_broker())
         if self._job.threads != ALL:
             world = world._replace(threads=ThreadLimits(lambda: self._job.threads))
         task = self._job.task._replace(timeout=None, durable=False, in_notebook=True)
@@ -229,8 +232,15 @@ class _Reply:
             task = task._replace(site=None, files=())
         execute(task, self._job.code, {}, self._hear, world)
 
+    def _connect_to_broker(self) -> BrokerClient | None:
+        if not self._job.has_broker:
+            os.close(_DOOR)
+            return None
+        tap.install()
+        return BrokerClient(socket.socket(fileno=_DOOR))
+
     def _stand_in_for(self, missing: clients.ClientVariables) -> None:
-        """Let model clients be built without the owner's keys. Only a call then fails, and is explained."""
+        """Let model clients be built without the owner's keys. Without a broker a call fails, and is explained."""
         if self.observer is None:
             return
         for name, address in missing.items():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import json
+import os
 import selectors
 import socket
 import time
@@ -64,14 +65,16 @@ def exchange(
     wanted: Callable[[], bool],
     imports: Sequence[str] = (),
     show: Callable[[str], None] = lambda text: None,
+    door: socket.socket | None = None,
 ) -> Exchanged:
     """Run a job. The child is killed as soon as `wanted` returns False. Afterwards no process or file of it is left.
 
     The server first imports the modules `imports`, so that later attempts have them at once. `show` is
-    called often, with what the child has printed since."""
+    called often, with what the child has printed since. The `door` leads to the attempt's broker, if it has one."""
     with ExitStack() as stack:
-        pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS)]
-        server.request(seconds, memory, imports, [theirs.fileno() for _, theirs in pairs])
+        pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS - 1)]
+        door_or_null = door or stack.enter_context(Path(os.devnull).open("rb"))
+        server.request(seconds, memory, imports, [*(theirs.fileno() for _, theirs in pairs), door_or_null.fileno()])
         for ours, _ in pairs:
             ours.setblocking(False)
         conversation = _Conversation(server, job, [ours for ours, _ in pairs], [theirs for _, theirs in pairs])

@@ -40,6 +40,8 @@ class Job(NamedTuple):
         home: The owner's home folder.
         threads: Its share of the cores, as in `ThreadLimits`.
         shared: The large inputs.
+        has_broker: Whether its calls of models go to a broker.
+        stand_ins: The variables that let the clients of those models be built, without the keys.
     """
 
     task: Task
@@ -52,6 +54,8 @@ class Job(NamedTuple):
     home: str
     threads: int
     shared: tuple[SharedInput, ...] = ()
+    has_broker: bool = False
+    stand_ins: Mapping[str, str] = {}
 
 
 # -- Hands large inputs to a child without a copy: the worker keeps them in sealed memory, which the child maps.

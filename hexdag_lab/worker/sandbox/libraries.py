@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.speedups import in_bulk
-from ..process.import_hooks import on_import
+from ...import_hooks import on_import
 
 _semaphores: list[object] = []  # never freed, because `SemLock` would close them as named ones
 

@@ -22,7 +22,7 @@ from ...core.runs.sandbox import Sandbox
 from .confine import command
 
 REQUEST = "dQ1024s"  #: the seconds (0: no limit) and the bytes of memory of an attempt, and modules to import first
-DESCRIPTORS = 4  #: of a request: to the server, to the child, and the child's stdout and stderr
+DESCRIPTORS = 5  #: of a request: to the server, to the child, the child's stdout and stderr, and its door to the broker
 PREFIX = "hexdag-sandbox-"
 MAX_TMPDIR_BYTES = 35  #: a socket's path has at most 103, and an attempt's folders and `multiprocessing` add 68
 #: the variables that Python and numerical libraries read when they start

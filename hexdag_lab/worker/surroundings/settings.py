@@ -16,7 +16,7 @@ from typing import Any, Protocol
 
 import cloudpickle
 
-from ..process.import_hooks import after_import
+from ...import_hooks import after_import
 
 BACKEND = "agg"  #: of matplotlib on a worker, because a GUI needs the main thread
 _log = logging.getLogger(__name__)

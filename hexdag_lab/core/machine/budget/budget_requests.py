@@ -8,6 +8,8 @@ again. A run with clean-up does not stay paused: it ends, and cleans up.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from fractions import Fraction
+from math import ceil
 
 from ...base.frozen import FrozenDict
 from ...dag.changeset import Changeset
@@ -17,6 +19,7 @@ from ...votes.budget import Budget
 from ...votes.proposal import Proposal, ProposalState
 from ..execution.cleanup import to_clean_up
 from ..execution.run_control import end_run, pause
+from ..model_calls.estimates import money_for_remaining_items
 from ..proposals.apply_proposal import MOVED, relieve
 from ..proposals.proposals import open_vote
 from ..state import RunState
@@ -40,7 +43,7 @@ def watch(step: Step) -> None:
         return
     if state.status is not RunStatus.RUNNING or not state.limited:
         return
-    lacks = _lacks(state, state.budget, step.at, step.short)
+    lacks = _lacks(state, state.budget, step.at, step.short or bool(state.ledger.refused))
     if lacks.empty:
         return
     pause(step, ASKER, lacks)
@@ -62,6 +65,9 @@ def _lacks(state: RunState, limits: Budget, at: float, short: bool) -> Budget:
         left = spread(makespans(state.dag, state.nodes.get, (), max(1, state.slots), at, draws))
         seconds = max(1.0, float(round(left.p90)))
     lacks = wanted(state).beyond(limits) if short else Budget()
+    if lacks.cost and state.ledger.refused:
+        cents = ceil(100 * (lacks.cost + money_for_remaining_items(state)))
+        return Budget(seconds, Fraction(cents, 100), lacks.nodes)
     return Budget(seconds, lacks.cost, lacks.nodes)
 
 

@@ -11,6 +11,7 @@ from typing import Any
 from ...dag.node import NodeSpec
 from ...runs.run import SETTLED, NodeRecord, NodeState
 from ...votes.budget import Budget
+from ..model_calls.estimates import money_for_refused
 from ..state import RunState
 from .item_costs import remaining_cost
 
@@ -34,11 +35,13 @@ class Purse:
 
     def __init__(self, state: RunState, limits: Budget) -> None:
         self._limits = limits
-        self._cost, self._nodes = state.paid, state.begun
+        self.promised = Fraction(0)  #: the `cost=` of submitted attempts, which are charged when they start
+        self._nodes = state.begun
         for name, rec in state.nodes.items():
             if rec.submitted and rec.state is not NodeState.RUNNING:
-                self._cost += state.dag.entries[name].spec.cost
+                self.promised += state.dag.entries[name].spec.cost
                 self._nodes += not rec.started
+        self._cost = state.paid + state.ledger.held + self.promised
 
     def takes(self, spec: NodeSpec, rec: NodeRecord) -> bool:
         """Whether another attempt fits in; if so, it is spoken for."""
@@ -64,7 +67,7 @@ def purse(state: RunState) -> Purse | None:
 
 def wanted(state: RunState) -> Budget:
     """The money and nodes that the run will have used when all remaining nodes have run once."""
-    cost, nodes = state.paid, state.begun
+    cost, nodes = state.paid + money_for_refused(state), state.begun
     for name, rec in state.nodes.items():
         if rec.state not in SETTLED and name not in state.cleanups:
             cost += remaining_cost(state, state.dag.entries[name].spec, rec)

@@ -18,6 +18,7 @@ from ...dag.keys import item_key, reusable
 from ...dag.node import NodeSpec
 from ...runs.attempt import Input, Task, content_of
 from ...runs.items import Each
+from ...runs.model_calls import DEFAULT_MODELS, CallSettings
 from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
 from ...runs.value import Kept
@@ -208,8 +209,15 @@ def task_of(state: RunState, name: str) -> Task:
         shares=_shares(spec, rec),
         questions=questions, proposals=_proposals(state, name) if rec.fence > 1 else (),
         bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
-        in_notebook=_has_cells(state.versions), first_fence=state.fence,
+        in_notebook=_has_cells(state.versions), first_fence=state.fence, calls=_call_settings(state),
     )  # fmt: skip
+
+
+def _call_settings(state: RunState) -> CallSettings | None:
+    has_budget = state.budget is not None and state.budget.cost is not None
+    if not has_budget and state.ledger.models is DEFAULT_MODELS:  # most tasks need not carry any
+        return None
+    return CallSettings(state.ledger.models, has_budget)
 
 
 def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> Each | None:
@@ -379,6 +387,11 @@ def preview_made(step: Step, m: ms.PreviewMade) -> None:
 
 @of_current_attempt
 def suspended(step: Step, m: ms.Suspended, rec: NodeRecord) -> None:
+    if m.lacks_money:  # the run is paused by now, and submits it again when it resumes
+        step.take_back_below(m.node, f"upstream {m.node} waits for money")
+        step.recall([m.node])
+        step.emit(ev.AttemptsWithdrawn, nodes=(m.node,), why=f"{m.node} has stopped, because {m.lacks_money}")
+        return
     step.take_back_below(m.node, f"upstream {m.node} waits for a decision")
     if premature(step, m.node, rec, "it suspended"):
         return

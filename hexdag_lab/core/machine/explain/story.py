@@ -12,6 +12,7 @@ from ...base.wording import counted, span
 from ...replica.clock import Clock
 from ...replica.order import Happened, OrderPlace, merged
 from ...runs.items import ItemReport
+from ...runs.model_calls import dollars
 from ...runs.region import clock
 from ...votes.digits import margin_of, rounded_score
 from ...votes.proposal import Proposal, made_by
@@ -63,6 +64,10 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return ""
     if isinstance(event, ev.ItemsReported) and event.report.total is None:  # a map reports thousands of times
         return ""
+    if isinstance(event, ev.ModelCalled):  # `run.calls` has the others
+        return safe_line(_about_lost_call(event)) if event.is_lost else ""
+    if isinstance(event, ev.CallRefused):
+        return safe_line(f"{event.node} lacks the money for a call that may cost {dollars(event.amount)}")
     if isinstance(event, ev.VersionCommitted):
         event = replace(event, by=made_by(event.by, proposals.get(event.proposal)))
     if event.node is not None:
@@ -78,6 +83,11 @@ def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
     if proposal is None or not proposal.sealed_to(viewer, state.policy):
         return event
     return replace(event, ballot=proposal.shown_to(viewer, event.ballot, state.policy))
+
+
+def _about_lost_call(event: ev.ModelCalled) -> str:
+    text = f"{event.node or event.source.agent} has lost an answer of {event.call.model}"
+    return f"{text}, which is charged {dollars(event.call.cost)}" if event.call.cost else text
 
 
 def _concerns(event: ev.AnyEvent, node: str) -> bool:
@@ -209,6 +219,10 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return (
                 f"{event.agent} asked {call.model} ({call.purpose} {call.about}): {call.outcome}, {call.seconds:.1f} s"
             )
+        case ev.CallsReserved() | ev.StudyCharged():
+            return ""
+        case ev.ModelsSet():
+            return f"{event.by} changed the prices or settings for calls of models"
         case ev.AgentSuspended():
             return f"{event.agent} is no longer called: {event.why}; add it again when that is fixed"
     return str(event.kind)

@@ -12,6 +12,7 @@ from ...votes.calls import Usage
 from .. import events as ev
 from ..execution.concurrency import requeued
 from ..execution.holds import with_new_time
+from ..model_calls.evolve_calls import book_agent_call
 from ..state import RunState
 from ..studies.evolve_studies import without_agent
 
@@ -63,7 +64,7 @@ def _counted(state: RunState, agent: str, failed: bool) -> RunState:
 
 def _agent_called(state: RunState, e: ev.AgentCalled) -> RunState:
     usage = state.calls.get(e.agent, Usage()).plus(e.call)
-    return state._replace(calls=FrozenDict({**state.calls, e.agent: usage}), paid=state.paid + e.call.cost)
+    return book_agent_call(state._replace(calls=FrozenDict({**state.calls, e.agent: usage})), e)
 
 
 def _agent_suspended(state: RunState, e: ev.AgentSuspended) -> RunState:

@@ -14,6 +14,7 @@ from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.inputs import inputs_after, readers
 from ...runs.items import ItemRecord
+from ...runs.model_calls import NO_CALLS, CallTotals
 from ...runs.rank import rank_changes
 from ...runs.reuse import UNUSED, Reuse, made_again
 from ...runs.run import SETTLED, NodeRecord, NodeState, Outcome
@@ -58,7 +59,9 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
             rec = nodes[name]
             outstanding -= rec.submitted
             left -= rec.state not in SETTLED
-            rec = rec._replace(items=_items_of_outcome(state, name, outcome))
+            rec = rec._replace(
+                items=_items_of_outcome(state, name, outcome), calls=_calls_of_outcome(state, name, outcome)
+            )
             nodes = nodes.set(name, _with_outcome(rec, outcome, e.version, dag.entries[name].spec.may_fail))
     for name, why in _made_stale(state, dag, e, reopened).items():
         if nodes[name].state in (NodeState.RUNNING, NodeState.SUCCEEDED):
@@ -104,6 +107,11 @@ def _items_of_outcome(state: RunState, name: str, outcome: Outcome) -> ItemRecor
         return now.items.reopened().uncounted()
     then = state.versions[outcome.version - 1].nodes.get(name) or now
     return then.items._replace(started=now.items.started)
+
+
+def _calls_of_outcome(state: RunState, name: str, outcome: Outcome) -> CallTotals:
+    then = state.versions[outcome.version - 1].nodes.get(name) if outcome.version else None
+    return NO_CALLS if then is None else then.calls
 
 
 def _unstored(state: RunState, replaced: list[str]) -> tuple[tuple[str, int, int], ...]:

@@ -45,9 +45,9 @@ def rerun(state: RunState, names: Iterable[str]) -> Changeset:
 
 
 def rerun_from_scratch(state: RunState, name: str) -> Changeset:
-    """The change by which a node runs again. A map repeats its finished items too, which a retry keeps."""
+    """The change by which a node runs again. Unlike a retry, it keeps no finished item and no answer of a model."""
     change = rerun(state, [name])
-    if state.dag.entries[name].spec.each is None:
+    if state.dag.entries[name].spec.each is None and not state.ledger.totals.calls:
         return change
     return replace(change, handling=FrozenDict({name: FROM_SCRATCH}))
 

@@ -23,6 +23,7 @@ from .evolve_studies import study_of
 from .experiments import advance, barred, end_finished, take_back
 from .finding import evidence_of
 from .fits import Fits, complete_fits
+from .money import why_out_of_money
 from .opening import DATA_PRUNED, START_ANEW
 from .progress import progress
 from .requests import answer_of, room_to_answer
@@ -125,6 +126,9 @@ def watch_limits(step: Step) -> None:
     elif step.at >= study.deadline:
         end_finished(step)
         _end(step, f"its {span(study.terms.seconds)} are over")
+    elif why := why_out_of_money(step.state):
+        end_finished(step)
+        _end(step, why)
     else:
         return
     if best := study_of(step.state).unproposed_best:

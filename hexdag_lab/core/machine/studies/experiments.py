@@ -30,8 +30,9 @@ from .simplest import changed_lines
 
 MOST_LOST = 2  #: attempts of one evaluation that may end without an answer before it fails
 LOOKS_EACH = 10  #: looks at the data for each experiment that a study may make
+OVER_BUDGET = "OverBudget"
 #: failures that say nothing about the code, so that an equal experiment runs again
-_PASSING = frozenset({"AttemptLost", "OSError", "StoreUnavailable", "StoreAway", STOPPED})
+_PASSING = frozenset({"AttemptLost", "OSError", "StoreUnavailable", "StoreAway", STOPPED, OVER_BUDGET})
 MOST_REPEATS, MOST_REPEATS_OF_FUNCTION = 10, 100  #: in a row, after which an agent is done
 CONTROL_FAILED = "the unchanged code has failed"
 
@@ -289,6 +290,8 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
             new = replace(new, denied=m.denied)
         case ms.Skipped():
             new = replace(old, state=NodeState.SKIPPED, seconds=m.seconds)
+        case ms.Suspended() if m.lacks_money:
+            new = replace(old, state=NodeState.FAILED, seconds=m.seconds, failure=Failure(OVER_BUDGET, m.lacks_money))
         case ms.Suspended():
             new = replace(old, state=NodeState.FAILED, failure=Failure("Suspended", "it waits for people or agents"))
         case ms.Lost() if old.lost >= MOST_LOST:

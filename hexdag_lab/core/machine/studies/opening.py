@@ -162,7 +162,7 @@ def extension_checks(state: RunState, extension: StudyExtension) -> tuple[Check,
         return (Check("study", False, f"study {study} has not started", fix="wait for the vote on its terms"),)
     if has_pruned_inputs(state):
         return (Check("study", False, DATA_PRUNED, fix=START_ANEW),)
-    if not (0 <= extension.experiments < 10**9 and 0 <= extension.seconds < 1e9):
+    if not (0 <= extension.experiments < 10**9 and 0 <= extension.seconds < 1e9 and extension.cost >= 0):
         return (Check("study", False, "an extension adds to the limits", fix="give numbers of 0 or more"),)
     terms = terms_of(state, study)
     if why := next(_changes(state, terms, everything=False), ""):
@@ -229,6 +229,7 @@ def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
         by=proposal.by,
         done=FrozenDict(done),
         known=FrozenDict(known),
+        models=state.ledger.models,
     )
     step.act(ef.Send(terms.id, ms.StartStudy(step.at, run, terms, proposal.id, planners_of(state, terms))))
 

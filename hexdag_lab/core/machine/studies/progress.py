@@ -14,6 +14,7 @@ from ...runs.early_stop import FirstFoldRule
 from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.files import PATTERNS
 from ...runs.inputs import taken
+from ...runs.model_calls import CallSettings
 from ...runs.run import Failure, NodeRecord, NodeState
 from ...runs.sandbox import Confined, Denial, Measure, ScoreComparison
 from ...runs.value import Kept
@@ -234,7 +235,8 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         planned=None if planners is None else planners.past_of(name),
     )
     timeout = left if task.timeout is None else min(left, task.timeout)
-    return task._replace(confined=confined, timeout=timeout, shares=False, durable=True, runs=None)
+    calls = CallSettings(state.ledger.models, True, terms.calls.routes)
+    return task._replace(confined=confined, calls=calls, timeout=timeout, shares=False, durable=True, runs=None)
 
 
 def _first_fold_rule(state: RunState, experiment: ExperimentRecord, fit: str, name: str) -> FirstFoldRule | None:

@@ -13,7 +13,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
-from . import columns, ending, experiments, file_data, intervening, team
+from . import columns, ending, experiments, file_data, intervening, money, team
 from .control import advance_control
 from .evolve_studies import study_of
 
@@ -45,6 +45,7 @@ def start(step: Step, m: ms.StartStudy) -> None:
         by=run.by,
         done=run.done,
         known=run.known,
+        models=run.models,
     )
     step.emit(ev.StudyOpened, terms=m.terms, opening=m.opening, by=run.by, planners=m.planners)
 
@@ -70,6 +71,8 @@ def decide(step: Step, m: ms.Message) -> None:
             experiments.note_worker(step, m)
         case ms.Succeeded() | ms.Failed() | ms.Skipped() | ms.Lost() | ms.Unbegun() | ms.Suspended():
             experiments.report(step, m)
+        case ms.CallsReported():
+            money.on_report(step, m)
         case ms.Dispatch() if not step.state.resting:
             advance_control(step)
             intervening.stop_halted(step)

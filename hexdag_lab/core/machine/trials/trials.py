@@ -211,6 +211,10 @@ def _ended(tried: Tried, m: Any) -> Tried | None:
             return replace(tried, state=NodeState.FAILED, failure=m.failure, why=str(m.failure), seconds=m.seconds)
         case ms.Skipped():
             return replace(tried, state=NodeState.SKIPPED, why=m.why, seconds=m.seconds)
+        case ms.Suspended() if m.lacks_money:
+            return replace(
+                tried, state=NodeState.FAILED, why=m.lacks_money, failure=Failure("OverBudget", m.lacks_money)
+            )
         case ms.Suspended():
             return replace(tried, state=NodeState.FAILED, why=WAITS, failure=Failure("Suspended", WAITS))
         case ms.Lost():

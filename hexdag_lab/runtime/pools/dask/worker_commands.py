@@ -25,6 +25,7 @@ from ....core.runs.worker import WORKER_MEMORY
 from ....worker.dask import lab_worker
 from ....worker.dask.tasks import hear_answers, held_keys, remove_fetched, unwritten, version_keys, withdraw
 from ....worker.dask.unstarted import hold, take_back
+from ....worker.safepoint import Heard
 from ....worker.sandbox.confine import obstacle
 from ....worker.versions import OVER
 from ...thread import started
@@ -43,13 +44,13 @@ class WorkerCommands:
 
     def __init__(self, connection: DaskConnection, table: WorkerTable, topic: str) -> None:
         self._connection, self._table, self._topic = connection, table, topic
-        self._answers: dict[str, list[tuple[str, str, int, int, int]]] = {}  # worker -> answers to send next
+        self._answers: dict[str, list[tuple[str, str, int, int, Heard]]] = {}  # worker -> answers to send next
         self._answering: set[str] = set()
         self.under_way: set[asyncio.Task[Any]] = set()  #: commands that are being sent
 
     def answer(self, run: str, answer: Answer) -> None:
         """Tell an attempt whether to continue from its safe point. It asks again if the answer is lost."""
-        said = (run, answer.node, answer.fence, answer.number, answer.go_on)
+        said = (run, answer.node, answer.fence, answer.number, answer.content)
         self._answers.setdefault(answer.worker, []).append(said)
         if answer.worker not in self._answering:  # otherwise the next message to that worker includes it
             self._answering.add(answer.worker)

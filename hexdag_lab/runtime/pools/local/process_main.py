@@ -237,7 +237,7 @@ async def _worker(
     from distributed import Worker
 
     from hexdag_lab.worker.dask.lab_worker import LabWorker
-    from hexdag_lab.worker.process.import_hooks import install_clock
+    from hexdag_lab.worker.process.import_clock import install_clock
     from hexdag_lab.worker.process.system_memory import Memory
 
     from .libraries import FIRST_WORKER

@@ -1,60 +1,20 @@
-"""Hooks into imports: adapts a library without importing it before the user does, and measures the time of imports."""
+"""`ImportClock`: measures how long an attempt imports installed libraries, which is not the node's work.
+
+Python has no public hook for the end of an import, so `install_clock` wraps the lock that it holds during each. A lock
+adds no frame below the module, so a library's warning still names the line that imports it.
+"""
 
 from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from functools import cache
-from importlib import import_module
-from importlib.machinery import ModuleSpec
-from types import ModuleType
 from typing import Any
 
 from ...pickling.ship import is_own
-
-
-def on_import(name: str, patch: Callable[[ModuleType], None]) -> None:
-    """Call `patch` with a module: now if it is imported, and otherwise when it is."""
-    if name in sys.modules:
-        patch(import_module(name))  # waits if another thread is importing it
-    else:
-        after_import(name, patch)
-
-
-def after_import(name: str, patch: Callable[[ModuleType], None]) -> None:
-    """Call `patch` with a module after each import that executes it from now on."""
-    sys.meta_path.insert(0, _PatchOnImport(name, patch))
-
-
-class _PatchOnImport:
-    def __init__(self, name: str, patch: Callable[[ModuleType], None]) -> None:
-        self._name, self._patch = name, patch
-
-    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        if name != self._name:
-            return None
-        later_finders = sys.meta_path[sys.meta_path.index(self) + 1 :]
-        specs = (finder.find_spec(name, path, target) for finder in later_finders if hasattr(finder, "find_spec"))
-        spec = next(filter(None, specs), None)
-        if spec is None or spec.loader is None:
-            return spec
-        execute = spec.loader.exec_module
-
-        def execute_and_patch(module: ModuleType) -> None:
-            execute(module)
-            if module.__name__ == name:  # one loader may serve several modules
-                self._patch(module)
-
-        spec.loader.exec_module = execute_and_patch  # type: ignore[method-assign]
-        return spec
-
-
-# -- `ImportClock`: measures how long an attempt imports installed libraries, which is not the node's work.
-# Python has no public hook for the end of an import, so `install_clock` wraps the lock that it holds during each. A
-# lock adds no frame below the module, so a library's warning still names the line that imports it.
 
 
 class ImportClock:

@@ -1,0 +1,36 @@
+"""What the calls of some nodes are expected to cost, going by their calls so far. An estimate rejects nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from fractions import Fraction
+
+from ...runs.model_calls import FREE, NO_CALLS, CallTotals
+from ...runs.run import SETTLED, NodeRecord
+from ..state import RunState
+
+
+def one_pass(records: Mapping[str, NodeRecord], names: Iterable[str]) -> CallTotals:
+    """Return the calls behind the results of some nodes, as if none were replayed."""
+    totals = [records[name].calls for name in names if name in records]
+    return CallTotals(*(sum(column) for column in zip(NO_CALLS, *totals, strict=True)))
+
+
+def money_for_refused(state: RunState) -> Fraction:
+    """Return the least that lets a node go on whose call was refused."""
+    amounts = [state.ledger.refused[name] for name in _waiting(state)]
+    return state.ledger.held + max(amounts) if amounts else FREE
+
+
+def money_for_remaining_items(state: RunState) -> Fraction:
+    """Return what the remaining items of the maps that wait for money will cost, if they are like the finished ones."""
+    total = FREE
+    for name in _waiting(state):
+        rec = state.nodes[name]
+        if rec.items.done and rec.items.total:
+            total += rec.calls.cost * (rec.items.total - rec.items.done) / rec.items.done
+    return total
+
+
+def _waiting(state: RunState) -> list[str]:
+    return [name for name in state.ledger.refused if name in state.nodes and state.nodes[name].state not in SETTLED]

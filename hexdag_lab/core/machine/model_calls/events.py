@@ -1,0 +1,65 @@
+"""The events about calls of language models."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+
+from ...base.codec import record
+from ...runs.model_calls import CallReceipt, CallReservation, CallSource, ModelRoute, Models
+from ..event import Event
+
+
+@record
+class CallsReserved(Event):
+    """Money was set aside for calls that are about to be sent.
+
+    Attributes:
+        released: The ids of calls that were given up before they were sent.
+        routes: The addresses, models and options that the run has not used before.
+    """
+
+    reservations: tuple[CallReservation, ...] = ()
+    released: tuple[str, ...] = ()
+    routes: tuple[ModelRoute, ...] = ()
+
+
+@record
+class ModelCalled(Event):
+    """A node has called a model, with or without success. This may come after the end of the run.
+
+    Attributes:
+        is_lost: Whether its answer never came, so that it is charged its reservation. If it still comes, a second
+            event with the same `call.id` replaces this one.
+    """
+
+    node: str
+    version: int
+    source: CallSource
+    call: CallReceipt
+    is_lost: bool = False
+
+
+@record
+class CallRefused(Event):
+    """A node's call was not sent, because it may cost `amount`, and the budget has less."""
+
+    node: str
+    version: int
+    amount: Fraction
+
+
+@record
+class StudyCharged(Event):
+    """The calls of a study's experiments have cost `paid` so far, and those under way may cost `held`."""
+
+    study: str
+    paid: Fraction
+    held: Fraction = Fraction(0)
+
+
+@record
+class ModelsSet(Event):
+    """The run has other prices or settings for its further calls."""
+
+    models: Models
+    by: str

@@ -1,0 +1,250 @@
+"""How events change a run's `CallLedger`: a part of `evolve`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from fractions import Fraction
+from typing import Any
+
+from ...base.frozen import FrozenDict
+from ...dag.changeset import FROM_SCRATCH
+from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
+from ...runs.run import NodeState
+from ...votes.calls import Call, CallOutcome
+from .. import events as ev
+from ..state import RunState
+from .ledger import CallAccount, CallEntry, RecordedAnswer
+
+
+def _with_account(state: RunState, name: str, new: CallAccount) -> RunState:
+    """Replace an account, and let the run's sums follow."""
+    ledger = state.ledger
+    old = ledger.account(name)
+    ledger = ledger._replace(accounts=ledger.accounts.set(name, new), held=ledger.held + new.held - old.held)
+    return state._replace(ledger=ledger, paid=state.paid + new.charged - old.charged)
+
+
+def _add_reserved(state: RunState, source: CallSource, amount: Fraction) -> RunState:
+    if not amount:
+        return state
+    account = state.ledger.account(source.account)
+    return _with_account(state, source.account, account._replace(reserved=account.reserved + amount))
+
+
+def reserve(state: RunState, reservation: CallReservation) -> RunState:
+    """Return the state with a reservation, in place of an earlier one of the same call."""
+    state = _release(state, reservation.id)
+    state = _add_reserved(state, reservation.source, reservation.amount or FREE)
+    return state._replace(ledger=state.ledger._replace(open=state.ledger.open.updated({reservation.id: reservation})))
+
+
+def _release(state: RunState, id_: str) -> RunState:
+    reservation = state.ledger.open.get(id_)
+    if reservation is None:
+        return state
+    state = _add_reserved(state, reservation.source, -(reservation.amount or FREE))
+    return state._replace(ledger=state.ledger._replace(open=state.ledger.open.without([id_])))
+
+
+def _count(state: RunState, entry: CallEntry, times: int) -> RunState:
+    account = state.ledger.account(entry.source.account)
+    account = account._replace(totals=account.totals.plus(entry.receipt, times))
+    state = _with_account(state, entry.source.account, account)
+    return state._replace(ledger=state.ledger._replace(totals=state.ledger.totals.plus(entry.receipt, times)))
+
+
+def _forget(state: RunState, id_: str) -> RunState:
+    """Take back what a call was charged when it seemed lost, or what is set aside for it."""
+    entry = state.ledger.entries.get(id_)
+    if entry is None:
+        return _release(state, id_)
+    state = _count(state, entry, -1)
+    return state._replace(ledger=state.ledger._replace(entries=state.ledger.entries.delete(id_)))
+
+
+def _book(state: RunState, entry: CallEntry) -> RunState:
+    state = _count(_forget(state, entry.receipt.id), entry, 1)
+    return state._replace(ledger=state.ledger._replace(entries=state.ledger.entries.set(entry.receipt.id, entry)))
+
+
+def reservation_of(state: RunState, id_: str) -> CallReservation | None:
+    """Return the reservation of a call that has no receipt yet."""
+    entry = state.ledger.entries.get(id_)
+    return state.ledger.open.get(id_) if entry is None else entry.lost
+
+
+def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
+    for id_ in e.released:
+        state = _forget(state, id_)
+    for reservation in e.reservations:
+        state = reserve(state, reservation)
+    if not e.routes:
+        return state
+    routes = state.ledger.routes.updated({route.name: route for route in e.routes})
+    return state._replace(ledger=state.ledger._replace(routes=routes))
+
+
+def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
+    reservation = reservation_of(state, e.call.id)
+    state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, reservation if e.is_lost else None))
+    if reservation is not None and reservation.key and e.call.is_replayable:
+        answer = RecordedAnswer(e.call.id, reservation.code, reservation.failures)
+        state = state._replace(ledger=state.ledger._replace(answers=state.ledger.answers.set(reservation.key, answer)))
+    return _add_to_pass(state, e.source, e.call)
+
+
+def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> RunState:
+    rec = state.nodes.get(source.node)
+    if rec is None or rec.fence != source.fence or receipt.error:
+        return state
+    as_sent = CallReceipt(receipt.id, receipt.model, price=receipt.price, is_estimate=receipt.is_estimate)
+    return state._replace(nodes=state.nodes.set(source.node, rec._replace(calls=rec.calls.plus(as_sent))))
+
+
+def book_agent_call(state: RunState, e: ev.AgentCalled) -> RunState:
+    """Charge the call of an agent, and list it with the others."""
+    node = e.call.about if e.call.purpose == "run" else ""
+    fence = state.nodes[node].fence if node in state.nodes else 0
+    source = CallSource(node, fence, item=e.call.item, agent=e.agent)
+    receipt = _receipt_of(e.call, e.call.reservation or f"agent-{e.seq}")
+    if not e.call.requests and not e.call.cost:  # its own limits have stopped it
+        return _forget(state, receipt.id)
+    state = _book(state, CallEntry(e.seq, e.at, state.version, source, receipt))
+    return _add_to_pass(state, source, receipt)
+
+
+def _receipt_of(call: Call, id_: str) -> CallReceipt:
+    return CallReceipt(
+        id=id_,
+        model=call.model,
+        host=call.endpoint,
+        input_tokens=call.tokens[0],
+        output_tokens=call.tokens[1],
+        price=call.cost if call.is_priced or call.cost else None,
+        is_estimate=call.is_estimate,
+        seconds=call.seconds,
+        replayed=call.rehearsed and not call.cost,
+        error="" if call.outcome is CallOutcome.ANSWERED else call.outcome.value,
+        is_cut=call.outcome is CallOutcome.TRUNCATED,
+        text=call.text,
+    )
+
+
+def _call_refused(state: RunState, e: ev.CallRefused) -> RunState:
+    state = _with_account(state, e.node, state.ledger.account(e.node)._replace(was_refused=True))
+    return state._replace(ledger=state.ledger._replace(refused=state.ledger.refused.updated({e.node: e.amount})))
+
+
+def _study_charged(state: RunState, e: ev.StudyCharged) -> RunState:
+    ledger = state.ledger
+    paid, held = ledger.studies.get(e.study, (FREE, FREE))
+    ledger = ledger._replace(
+        studies=ledger.studies.updated({e.study: (e.paid, e.held)}), held=ledger.held + e.held - held
+    )
+    return state._replace(ledger=ledger, paid=state.paid + e.paid - paid)
+
+
+CALLS: dict[type, Callable[[RunState, Any], RunState]] = {
+    ev.CallsReserved: _calls_reserved,
+    ev.ModelCalled: _model_called,
+    ev.CallRefused: _call_refused,
+    ev.StudyCharged: _study_charged,
+    ev.ModelsSet: lambda state, e: state._replace(ledger=state.ledger._replace(models=e.models)),
+}
+
+
+# -- What other events mean for calls. Each function gets the state before the event, and the state after it.
+
+
+def _declare(before: RunState, state: RunState, e: Any) -> RunState:
+    """A node was charged its `cost=`. Its calls may have paid for that already."""
+    if state.paid is before.paid or state.paid == before.paid:
+        return state
+    account = state.ledger.account(e.node)
+    account = account._replace(declared=account.declared + state.paid - before.paid)
+    return _with_account(state._replace(paid=before.paid), e.node, account)
+
+
+def _begin_pass(state: RunState, node: str) -> RunState:
+    rec = state.nodes[node]
+    if not rec.calls.calls:
+        return state
+    return state._replace(nodes=state.nodes.set(node, rec._replace(calls=NO_CALLS)))
+
+
+def _node_started(before: RunState, state: RunState, e: ev.NodeStarted) -> RunState:
+    state = _declare(before, state, e)
+    if not state.ledger.totals.calls:
+        return state
+    spec, account = state.dag.entries[e.node].spec, state.ledger.account(e.node)
+    if spec.effects or account.was_refused:
+        # The tools of such a node act on the world, so an old answer may no longer be true.
+        sample = account.sample + (not account.was_refused)
+        state = _with_account(state, e.node, account._replace(sample=sample, was_refused=False))
+    return state if spec.each is not None else _begin_pass(state, e.node)
+
+
+def _items_reported(before: RunState, state: RunState, e: ev.ItemsReported) -> RunState:
+    state = _declare(before, state, e)
+    keeps_no_item = e.report.total is not None and not state.nodes[e.node].items.saved
+    return _begin_pass(state, e.node) if keeps_no_item else state
+
+
+def _count_failure(state: RunState, node: str) -> RunState:
+    account = state.ledger.accounts.get(node)
+    if account is None:
+        return state
+    return _with_account(state, node, account._replace(failures=account.failures + 1))
+
+
+def _attempt_failed(before: RunState, state: RunState, e: ev.NodeRetrying | ev.NodeFailed) -> RunState:
+    return state if e.failure is None else _count_failure(state, e.node)
+
+
+def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
+    if state.ledger.refused:  # its new code may ask for less
+        state = _without_refusals(state, [*e.changeset.changed, *e.changeset.removed])
+    if not state.ledger.totals.calls:
+        return state
+    asked = [name for name, outcome in e.changeset.results.items() if outcome is None and name in before.nodes]
+    reruns = [name for name in asked if _is_rerun(before, e, name)]
+    for name in asked:
+        if before.nodes[name].items.rescued:
+            state = _count_failure(state, name)
+    for name in sorted(state.dag.below(*reruns).union(reruns)):
+        if (account := state.ledger.accounts.get(name)) is not None:
+            state = _with_account(state, name, account._replace(sample=account.sample + 1))
+    return state
+
+
+def _is_rerun(before: RunState, e: ev.VersionCommitted, name: str) -> bool:
+    """Whether a node runs again for its own sake, and not for new code, new inputs or a failure."""
+    if e.changeset.handling.get(name) == FROM_SCRATCH:
+        return True
+    rec = before.nodes[name]
+    follows_others = bool(before.dag.dependencies(name) & e.changeset.results.keys())
+    return rec.state is NodeState.SUCCEEDED and not (rec.why_stale or rec.items.rescued or follows_others)
+
+
+def _without_refusals(state: RunState, nodes: Iterable[str]) -> RunState:
+    return state._replace(ledger=state.ledger._replace(refused=state.ledger.refused.without(nodes)))
+
+
+def _resumed(before: RunState, state: RunState, e: Any) -> RunState:
+    return state._replace(ledger=state.ledger._replace(refused=FrozenDict()))
+
+
+CALL_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
+    ev.NodeStarted: _node_started,
+    ev.NodeRepeated: _declare,
+    ev.NodeSucceeded: _declare,
+    ev.NodeTried: _declare,
+    ev.ItemsReported: _items_reported,
+    ev.NodeReused: lambda before, state, e: _begin_pass(state, e.node),
+    ev.NodeRetrying: _attempt_failed,
+    ev.NodeFailed: _attempt_failed,
+    ev.VersionCommitted: _version_committed,
+    ev.RunResumed: _resumed,
+    ev.RunWoken: _resumed,
+    ev.StudyExtended: _resumed,
+}

@@ -1,0 +1,228 @@
+"""Decides the calls that attempts and agents announce, and records those that have ended.
+
+A call reserves the most that it is expected to cost. If that does not fit, it waits while other calls may give money
+back, and is refused only when none can.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+from hashlib import sha256
+from typing import NamedTuple
+
+from ...runs.model_calls import (
+    FREE,
+    CallGrant,
+    CallIntent,
+    CallReceipt,
+    CallReport,
+    CallReservation,
+    CallSource,
+    ModelRoute,
+    dollars,
+)
+from ...runs.run import NodeState
+from ...runs.worker import WorkerState
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..budget.limits import Purse
+from ..state import RunState
+from ..step import Step
+from .evolve_calls import reservation_of, reserve
+
+MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
+AGENT_GRACE = 30.0  #: seconds for an agent's report to arrive
+LOST = "its answer was lost"
+
+
+class CallLimit(NamedTuple):
+    """What the calls of a run or a study may cost in all.
+
+    Attributes:
+        name: The limit as a refusal names it.
+        is_shared: Whether calls outside of this ledger may still give money back.
+    """
+
+    amount: Fraction
+    name: str
+    is_shared: bool = False
+
+
+def limit_of(state: RunState, node: str = "") -> CallLimit | None:
+    """Return the limit for a call in a run; None if there is none."""
+    budget = state.budget
+    if budget is None or budget.cost is None:
+        return None
+    if node in state.dag and state.dag.entries[node].spec.always:
+        return None
+    promised = Purse(state, budget).promised
+    studies_hold = any(held for _, held in state.ledger.studies.values())
+    return CallLimit(budget.cost - promised, f"the run's budget of {dollars(budget.cost)}", studies_hold)
+
+
+def on_report(step: Step, m: ms.CallsReported) -> None:
+    """Answer the report of an attempt in a run. Calls of one that no longer counts are still billed, so they count."""
+    rec = step.record(m.node)
+    source = CallSource(m.node, m.fence, 0 if rec is None else rec.started, m.worker)
+    record_ends(step, m.report)
+    limit = limit_of(step.state, m.node) if m.report.intents else None
+    grants = grant_all(step, m.report, source, limit)
+    if step.current(m) is not None:
+        note_refusal(step, m, grants)
+    answer(step, m, grants)
+
+
+def on_agent_intent(step: Step, m: ms.ReserveCall) -> None:
+    """Answer an agent that is about to ask its model for a vote, a proposal or an experiment."""
+    (grant,) = grant_all(step, CallReport((m.intent,)), CallSource(), limit_of(step.state))
+    step.reply([grant.kind, grant.why])
+
+
+def set_models(step: Step, m: ms.SetModels) -> None:
+    if step.state.ledger.models != m.models and not step.state.finished:
+        step.emit(ev.ModelsSet, models=m.models, by=m.by)
+    step.reply(True)
+
+
+def answer(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
+    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=1, grants=tuple(grants)))
+
+
+def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
+    """Record that a node lacks money. An agent that runs a node gives no answer instead, as it does for a vote."""
+    pairs = zip(m.report.intents, grants, strict=True)
+    amounts = [intent.amount or FREE for intent, grant in pairs if grant.kind == "refuse" and not intent.agent]
+    if amounts and step.state.ledger.refused.get(m.node, -1) < max(amounts):
+        step.emit(ev.CallRefused, node=m.node, version=step.state.version, amount=max(amounts))
+
+
+def record_ends(step: Step, report: CallReport) -> None:
+    """Journal the calls that have ended. A report is repeated until it is answered, so known ones are skipped."""
+    for receipt in report.receipts:
+        if (reservation := reservation_of(step.state, receipt.id)) is not None:
+            _record(step, reservation, receipt)
+    if released := tuple(id_ for id_ in report.unsent if reservation_of(step.state, id_) is not None):
+        step.emit(ev.CallsReserved, released=released)
+
+
+def _record(step: Step, reservation: CallReservation, receipt: CallReceipt, *, is_lost: bool = False) -> None:
+    source = reservation.source
+    step.emit(
+        ev.ModelCalled, node=source.node, version=step.state.version, source=source, call=receipt, is_lost=is_lost
+    )
+
+
+def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLimit | None) -> list[CallGrant]:
+    """Return a grant for each intent of a report, and journal the reservations."""
+    state, grants, reservations = step.state, list[CallGrant](), list[CallReservation]()
+    for intent in report.intents:
+        reservation = _reservation_for(state, intent, source, step.at)
+        known = state.ledger.open.get(intent.id)
+        if known is not None and (known.amount, known.replays) == (reservation.amount, reservation.replays):
+            grants.append(_grant_for(state, known))
+            continue
+        reserved = reserve(state, reservation)
+        if limit is None or _fits(state, reserved, limit):
+            state = reserved
+            reservations.append(reservation)
+            grants.append(_grant_for(state, reservation))
+        else:
+            grants.append(_wait_or_refuse(state, intent, limit, step.at))
+    routes = _new_routes(state, report.routes)
+    if reservations or routes:
+        step.emit(ev.CallsReserved, reservations=tuple(reservations), routes=routes)
+    return grants
+
+
+def _fits(before: RunState, after: RunState, limit: CallLimit) -> bool:
+    needs_nothing = after.ledger.held <= before.ledger.held  # a replay, a free model, or paid by the node's `cost=`
+    return needs_nothing or after.paid + after.ledger.held <= limit.amount
+
+
+def _wait_or_refuse(state: RunState, intent: CallIntent, limit: CallLimit, now: float) -> CallGrant:
+    others = (each for each in state.ledger.open.values() if each.id != intent.id)
+    if limit.is_shared or any(each.amount and now < each.due for each in others):
+        return CallGrant("wait")
+    left = max(FREE, limit.amount - state.paid - state.ledger.held)
+    why = f"{limit.name} has {dollars(left)} left, and a call of {intent.model} may cost {dollars(intent.amount or 0)}"
+    return CallGrant("refuse", why=why)
+
+
+def _grant_for(state: RunState, reservation: CallReservation) -> CallGrant:
+    if reservation.replays:
+        return CallGrant("replay", state.ledger.entries[reservation.replays].receipt)
+    return CallGrant("send")
+
+
+def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, now: float) -> CallReservation:
+    source = replace(source, item=intent.item, agent=intent.agent)
+    seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
+    reservation = CallReservation(intent.id, source, intent.model, intent.host, intent.amount, now + seconds)
+    if not intent.digest:
+        return reservation
+    reservation = _with_key(state, reservation, intent)
+    recorded = state.ledger.answers.get(reservation.key)
+    if recorded is None or intent.is_fresh or not state.ledger.models.replay:
+        return reservation
+    has_failed_with_it = recorded.code == reservation.code and recorded.failures < reservation.failures
+    return reservation if has_failed_with_it else replace(reservation, amount=FREE, replays=recorded.call)
+
+
+def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent) -> CallReservation:
+    source = reservation.source
+    if source.experiment:
+        # Each key is answered once, so that changed code cannot ask until it likes the answer that others will get.
+        return replace(reservation, key=_short_digest(source.node, source.fit, intent.item_failures, intent.digest))
+    account = state.ledger.account(source.node)
+    code = ""
+    if source.node in state.dag:
+        code = _short_digest(state.nodes[source.node].code, state.dag.nodes[source.node].digest.hex())
+    key = _short_digest(source.node, account.sample, intent.digest)
+    return replace(reservation, key=key, code=code, failures=(account.failures, intent.item_failures))
+
+
+def _short_digest(*parts: str | int) -> str:
+    return sha256(ascii(parts).encode()).hexdigest()[:24]
+
+
+def _new_routes(state: RunState, used: tuple[ModelRoute, ...]) -> tuple[ModelRoute, ...]:
+    new: dict[str, ModelRoute] = {}
+    for route in used:
+        known = new.get(route.name) or state.ledger.routes.get(route.name)
+        merged = (known or route).merged(route)
+        if merged != known:
+            new[route.name] = merged
+    return tuple(new.values())
+
+
+# -- lost answers
+
+
+def charge_lost(step: Step, m: ms.Message) -> None:
+    """Charge the reservations of calls that nobody will report, so that no other call waits for them."""
+    for reservation in step.state.ledger.open.values():
+        if _is_lost(step, reservation, m):
+            price = reservation.amount
+            receipt = CallReceipt(reservation.id, reservation.model, reservation.host, price=price, error=LOST)
+            receipt = replace(receipt, is_estimate=bool(price), replayed=bool(reservation.replays))
+            _record(step, reservation, receipt, is_lost=True)
+
+
+def _is_lost(step: Step, reservation: CallReservation, m: ms.Message) -> bool:
+    state, source = step.state, reservation.source
+    if isinstance(m, ms.Attach):
+        return True
+    if not source.node:
+        return step.at >= reservation.due
+    if isinstance(m, ms.WorkerSeen) and m.worker == source.worker:
+        return m.state in (WorkerState.FAILED, WorkerState.GONE)
+    if state.study is not None:
+        is_repeat = isinstance(m, ms.Started) and m.fence == source.fence
+        return is_repeat or str(source.fence) not in state.study.running
+    if source.fence < 0:
+        tried = (each for trial in state.trials.values() for each in trial.nodes.values())
+        return not any(each.fence == source.fence and each.state is NodeState.RUNNING for each in tried)
+    rec = state.nodes.get(source.node)
+    return rec is None or not rec.submitted or (rec.fence, rec.started) != (source.fence, source.start)

@@ -1,0 +1,105 @@
+"""`CallLedger`: the part of a run's state that has its calls of language models."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import NamedTuple
+
+from ...base.frozen import FrozenDict
+from ...base.persistent.overlay import Overlay
+from ...runs.model_calls import (
+    DEFAULT_MODELS,
+    FREE,
+    NO_CALLS,
+    CallReceipt,
+    CallReservation,
+    CallSource,
+    CallTotals,
+    ModelRoute,
+    Models,
+)
+
+
+class CallEntry(NamedTuple):
+    """A call that has ended.
+
+    Attributes:
+        seq: That of its event.
+        at: When it ended, in unix seconds.
+        lost: Its reservation, if its answer never came. A late receipt then replaces this entry.
+    """
+
+    seq: int
+    at: float
+    version: int
+    source: CallSource
+    receipt: CallReceipt
+    lost: CallReservation | None = None
+
+
+class RecordedAnswer(NamedTuple):
+    """The latest answer to a request: the id of its call, and the `code` and `failures` of that call's reservation."""
+
+    call: str
+    code: str
+    failures: tuple[int, int]
+
+
+class CallAccount(NamedTuple):
+    """The calls of one node, or of one run of an experiment.
+
+    Attributes:
+        reserved: The money that is set aside for calls under way.
+        declared: What the node was charged for its `cost=`.
+        sample: Answers are replayed only within one sample.
+        failures: How often the node has failed, or has been retried.
+        was_refused: Whether its last attempt has ended for lack of money.
+    """
+
+    totals: CallTotals = NO_CALLS
+    reserved: Fraction = FREE
+    declared: Fraction = FREE
+    sample: int = 0
+    failures: int = 0
+    was_refused: bool = False
+
+    @property
+    def charged(self) -> Fraction:
+        """A node is charged its calls, or its `cost=` if that is more."""
+        return max(self.totals.cost, self.declared)
+
+    @property
+    def held(self) -> Fraction:
+        """The part of its reservations that its `cost=` has not paid for."""
+        return max(self.totals.cost + self.reserved, self.declared) - self.charged
+
+
+NEW_ACCOUNT = CallAccount()
+
+
+class CallLedger(NamedTuple):
+    """All calls of a run.
+
+    Attributes:
+        totals: Those of its nodes and its agents. The calls of a study are in the study's own ledger.
+        entries: The calls that have ended, by id.
+        open: The calls under way, by id.
+        held: The money that is set aside for them, and for those of the run's studies.
+        answers: By the key of a request.
+        refused: What each node lacked money for, until the run resumes.
+        studies: What each study has paid, and what it holds.
+    """
+
+    models: Models = DEFAULT_MODELS
+    totals: CallTotals = NO_CALLS
+    entries: Overlay[CallEntry] = Overlay({})
+    open: FrozenDict[CallReservation] = FrozenDict()
+    held: Fraction = FREE
+    accounts: Overlay[CallAccount] = Overlay({})
+    answers: Overlay[RecordedAnswer] = Overlay({})
+    routes: FrozenDict[ModelRoute] = FrozenDict()
+    refused: FrozenDict[Fraction] = FrozenDict()
+    studies: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()
+
+    def account(self, name: str) -> CallAccount:
+        return self.accounts.get(name, NEW_ACCOUNT)

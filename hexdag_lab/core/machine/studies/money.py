@@ -1,0 +1,109 @@
+"""The calls of a study's experiments. They have a limit of their own, and count in the budget of the study's run.
+
+A study cannot see its run. So if that has a budget, a report goes there first, and comes back with what is left.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+
+from ...base.wording import counted
+from ...runs.model_calls import FREE, CallGrant, CallSource, dollars
+from ...votes.study import parent_of
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..model_calls import grants
+from ..model_calls.grants import CallLimit
+from ..state import RunState
+from ..step import Step
+from .evolve_studies import study_of
+from .state import MAX_RESERVED_SHARE, StudyState
+
+MAX_UNPRICED_PASSES = 2  #: with an unknown price, an experiment may make this many times the calls of the run
+
+
+def on_report(step: Step, m: ms.CallsReported) -> None:
+    """Answer the report of an experiment's attempt."""
+    study = study_of(step.state)
+    if m.report.intents and study.terms.calls.has_budget and m.room is None:
+        step.act(ef.Send(parent_of(step.state.run), ms.AskRoom(m.at, step.state.run, m)))
+        return
+    grants.record_ends(step, m.report)
+    payer = study.payers.get(study.running.get(str(m.fence), ""))
+    if payer is None:
+        grants.answer(step, m, [CallGrant("refuse", why="the experiment has ended")] * len(m.report.intents))
+        return
+    source = CallSource(m.node, m.fence, worker=m.worker, experiment=payer, fit=m.fit)
+    if why := _too_many_unpriced(step.state, m, source):
+        grants.answer(step, m, [CallGrant("refuse", why=why)] * len(m.report.intents))
+        return
+    limit = _limit_of(study, m)
+    granted = grants.grant_all(step, replace(m.report, routes=()), source, limit)
+    grants.note_refusal(step, m, granted)
+    grants.answer(step, m, granted)
+
+
+def _too_many_unpriced(state: RunState, m: ms.CallsReported, source: CallSource) -> str:
+    ledger, terms = state.ledger, study_of(state).terms
+    new = [intent for intent in m.report.intents if intent.amount is None and intent.id not in ledger.open]
+    if not new or not terms.calls.run_calls:
+        return ""
+    under_way = sum(each.amount is None and each.source.account == source.account for each in ledger.open.values())
+    most = MAX_UNPRICED_PASSES * terms.calls.run_calls
+    if ledger.account(source.account).totals.unpriced + under_way + len(new) <= most:
+        return ""
+    return f"the price of {new[0].model} is unknown, so an experiment may make {counted(most, 'call')}, twice the run's"
+
+
+def _limit_of(study: StudyState, m: ms.CallsReported) -> CallLimit:
+    own = study.terms.calls.limit
+    limit = CallLimit(own, f"the study's limit of {dollars(own)}")
+    if m.room is not None and m.room < own:
+        limit = CallLimit(m.room, "the run's budget", m.run_holds_money)
+    if study.ended:
+        return limit
+    kept = min(_cost_of_verdict(study), limit.amount * Fraction(MAX_RESERVED_SHARE))
+    return limit._replace(amount=limit.amount - kept)
+
+
+def _cost_of_verdict(study: StudyState) -> Fraction:
+    """The search must leave money for the fits of both sides, or the best experiment could get no verdict."""
+    terms = study.terms
+    is_faithful = study.control is not None and study.control.outcome == "faithful"
+    fits = 3 if is_faithful else 1 + 2 * terms.repeats
+    return terms.calls.experiment_cost + fits * terms.calls.holdout_cost
+
+
+def why_out_of_money(state: RunState) -> str:
+    """Say that a study has to end for lack of money; empty if it does not."""
+    if not state.ledger.refused:
+        return ""
+    return f"its calls have cost {dollars(state.paid)}, and the money for its search is used up"
+
+
+def charge_run(step: Step, before: RunState) -> None:
+    """Tell the study's run what its calls have come to."""
+    state = step.state
+    has_budget = study_of(state).terms.calls.has_budget
+    if state.paid != before.paid or (has_budget and state.ledger.held != before.ledger.held):
+        held = state.ledger.held if has_budget else FREE
+        step.act(ef.Send(parent_of(state.run), ms.ChargeStudy(step.at, state.run, state.paid, held)))
+
+
+# -- in the study's run
+
+
+def tell_room(step: Step, m: ms.AskRoom) -> None:
+    """Send a report back to its study, with all that the study's calls may cost."""
+    state, limit = step.state, grants.limit_of(step.state)
+    assert limit is not None
+    paid, held = state.ledger.studies.get(m.study, (FREE, FREE))
+    held_by_others = state.ledger.held - held
+    room = limit.amount - (state.paid - paid) - held_by_others
+    step.act(ef.Send(m.study, replace(m.asked, room=max(FREE, room), run_holds_money=held_by_others > 0)))
+
+
+def record_charge(step: Step, m: ms.ChargeStudy) -> None:
+    step.emit(ev.StudyCharged, study=m.study, paid=m.paid, held=m.held)

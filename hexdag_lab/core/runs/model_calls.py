@@ -1,0 +1,343 @@
+"""Calls of language models as the journal has them: figures, and a reference to their text.
+
+An attempt announces each call with a `CallIntent`, and sends it only when it has a `CallGrant`. When the call has
+ended, it hands in a `CallReceipt`. So the run knows of a call before anybody is billed for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from fractions import Fraction
+from typing import Any, Literal, NamedTuple
+
+from ..base.codec import record
+from ..base.errors import SchemaError
+from ..base.field_types import brief, builtin, check_nested
+from ..base.frozen import FrozenDict
+from ..base.wording import counted
+from ..dag.options import exact
+from .value import Kept
+
+FREE = Fraction(0)
+MAX_ROUTE_OPTIONS = 200  #: an option such as `user` may differ in every call
+
+
+@record
+class Models:
+    """How a lab treats calls of language models.
+
+    Args:
+        prices: Dollars for a million tokens, as (in, out), by the beginning of a model's name. The longest match
+            counts. Other models have their public price.
+        replay: Whether a request that the run has paid for gets its recorded answer.
+        text: Whether prompts and answers are stored. Without them nothing can be replayed.
+
+    Raises:
+        SchemaError: If an argument is not valid.
+
+    Example:
+        >>> hx.Lab(models=hx.Models(prices={"llama": (0.1, 0.4)}))
+    """
+
+    prices: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()
+    replay: bool = True
+    text: bool = True
+
+    def __init__(
+        self, prices: Mapping[str, tuple[Any, Any]] | None = None, *, replay: bool = True, text: bool = True
+    ) -> None:
+        object.__setattr__(self, "prices", _check_prices({} if prices is None else prices))
+        for name, given in (("replay", replay), ("text", text)):
+            if not isinstance(value := builtin(given), bool):
+                raise SchemaError(f"Models: {name} must be True or False, not {brief(given)}")
+            object.__setattr__(self, name, value)
+
+    def price_of(self, model: str) -> tuple[Fraction, Fraction] | None:
+        """Return the entry of `prices` for a model, or None."""
+        prefixes = [prefix for prefix in self.prices if model.startswith(prefix)]
+        if not prefixes:
+            return None
+        return self.prices[max(prefixes, key=len)]
+
+
+def _check_prices(given: object) -> FrozenDict[tuple[Fraction, Fraction]]:
+    example = 'as in prices={"llama": (0.1, 0.4)}'
+    if not isinstance(given, Mapping):
+        raise SchemaError(f"Models: prices must be a dict, {example}, not {brief(given)}")
+    prices = {}
+    for name, price in given.items():
+        if not isinstance(name, str) or not isinstance(price, tuple | list) or len(price) != 2:
+            found = f"{brief(name)}: {brief(price)}"
+            raise SchemaError(f"Models: give dollars for a million tokens, in and out, {example}, not {found}")
+        what = f"Models: the price of {name!r}"
+        prices[str(name)] = exact(price[0], what), exact(price[1], what)
+    return FrozenDict(prices)
+
+
+DEFAULT_MODELS = Models()
+
+
+def advise_price(model: str) -> str:
+    """Return the line that sets the price of a model."""
+    return f"hx.Lab(models=hx.Models(prices={{{model!r}: (0.1, 0.4)}}))"
+
+
+def dollars(amount: Fraction | float) -> str:
+    """Return "$0.41". An amount under a cent keeps two digits, as in "$0.0031"."""
+    value = float(amount)
+    if value == 0 or abs(value) >= 0.01:
+        return f"${value:,.2f}"
+    first_digit = -int(f"{value:.1e}".partition("e")[2])
+    return f"${value:.{first_digit + 1}f}".removesuffix("0")
+
+
+@record
+class ModelRoute:
+    """An address and a model that a run has used, so that its experiments may use them too. It holds no secret.
+
+    Attributes:
+        address: The URL without login and query.
+        key_place: The header that had the key, or "?NAME" for a parameter of the query; empty if there was no key.
+        key_variable: The environment variable that had the key; empty if none had it.
+        key_digest: A short digest, by which a key that stands in the code is known again.
+        address_variables: The environment variables that had the beginning of the address, with their values.
+        options: Short digests of the other headers, parameters and fields that were sent, each with its value.
+    """
+
+    address: str
+    model: str
+    key_place: str = ""
+    key_variable: str = ""
+    key_digest: str = ""
+    address_variables: FrozenDict[str] = FrozenDict()
+    options: tuple[str, ...] = ()
+
+    @property
+    def name(self) -> str:
+        return f"{self.model} at {self.address}"
+
+    def merged(self, later: ModelRoute) -> ModelRoute:
+        """Return the later use of the same route, with the options of both."""
+        options = tuple(dict.fromkeys((*self.options, *later.options)))
+        return replace(later, options=options[:MAX_ROUTE_OPTIONS])
+
+
+@record
+class CallIntent:
+    """A call that is about to be sent.
+
+    Attributes:
+        id: Unique in the run.
+        amount: The most that it is expected to cost; None if the price is unknown.
+        digest: Identifies the item, the request and its count in the attempt; empty if it is never replayed.
+        item: In a map, the position or key of its item.
+        item_failures: How often that item has failed in this attempt.
+        is_fresh: Whether it must be sent, because the recorded answer cannot be read.
+        agent: The `LLMAgent` that makes it, and reports it as an `AgentCalled`.
+        seconds: How long that agent waits for the answer at most.
+    """
+
+    id: str
+    model: str
+    host: str = ""
+    amount: Fraction | None = None
+    digest: str = ""
+    item: Any = None
+    item_failures: int = 0
+    is_fresh: bool = False
+    agent: str = ""
+    seconds: float = 0.0
+
+
+@record
+class CallText:
+    """Where the request and the response of a call are stored: at a position in a JSON list."""
+
+    batch: Kept
+    position: int = 0
+
+
+@record
+class CallReceipt:
+    """The figures of a call that has ended.
+
+    Attributes:
+        operation: "chat", "text_completion", "generate_content" or "embeddings", as OpenTelemetry names them.
+        provider: Whose format it has.
+        served_model: The model that the response names, if that is another.
+        input_tokens: As the server has counted them; None if it has not. So is `output_tokens`.
+        price: What its answer has cost when it was sent, also if it is `replayed`; None if the price is unknown.
+        is_estimate: Whether `price` is an upper bound, because the answer was lost or had no usage.
+        error: Why it has no answer, in words of ours. The server's message is part of the text.
+        is_cut: Whether the answer has hit its token limit.
+        is_replayable: Whether the text has the whole response.
+        is_private: Whether its node has `preview=False`.
+    """
+
+    id: str
+    model: str
+    host: str = ""
+    operation: str = "chat"
+    provider: str = "openai"
+    served_model: str = ""
+    input_tokens: int | None = None
+    output_tokens: int | None = None
+    price: Fraction | None = None
+    is_estimate: bool = False
+    seconds: float = 0.0
+    replayed: bool = False
+    error: str = ""
+    is_cut: bool = False
+    text: CallText | None = None
+    is_replayable: bool = False
+    is_private: bool = False
+
+    def __post_init__(self) -> None:
+        if self.price is not None and self.price < 0:
+            raise SchemaError("the price of a call must be 0 or more")
+
+    @property
+    def cost(self) -> Fraction | None:
+        """What it has cost this time."""
+        return FREE if self.replayed else self.price
+
+
+@record
+class CallReport:
+    """What an attempt has to say about its calls.
+
+    Attributes:
+        unsent: The ids of announced calls that were given up before they were sent.
+        routes: Those that the attempt has not reported yet.
+    """
+
+    intents: tuple[CallIntent, ...] = ()
+    receipts: tuple[CallReceipt, ...] = ()
+    unsent: tuple[str, ...] = ()
+    routes: tuple[ModelRoute, ...] = ()
+
+
+GrantKind = Literal["send", "replay", "wait", "refuse"]
+
+
+class CallGrant(NamedTuple):
+    """The answer to an intent. One that has to "wait" for other calls to give money back is announced again.
+
+    Attributes:
+        recorded: The receipt of the answer to replay.
+        why: The reason of a refusal.
+    """
+
+    kind: GrantKind
+    recorded: CallReceipt | None = None
+    why: str = ""
+
+
+@record
+class CallSource:
+    """Who makes a call.
+
+    Attributes:
+        node: Empty for an agent's vote or proposal.
+        start: Which start of the node it belongs to. Dask may start one attempt several times.
+        experiment: In a study, the one that pays for it. `fit` names a fresh run of that experiment.
+    """
+
+    node: str = ""
+    fence: int = 0
+    start: int = 0
+    worker: str = ""
+    item: Any = None
+    agent: str = ""
+    experiment: str = ""
+    fit: str = ""
+
+    @property
+    def account(self) -> str:
+        """The name under which it is charged. Agents share the empty one."""
+        if self.experiment:
+            return f"{self.experiment}/{self.fit}"
+        return "" if self.agent else self.node
+
+
+@record
+class CallReservation:
+    """Money that is set aside for a call under way.
+
+    Attributes:
+        due: When nobody waits for it any more, in unix seconds.
+        key: Under which its answer is recorded; empty if it is not.
+        code: Identifies the code of its node. With `failures`, it tells whether an answer has led to a failure.
+        failures: How often the node and the item have failed before.
+        replays: The id of the call whose answer it gets.
+    """
+
+    id: str
+    source: CallSource
+    model: str
+    host: str = ""
+    amount: Fraction | None = None
+    due: float = 0.0
+    key: str = ""
+    code: str = ""
+    failures: tuple[int, int] = (0, 0)
+    replays: str = ""
+
+
+check_nested(CallIntent, CallReceipt, CallReport, CallText, ModelRoute)
+
+
+class CallTotals(NamedTuple):
+    """The sums over some calls.
+
+    Attributes:
+        unpriced: How many have an unknown price, and so are not in `cost`.
+        estimated: How many are in it with an upper bound.
+    """
+
+    calls: int = 0
+    cost: Fraction = FREE
+    unpriced: int = 0
+    estimated: int = 0
+    replayed: int = 0
+    failed: int = 0
+
+    def plus(self, receipt: CallReceipt, times: int = 1) -> CallTotals:
+        """Return the sums with a call. With `times=-1` it is taken out."""
+        return CallTotals(
+            self.calls + times,
+            self.cost + times * (receipt.cost or 0),
+            self.unpriced + times * (receipt.cost is None),
+            self.estimated + times * (receipt.is_estimate and not receipt.replayed),
+            self.replayed + times * receipt.replayed,
+            self.failed + times * bool(receipt.error),
+        )
+
+    @property
+    def money(self) -> str:
+        """The cost in words: "$0.41", "at most $0.41", "$0.41 + unknown" or "price unknown"."""
+        if self.unpriced and not self.cost:
+            return "price unknown"
+        if self.unpriced:
+            return f"{dollars(self.cost)} + unknown"
+        return f"at most {dollars(self.cost)}" if self.estimated else dollars(self.cost)
+
+    def __str__(self) -> str:
+        return f"{counted(self.calls, 'call')} · {self.money}"
+
+
+NO_CALLS = CallTotals()
+
+
+class CallSettings(NamedTuple):
+    """What an attempt is told about calls.
+
+    Attributes:
+        has_budget: Whether a limit of money applies, so that no call may be sent without a grant.
+        routes: In a study, those that the broker forwards to.
+    """
+
+    models: Models = DEFAULT_MODELS
+    has_budget: bool = False
+    routes: tuple[ModelRoute, ...] = ()

@@ -1,0 +1,63 @@
+"""`AgentLink`: how an `LLMAgent` reserves money in its run's ledger, and stores the text of its calls."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable
+from concurrent.futures import Future
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from ..core.base.errors import HexdagError
+from ..core.runs.model_calls import CallGrant, CallIntent, CallText
+from ..core.runs.value import Kept
+from .attempt_calls import POLL_INTERVAL, CallScope
+from .exchange import wait_async
+from .listener import HeardCall
+from .recorder import current_recorder
+from .texts import CallTexts, encode_batch
+
+_log = logging.getLogger(__name__)
+
+
+class AgentLink(NamedTuple):
+    """The link of one agent.
+
+    Attributes:
+        ask: Announces a call once. The future gets the `kind` and the `why` of its grant, or an error.
+        store: Writes a batch of texts.
+        item: In a map, the position or key of the item that the agent runs.
+    """
+
+    agent: str
+    ask: Callable[[CallIntent], Future[Any]]
+    store: Callable[[bytes], Kept]
+    item: Any = None
+
+    @classmethod
+    def in_node(cls, agent: str) -> AgentLink | None:
+        """Return the link of an agent that runs the current node; None if no lab listens."""
+        scope = current_recorder()
+        if not isinstance(scope, CallScope):
+            return None
+        return cls(agent, scope.attempt.reserve_for_agent, scope.attempt.link.store, scope.item)
+
+    async def reserve(self, intent: CallIntent) -> str:
+        """Wait until a call has its money. Return why it gets none; empty if it has."""
+        while True:
+            answer = await wait_async(self.ask(replace(intent, agent=self.agent, item=self.item)))
+            if isinstance(answer, Exception):
+                return str(answer)
+            grant = CallGrant(answer[0], why=answer[-1])
+            if grant.kind != "wait":
+                return grant.why
+            await asyncio.sleep(POLL_INTERVAL)
+
+    def keep(self, heard: HeardCall) -> CallText | None:
+        """Store a request with its response; None if that fails."""
+        try:
+            return CallText(self.store(encode_batch([CallTexts.of(heard.request, heard.end.response)])))
+        except (HexdagError, OSError) as error:
+            _log.warning("%s: the text of a call could not be stored: %s", self.agent, error)
+            return None

@@ -1,0 +1,371 @@
+"""`AttemptCalls`: has the lab grant and journal the calls of one attempt.
+
+A call is sent only when the lab has journaled its reservation, and its caller gets the answer only when the lab has
+journaled that. So a kill loses no call, and repeats only those in flight. One report is under way at a time, on a
+thread of its own, and the next has all that has come up since.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import secrets
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from concurrent import futures
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from hashlib import sha256
+from itertools import count
+from queue import Empty, SimpleQueue
+from typing import Any, NamedTuple
+
+from ..core.base.errors import HexdagError
+from ..core.base.field_types import encodable
+from ..core.base.secrets import masked_known
+from ..core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, CallSettings, CallText, ModelRoute
+from ..core.runs.value import Kept
+from .receipts import name_for_journal, receipt_for, reservation_for
+from .recorder import CallEnd, MadeResponse, recording, resolved
+from .request import ModelRequest
+from .response import ResponseReader
+from .routes import options_of, route_of
+from .texts import CallTexts, encode_batch, texts_at
+
+POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back
+IDLE_SECONDS = 1.0  #: after which the thread ends, until the next call
+CLOSE_TIMEOUT = 10.0  #: seconds that an attempt's end waits for its last report
+SHOW_INTERVAL = 0.25  #: seconds between two glimpses of a streamed answer
+MAX_SHOWN = 1000  #: characters of it
+OUT_OF_MONEY = 402
+_log = logging.getLogger(__name__)
+
+
+class LabLink(NamedTuple):
+    """How an attempt reaches its lab.
+
+    Attributes:
+        report: Returns a grant for each intent. Raises `HexdagError` if the lab does not answer.
+        store: Writes a batch of texts.
+        fetch: Reads one.
+        complain: Adds a line to the node's log.
+        show: Shows the end of a streamed answer, by the id of its call. An empty text removes it.
+        warn_of_price: Says that the budget cannot limit a model.
+    """
+
+    report: Callable[[CallReport], Sequence[CallGrant]]
+    store: Callable[[bytes], Kept]
+    fetch: Callable[[Kept], bytes]
+    complain: Callable[[str], None]
+    show: Callable[[str, str], None]
+    warn_of_price: Callable[[str], None]
+
+
+class CallScope:
+    """The `Recorder` of a node, or of one try of an item.
+
+    Attributes:
+        item: The item's position or key. `item_id` identifies its content.
+        has_priced_calls: Whether any of its calls has a known price.
+    """
+
+    def __init__(self, attempt: AttemptCalls, item: Any = None, item_id: str = "", failures: int = 0) -> None:
+        self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
+        self.refusal, self.has_priced_calls = "", False
+        self._counts = defaultdict[str, set[int]](set)
+
+    def of_item(self, item: Any, item_id: str, failures: int) -> CallScope:
+        return CallScope(self.attempt, item, item_id, failures)
+
+    def begin(self, request: ModelRequest) -> AttemptTicket | None:
+        if os.getpid() != self.attempt.pid:  # a fork has no connection to the lab
+            return None
+        ticket = AttemptTicket(self, request)
+        self.attempt.put(ticket)
+        return ticket
+
+    def complain(self, text: str) -> None:
+        self.attempt.link.complain(text)
+
+    def take_count(self, digest: str) -> int:
+        """Return which one among equal requests this is. Each has its own answer, or repeats would be copies."""
+        taken = self._counts[digest]
+        number = next(number for number in count() if number not in taken)
+        taken.add(number)
+        return number
+
+    def free_count(self, digest: str, number: int) -> None:
+        """A call has failed, and the SDK's retry takes its place."""
+        self._counts[digest].discard(number)
+
+
+@dataclass(eq=False)
+class AttemptTicket:
+    """One call. Its caller only uses `decision`, `show` and `end`; the rest belongs to the reporting thread."""
+
+    scope: CallScope
+    request: ModelRequest
+    id: str = field(default_factory=lambda: secrets.token_hex(8))
+    decision: Future[MadeResponse | None] = field(default_factory=Future)
+    intent: CallIntent | None = None
+    place: tuple[str, int] = ("", 0)  # the digest of its request, and its count
+    sent_at: float = 0.0
+    shown_at: float = 0.0
+
+    def show(self, response: ResponseReader) -> None:
+        now = time.monotonic()
+        if now - self.shown_at >= SHOW_INTERVAL and response.answer.pieces:
+            self.shown_at = now
+            self.scope.attempt.show(self, response.answer.text[-MAX_SHOWN:])
+
+    def end(self, end: CallEnd | None) -> Future[None]:
+        if self.decision.done() and self.decision.result() is not None:  # a replay or a refusal
+            return resolved(None)
+        if self.shown_at:
+            self.scope.attempt.show(self, "")
+        ended = _Ended(self, end, time.monotonic() - self.sent_at, Future())
+        self.scope.attempt.put(ended)
+        return ended.recorded
+
+
+class _Ended(NamedTuple):
+    ticket: AttemptTicket
+    end: CallEnd | None
+    seconds: float
+    recorded: Future[None]
+
+
+class _Replayed(NamedTuple):
+    ticket: AttemptTicket
+    receipt: CallReceipt
+    response: MadeResponse
+
+
+class _AgentIntent(NamedTuple):
+    intent: CallIntent
+    grant: Future[CallGrant]
+
+
+_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | Future[None]  # a future is set after the next report
+
+
+class AttemptCalls:
+    """The calls of one attempt. Threads that the attempt leaves behind may use it after its end.
+
+    Args:
+        is_private: Whether the node has `preview=False`.
+        notes_routes: Whether the code is the user's own, so that experiments may call what it calls.
+
+    Attributes:
+        scope: That of the node itself.
+    """
+
+    def __init__(
+        self, settings: CallSettings, link: LabLink, *, is_private: bool = False, notes_routes: bool = True
+    ) -> None:
+        self.settings, self.link = settings, link
+        self.scope, self.pid = CallScope(self), os.getpid()
+        self._is_private, self._notes_routes = is_private, notes_routes
+        self._news = SimpleQueue[_News]()
+        self._waiting: list[AttemptTicket] = []
+        self._known_routes: set[tuple[str, ...]] = set()
+        self._complaints: set[str] = set()
+        self._last_batch: tuple[Kept | None, Any] = None, None
+        self._lock = threading.RLock()  # the garbage collector may end a stream while it is held
+        self._is_reporting = False
+
+    def put(self, news: _News) -> None:
+        with self._lock:
+            self._news.put(news)
+            if self._is_reporting:
+                return
+            self._is_reporting = True
+        with recording(None):
+            threading.Thread(target=self._keep_reporting, name="hexdag-calls", daemon=True).start()
+
+    def show(self, ticket: AttemptTicket, text: str) -> None:
+        if self.settings.models.text and not self._is_private:
+            self.link.show(ticket.id, encodable(masked_known(text, ticket.request.secrets)))
+
+    def reserve_for_agent(self, intent: CallIntent) -> Future[CallGrant]:
+        """Ask once for the money of an `LLMAgent` that runs the node."""
+        asked = _AgentIntent(intent, Future())
+        self.put(asked)
+        return asked.grant
+
+    def flush(self) -> None:
+        """Wait until the lab knows of the calls that were cancelled. Their callers have not waited."""
+        if self._is_reporting:
+            self.put(flushed := Future[None]())
+            futures.wait([flushed], CLOSE_TIMEOUT)
+
+    # -- the reporting thread
+
+    def _keep_reporting(self) -> None:
+        while (news := self._take_news()) is not None:
+            try:
+                self._report(news)
+            except Exception as error:
+                _log.debug("calls of a model could not be reported", exc_info=True)
+                self._give_up(news, error)
+
+    def _take_news(self) -> list[_News] | None:
+        """Return all that has come up; None if this thread is to end."""
+        news: list[_News] = []
+        with suppress(Empty):
+            news.append(self._news.get(timeout=POLL_INTERVAL if self._waiting else IDLE_SECONDS))
+            while True:
+                news.append(self._news.get_nowait())
+        news[:0], self._waiting = self._waiting, []
+        with self._lock:
+            self._is_reporting = bool(news) or not self._news.empty()
+            return news if self._is_reporting else None
+
+    def _report(self, news: list[_News]) -> None:
+        ended = [each for each in news if isinstance(each, _Ended)]
+        replayed = [each for each in news if isinstance(each, _Replayed)]
+        of_agents = [each for each in news if isinstance(each, _AgentIntent)]
+        receipts = [*self._receipts_for(ended), *(each.receipt for each in replayed)]
+        given_up = {each.ticket for each in ended if each.end is None}
+        tickets = [each for each in news if isinstance(each, AttemptTicket) and each not in given_up]
+        tickets = [ticket for ticket in tickets if not self._refuse_after_refusal(ticket)]
+        report = CallReport(
+            intents=(*map(self._intent_of, tickets), *(each.intent for each in of_agents)),
+            receipts=tuple(receipts),
+            unsent=tuple(ticket.id for ticket in given_up),
+            routes=tuple(filter(None, (self._new_route(ticket.request) for ticket in tickets))),
+        )
+        grants = self.link.report(report) if report != CallReport() else ()
+        for ticket, grant in zip(tickets, grants, strict=False):
+            self._follow(ticket, grant)
+        for asked, grant in zip(of_agents, grants[len(tickets) :], strict=True):
+            asked.grant.set_result(grant)
+        _release_callers(news)
+
+    def _intent_of(self, ticket: AttemptTicket) -> CallIntent:
+        if ticket.intent is not None:
+            return ticket.intent
+        request, scope, models = ticket.request, ticket.scope, self.settings.models
+        digest = ""
+        if models.text:
+            ticket.place = (of_request := request.digest()), scope.take_count(of_request)
+            digest = sha256(json.dumps([scope.item_id, *ticket.place]).encode()).hexdigest()[:24]
+        model, amount = name_for_journal(request.model, request), reservation_for(request, models)
+        scope.has_priced_calls |= amount is not None
+        if amount is None and self.settings.has_budget and self._is_first(f"price of {model}"):
+            self.link.warn_of_price(model)
+        ticket.intent = CallIntent(ticket.id, model, request.host, amount, digest, scope.item, scope.failures)
+        return ticket.intent
+
+    def _new_route(self, request: ModelRequest) -> ModelRoute | None:
+        if not self._notes_routes:
+            return None
+        use = request.address, request.model, *request.keys.values(), *(digest for _, digest in options_of(request))
+        if use in self._known_routes:
+            return None
+        self._known_routes.add(use)
+        return route_of(request)
+
+    def _follow(self, ticket: AttemptTicket, grant: CallGrant) -> None:
+        if grant.kind == "send":
+            ticket.sent_at = time.monotonic()
+            ticket.decision.set_result(None)
+        elif grant.kind == "wait":
+            self._waiting.append(ticket)
+        elif grant.recorded is not None:
+            self._replay(ticket, grant.recorded)
+        else:
+            self._refuse(ticket, grant.why)
+
+    def _refuse(self, ticket: AttemptTicket, why: str) -> None:
+        ticket.scope.refusal = ticket.scope.refusal or why
+        ticket.decision.set_result(MadeResponse.refusal(ticket.request, OUT_OF_MONEY, why))
+
+    def _refuse_after_refusal(self, ticket: AttemptTicket) -> bool:
+        """Code that has swallowed a refusal goes on with a wrong value, so its further calls would be paid in vain."""
+        if not ticket.scope.refusal or ticket.intent is not None:
+            return False
+        self._refuse(ticket, ticket.scope.refusal)
+        return True
+
+    def _replay(self, ticket: AttemptTicket, recorded: CallReceipt) -> None:
+        assert ticket.intent is not None
+        assert recorded.text is not None
+        try:
+            texts = self._read(recorded.text)
+        except (HexdagError, OSError, ValueError) as error:
+            self._complain(f"a recorded answer cannot be read, so its call is sent again: {error}")
+            ticket.intent = replace(ticket.intent, is_fresh=True)
+            self._news.put(ticket)
+            return
+        receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=self._is_private)
+        response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
+        self._news.put(_Replayed(ticket, receipt, response))
+
+    def _read(self, text: CallText) -> CallTexts:
+        if self._last_batch[0] != text.batch:
+            self._last_batch = text.batch, json.loads(self.link.fetch(text.batch))
+        return texts_at(self._last_batch[1], text.position)
+
+    def _receipts_for(self, ended: list[_Ended]) -> list[CallReceipt]:
+        receipts, texts = list[CallReceipt](), list[CallTexts]()
+        for ticket, end, seconds, _ in ended:
+            receipt = (
+                None if end is None else receipt_for(ticket.id, ticket.request, end, self.settings.models, seconds)
+            )
+            if receipt is None or receipt.error:
+                ticket.scope.free_count(*ticket.place)
+            if receipt is None or end is None:
+                continue
+            texts.append(CallTexts.of(ticket.request, end.response))
+            is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
+            receipts.append(replace(receipt, is_replayable=is_whole and not receipt.error, is_private=self._is_private))
+        batch = self._store(texts)
+        if batch is None:
+            return [replace(receipt, is_replayable=False) for receipt in receipts]
+        return [replace(receipt, text=CallText(batch, position)) for position, receipt in enumerate(receipts)]
+
+    def _store(self, texts: list[CallTexts]) -> Kept | None:
+        if not texts or not self.settings.models.text:
+            return None
+        try:
+            return self.link.store(encode_batch(texts))
+        except (HexdagError, OSError) as error:
+            self._complain(f"the text of a call could not be stored, so only its figures are kept: {error}")
+            return None
+
+    def _give_up(self, news: list[_News], error: Exception) -> None:
+        """Let the calls go on without the lab, unless that could pass a budget."""
+        why = str(error) if isinstance(error, HexdagError) else type(error).__name__
+        self._complain(f"calls of a model could not be recorded: {why}")
+        is_blocked = self.settings.has_budget and isinstance(error, HexdagError)
+        self._waiting.clear()
+        for each in news:
+            if isinstance(each, AttemptTicket) and not each.decision.done():
+                self._follow(each, CallGrant("refuse", why=why) if is_blocked else CallGrant("send"))
+            elif isinstance(each, _AgentIntent) and not each.grant.done():
+                each.grant.set_result(CallGrant("refuse", why=why))
+        _release_callers(news)
+
+    def _complain(self, text: str) -> None:
+        if self._is_first(text.partition(":")[0]):
+            self.link.complain(text)
+
+    def _is_first(self, complaint: str) -> bool:
+        is_first = complaint not in self._complaints
+        self._complaints.add(complaint)
+        return is_first
+
+
+def _release_callers(news: list[_News]) -> None:
+    for each in news:
+        if isinstance(each, _Replayed):
+            each.ticket.decision.set_result(each.response)
+        elif isinstance(each, _Ended):
+            each.recorded.set_result(None)
+        elif isinstance(each, Future):
+            each.set_result(None)

@@ -1,0 +1,252 @@
+"""`Broker`: serves the calls of one sandboxed attempt. It knows the attempt by its socket, and alone has the key."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import threading
+from collections.abc import Mapping
+from contextlib import closing, suppress
+from functools import cache
+from http.cookiejar import CookieJar, DefaultCookiePolicy
+from typing import TYPE_CHECKING
+from urllib.parse import urlencode
+
+from ...core.base.field_types import encodable
+from ...core.base.secrets import masked_known
+from ...core.runs.model_calls import ModelRoute
+from .. import tap
+from ..attempt_calls import AttemptCalls, CallScope
+from ..exchange import wait
+from ..formats.format import MAX_TOKENS, Json, TokenUsage, as_object, as_text, first_count
+from ..recorder import CallEnd, MadeResponse, recording
+from ..request import MIN_SECRET_LENGTH, ModelRequest
+from ..response import ResponseReader, read_response
+from ..routes import digest_of
+from .line import BrokerLine
+from .rules import find_route, objection_to
+
+if TYPE_CHECKING:
+    import httpx2
+
+WITHHELD_KEY = "withheld-by-the-sandbox"  #: what the sandbox has in place of a key
+MAX_AT_ONCE = 256  #: calls of one attempt; each has a thread
+MAX_LABEL = 200  #: characters of an item's key
+TIMEOUT = 600.0  #: seconds, as in the SDKs
+FORBIDDEN, BAD_GATEWAY = 403, 502
+_PASSED_BACK = ("content-type", "retry-after", "retry-after-ms", "x-should-retry")
+
+
+class Broker:
+    """Serves from `start` until `close`.
+
+    Args:
+        environment: The owner's variables.
+        has_network: Whether the sandbox may send calls itself. Then they are only counted.
+
+    Attributes:
+        door: The socket to hand to the sandbox.
+        objection: Why a call was not forwarded. The attempt must fail, even if its code swallows the error.
+        missing_key: The variable for which the attempt has to wait.
+    """
+
+    def __init__(self, calls: AttemptCalls, environment: Mapping[str, str], *, has_network: bool) -> None:
+        self._calls, self._environment, self._has_network = calls, environment, has_network
+        self._ours, self.door = socket.socketpair()
+        self._scopes: dict[tuple[str, int], CallScope] = {}
+        self._given_ids: set[str] = set()
+        self._lines: set[BrokerLine] = set()
+        self._places = threading.Semaphore(MAX_AT_ONCE)
+        self.objection = self.missing_key = ""
+
+    @property
+    def refusal(self) -> str:
+        """Why a call was refused for lack of money; empty if none was."""
+        return next((scope.refusal for scope in list(self._scopes.values()) if scope.refusal), "")
+
+    def start(self) -> None:
+        threading.Thread(target=self._accept, name="hexdag-broker", daemon=True).start()
+
+    def close(self) -> None:
+        """Take no more calls. Those in flight are still read, so that their cost is known."""
+        with suppress(OSError):
+            self._ours.shutdown(socket.SHUT_RDWR)
+        self.door.close()
+        for line in list(self._lines):
+            line.hang_up()
+        self._calls.flush()
+
+    def _accept(self) -> None:
+        with self._ours, suppress(OSError):
+            while self._places.acquire() and (received := socket.recv_fds(self._ours, 1, 1))[0]:
+                line = _line_of(received[1])
+                if line is None:
+                    self._places.release()
+                else:
+                    self._lines.add(line)
+                    threading.Thread(target=self._serve, args=(line,), name="hexdag-broker", daemon=True).start()
+
+    def _serve(self, line: BrokerLine) -> None:
+        with closing(line), suppress(OSError):
+            try:
+                self._serve_call(line)
+            finally:
+                self._lines.discard(line)
+                self._places.release()
+
+    def _serve_call(self, line: BrokerLine) -> None:
+        head = line.receive_head()
+        request = _request_of(head, line.receive())
+        if request is None:
+            return
+        scope = self._scope_of(head)
+        if self._has_network and WITHHELD_KEY not in request.keys.values():
+            _let_send(line, request, scope)
+            return
+        route = find_route(request, self._calls.settings.routes)
+        why = objection_to(request, route, self._given_ids)
+        if route is not None and not why:
+            key, why = self._key_for(request, route)
+            if not why:
+                self._forward(line, request, route, key, scope)
+                return
+        self.objection = self.objection or encodable(why)
+        _respond(line, MadeResponse.refusal(request, FORBIDDEN, why))
+
+    def _scope_of(self, head: Json) -> CallScope:
+        item = head.get("item")
+        if not isinstance(item, int) or not 0 <= item < MAX_TOKENS:
+            item = encodable(as_text(item)[:MAX_LABEL]) or None
+        item_id, failures = as_text(head.get("item_id"))[:MAX_LABEL], first_count(head, "failures")
+        return self._scopes.setdefault((item_id, failures), CallScope(self._calls, item, item_id, failures))
+
+    def _key_for(self, request: ModelRequest, route: ModelRoute) -> tuple[str, str]:
+        """Return the key to send, or else why there is none."""
+        if route.key_variable:
+            if key := self._environment.get(route.key_variable, ""):
+                return key, ""
+            self.missing_key = route.key_variable
+            return "", f"the variable {route.key_variable} is not set"
+        # With a key of its own choice, the code could send her data to somebody else's account.
+        key = request.keys.get(route.key_place, "")
+        if not route.key_place or digest_of(request, "key", key) == route.key_digest:
+            return key, ""
+        return "", "its key is not the run's; put the run's key into an environment variable, and run its node again"
+
+    def _forward(self, line: BrokerLine, request: ModelRequest, route: ModelRoute, key: str, scope: CallScope) -> None:
+        """The tap of this process does the accounts, as for any node."""
+        import httpx2
+
+        url, headers = _address_with_key(request, route, key)
+        content = json.dumps(request.body).encode()  # as it was checked: a server might read a repeated field otherwise
+        has_begun = False
+        try:
+            with recording(scope), _client().stream("POST", url, headers=headers, content=content) as response:
+                has_begun = True
+                self._pass_back(line, request, response, key)
+        except httpx2.HTTPError as error:
+            if not has_begun:
+                why = f"{request.host} does not answer ({type(error).__name__})"
+                body = json.dumps(request.format.error_body(BAD_GATEWAY, why)).encode()
+                _respond(line, MadeResponse.of(BAD_GATEWAY, "application/json", body))
+
+    def _pass_back(self, line: BrokerLine, request: ModelRequest, response: httpx2.Response, key: str) -> None:
+        headers = {name: _mask(response.headers[name], key) for name in _PASSED_BACK if name in response.headers}
+        reader = ResponseReader(request.format, response.status_code, headers.get("content-type", ""))
+        unsent = b"" if reader.is_stream else response.read()
+        line.send({"status": response.status_code, "headers": headers})
+        for chunk in response.iter_bytes() if reader.is_stream else ():
+            lines, newline, unsent = (unsent + chunk).rpartition(b"\n")  # by lines, so that no key is cut in two
+            self._send_masked(line, reader, lines + newline, key)
+        self._send_masked(line, reader, unsent, key, is_last=True)
+        line.send(b"")
+
+    def _send_masked(
+        self, line: BrokerLine, reader: ResponseReader, data: bytes, key: str, *, is_last: bool = False
+    ) -> None:
+        reader.feed(data)
+        if is_last:
+            reader.finish()
+        self._given_ids |= reader.answer.ids  # first, because the next request may follow at once
+        if data:
+            line.send(_mask(data.decode("latin-1"), key).encode("latin-1"))
+
+
+def _mask(text: str, key: str) -> str:
+    return masked_known(text, [key], WITHHELD_KEY) if len(key) >= MIN_SECRET_LENGTH else text
+
+
+@cache
+def _client() -> httpx2.Client:
+    """It keeps no cookie, because it serves all attempts of this process."""
+    import httpx2
+
+    tap.install()
+    no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))
+    limits = httpx2.Limits(max_connections=None)
+    return httpx2.Client(timeout=TIMEOUT, follow_redirects=False, cookies=no_cookies, limits=limits)
+
+
+def _line_of(descriptors: list[int]) -> BrokerLine | None:
+    if not descriptors:
+        return None
+    try:
+        return BrokerLine(socket.socket(fileno=descriptors[0]))
+    except OSError:  # it is no socket
+        os.close(descriptors[0])
+        return None
+
+
+def _request_of(head: Json, content: bytes) -> ModelRequest | None:
+    headers = {name: as_text(value) for name, value in as_object(head.get("headers")).items()}
+    try:
+        return ModelRequest.parse(as_text(head.get("url")), headers, content)
+    except ValueError:  # it is no URL
+        return None
+
+
+def _address_with_key(request: ModelRequest, route: ModelRoute, key: str) -> tuple[str, dict[str, str]]:
+    """Return the URL and the headers to send. They have only what the rules have seen."""
+    parameters = request.parameters
+    headers = {"content-type": "application/json", **request.option_headers}
+    if route.key_place.startswith("?"):
+        parameters.append((route.key_place[1:], key))
+    elif route.key_place == "authorization" and " " not in key:  # else it has a scheme of its own
+        headers["authorization"] = f"Bearer {key}"
+    elif route.key_place:
+        headers[route.key_place] = key
+    return f"{route.address}?{urlencode(parameters)}".removesuffix("?"), headers
+
+
+def _respond(line: BrokerLine, response: MadeResponse) -> None:
+    line.send({"status": response.status, "headers": response.headers})
+    line.send(*iter(lambda: wait(response.next_chunk()), b""), b"")
+
+
+def _let_send(line: BrokerLine, request: ModelRequest, scope: CallScope) -> None:
+    """Count a call that the sandbox sends with the user's own client."""
+    ticket = scope.begin(request)
+    if (made := wait(ticket.decision)) is not None:
+        _respond(line, made)
+        return
+    end = CallEnd(None, "lost")
+    try:
+        line.send({"send": True})
+        end = _end_of(request, line.receive_head(), line.receive())
+    finally:
+        wait(ticket.end(end))
+    line.send(b"")
+
+
+def _end_of(request: ModelRequest, head: Json, content: bytes) -> CallEnd:
+    response = None
+    if status := first_count(head, "status"):
+        response = read_response(request.format, status, as_text(head.get("content_type")), content)
+        match head.get("usage"):
+            case [int(), int(), int(), int()] as counts if all(0 <= count < MAX_TOKENS for count in counts):
+                response.answer.usage = TokenUsage(*counts)
+    cause = encodable(as_text(head.get("cause"))[:MAX_LABEL])
+    if head.get("fault") == "unreachable":
+        return CallEnd(None, "unreachable", cause)
+    return CallEnd(response, "lost" if head.get("fault") else "", cause)

@@ -1,0 +1,280 @@
+"""Carries one call between a client, its recorder and the server: `exchange` for blocking code, `exchange_async` else.
+
+Whatever goes wrong in here, the user's call goes on. Only her own errors, and those of her connection, reach her.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from concurrent import futures
+from concurrent.futures import Future
+from typing import Any, NamedTuple, TypeVar
+
+from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, resolved
+from .request import ModelRequest
+from .response import ResponseReader
+
+T = TypeVar("T")
+
+POLL_INTERVAL = 0.1  #: seconds; a node's timeout cannot interrupt a thread that waits without end
+_REJECTED = (400, 422)
+#: Errors before any byte is sent, by the names of their classes in httpx, requests and urllib3.
+_UNREACHABLE = frozenset(
+    {"ConnectError", "ConnectTimeout", "PoolTimeout", "ProxyError", "UnsupportedProtocol", "MaxRetryError"}
+)
+_without_usage: set[str] = set()  # addresses that reject `stream_options`
+
+
+class BlockingResponse(NamedTuple):
+    """A response whose `chunks` are decompressed. `original` is the library's own object, if it was sent."""
+
+    status: int
+    headers: Mapping[str, str]
+    chunks: Iterator[bytes]
+    close: Callable[[], object]
+    original: Any = None
+
+
+class AsyncResponse(NamedTuple):
+    """Like `BlockingResponse`."""
+
+    status: int
+    headers: Mapping[str, str]
+    chunks: AsyncIterator[bytes]
+    close: Callable[[], Awaitable[object]]
+    original: Any = None
+
+
+class TappedCall:
+    """What is known of a call. It does no I/O."""
+
+    def __init__(self, request: ModelRequest, recorder: Recorder, ticket: CallTicket) -> None:
+        self.request, self.ticket = request, ticket
+        self._recorder = recorder
+        self._response: ResponseReader | None = None
+        self._is_broken = self._has_ended = False
+        self.with_usage: bytes | None = None  #: the content to send in place of the user's
+        asking = request.format.with_usage(request.body)
+        if asking is not None and request.address not in _without_usage and "x-amz-date" not in request.headers:
+            self.with_usage = json.dumps(asking).encode()  # not if the content is signed
+
+    @classmethod
+    def begin(
+        cls, recorder: Recorder, url: str, headers: Mapping[str, str], content: bytes, *, is_in_process: bool = False
+    ) -> TappedCall | None:
+        """Return the call that a POST makes; None if it is to be sent untouched."""
+        try:
+            request = ModelRequest.parse(url, headers, content, is_in_process=is_in_process)
+            ticket = None if request is None else recorder.begin(request)
+            return None if request is None or ticket is None else cls(request, recorder, ticket)
+        except Exception as error:
+            recorder.complain(f"a call of a model was sent, but not recorded ({type(error).__name__})")
+            return None
+
+    def may_reject_usage(self, status: int) -> bool:
+        """Whether the request has to be sent again as the user wrote it."""
+        return self.with_usage is not None and status in _REJECTED
+
+    def sent_as_written(self, status: int) -> None:
+        self.with_usage = None
+        if status not in _REJECTED:
+            _without_usage.add(self.request.address)
+
+    def open(self, status: int, headers: Mapping[str, str]) -> None:
+        content_type, hides_usage = headers.get("content-type", ""), self.with_usage is not None
+        self._response = ResponseReader(self.request.format, status, content_type, hides_usage=hides_usage)
+
+    def feed(self, chunk: bytes) -> tuple[bytes, Future[None] | None]:
+        """Return what the caller gets of a chunk, and what to wait for first. An SDK hangs up after the last event."""
+        assert self._response is not None
+        if self._has_ended or self._is_broken:
+            return chunk, None
+        try:
+            shown = self._response.feed(chunk)
+        except Exception as error:
+            self._break(error)
+            return chunk, None
+        if self._response.answer.has_ended:
+            rest, recorded = self.finish()
+            return shown + rest, recorded
+        if self._response.is_stream:
+            self.ticket.show(self._response)
+        return shown, None
+
+    def finish(self) -> tuple[bytes, Future[None]]:
+        """The response has ended. Return what was held back, and what to wait for."""
+        rest = self._read_rest()
+        return rest, self._end(CallEnd(self._response, "lost" if self._is_broken else ""))
+
+    def abort(self, error: BaseException | None) -> Future[None]:
+        """The connection has failed, or the caller has gone."""
+        cause = "" if error is None or isinstance(error, GeneratorExit) else type(error).__name__
+        if self._response is None:
+            return self._end(CallEnd(None, "unreachable" if _is_unreachable(error) else "lost", cause))
+        self._read_rest()
+        is_whole = self._response.answer.is_complete or not self._response.is_ok
+        return self._end(CallEnd(self._response, "" if is_whole else "lost", cause))
+
+    def _read_rest(self) -> bytes:
+        if self._response is None or self._has_ended or self._is_broken:
+            return b""
+        try:
+            return self._response.finish()
+        except Exception as error:
+            self._break(error)
+            return b""
+
+    def _break(self, error: Exception) -> None:
+        self._is_broken = True
+        self._recorder.complain(f"an answer of {self.request.model} could not be recorded ({type(error).__name__})")
+
+    def _end(self, end: CallEnd) -> Future[None]:
+        if self._has_ended:
+            return resolved(None)
+        self._has_ended = True
+        return self.ticket.end(end)
+
+
+def _is_unreachable(error: BaseException | None) -> bool:
+    causes = () if error is None else (error, *error.args[:1])  # requests wraps the error of urllib3
+    return any(type(each).__name__ in _UNREACHABLE for each in causes)
+
+
+# -- blocking
+
+
+def wait(future: Future[T]) -> T:
+    while not future.done():
+        futures.wait([future], POLL_INTERVAL)
+    return future.result()
+
+
+def exchange(call: TappedCall, send: Callable[[bytes | None], BlockingResponse]) -> BlockingResponse:
+    """Return the response for the caller. `send` sends the user's request, with other content if it is given some."""
+    try:
+        made = wait(call.ticket.decision)
+    except BaseException:
+        call.ticket.end(None)
+        raise
+    if made is not None:
+        return _blocking(made, call.ticket)
+    try:
+        response = send(call.with_usage)
+        if call.may_reject_usage(response.status):
+            response.close()
+            response = send(None)
+            call.sent_as_written(response.status)
+    except BaseException as error:
+        _wait_unless_interrupted(call.abort(error), error)
+        raise
+    call.open(response.status, response.headers)
+
+    def close() -> None:
+        response.close()
+        wait(call.abort(None))
+
+    return response._replace(chunks=_pass_on(call, response.chunks), close=close)
+
+
+def _blocking(made: MadeResponse, ticket: CallTicket) -> BlockingResponse:
+    chunks = iter(lambda: wait(made.next_chunk()), b"")
+    return BlockingResponse(made.status, made.headers, chunks, lambda: ticket.end(None))
+
+
+def _pass_on(call: TappedCall, chunks: Iterator[bytes]) -> Iterator[bytes]:
+    try:
+        for chunk in chunks:
+            shown, recorded = call.feed(chunk)
+            if recorded is not None:
+                wait(recorded)
+            if shown:
+                yield shown
+    except BaseException as error:
+        _wait_unless_interrupted(call.abort(error), error)
+        raise
+    rest, recorded = call.finish()
+    wait(recorded)
+    if rest:
+        yield rest
+
+
+def _wait_unless_interrupted(recorded: Future[None], error: BaseException) -> None:
+    if isinstance(error, Exception):
+        wait(recorded)
+
+
+# -- async
+
+
+async def wait_async(future: Future[T]) -> T:
+    if future.done():
+        return future.result()
+    try:
+        loop = asyncio.get_running_loop()
+    except RuntimeError:  # trio
+        return wait(future)
+    # Shielded, so that a cancelled caller does not cancel the recorder's own future.
+    return await asyncio.shield(asyncio.wrap_future(future, loop=loop))
+
+
+async def exchange_async(call: TappedCall, send: Callable[[bytes | None], Awaitable[AsyncResponse]]) -> AsyncResponse:
+    """Like `exchange`."""
+    try:
+        made = await wait_async(call.ticket.decision)
+    except BaseException:
+        call.ticket.end(None)
+        raise
+    if made is not None:
+        return _async(made, call.ticket)
+    try:
+        response = await send(call.with_usage)
+        if call.may_reject_usage(response.status):
+            await response.close()
+            response = await send(None)
+            call.sent_as_written(response.status)
+    except BaseException as error:
+        await _await_unless_cancelled(call.abort(error), error)
+        raise
+    call.open(response.status, response.headers)
+
+    async def close() -> None:
+        recorded = call.abort(None)
+        await response.close()
+        await wait_async(recorded)
+
+    return response._replace(chunks=_pass_on_async(call, response.chunks), close=close)
+
+
+def _async(made: MadeResponse, ticket: CallTicket) -> AsyncResponse:
+    async def chunks() -> AsyncIterator[bytes]:
+        while chunk := await wait_async(made.next_chunk()):
+            yield chunk
+
+    async def close() -> None:
+        ticket.end(None)
+
+    return AsyncResponse(made.status, made.headers, chunks(), close)
+
+
+async def _pass_on_async(call: TappedCall, chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    try:
+        async for chunk in chunks:
+            shown, recorded = call.feed(chunk)
+            if recorded is not None:
+                await wait_async(recorded)
+            if shown:
+                yield shown
+    except BaseException as error:
+        await _await_unless_cancelled(call.abort(error), error)
+        raise
+    rest, recorded = call.finish()
+    await wait_async(recorded)
+    if rest:
+        yield rest
+
+
+async def _await_unless_cancelled(recorded: Future[None], error: BaseException) -> None:
+    if isinstance(error, Exception):
+        await wait_async(recorded)

@@ -1,0 +1,29 @@
+"""The formats of providers' APIs. A request's path tells its format, because its host may be anybody's."""
+
+from __future__ import annotations
+
+from .anthropic import AnthropicMessages
+from .format import ApiFormat
+from .gemini import GeminiContent, GeminiEmbeddings
+from .ollama import OllamaChat, OllamaEmbeddings, OllamaGenerate
+from .openai import OpenAIChat, OpenAICompletions, OpenAIEmbeddings
+from .openai_responses import OpenAIResponses
+
+#: The first match counts, so "/chat/completions" stands above "/completions".
+FORMATS: tuple[ApiFormat, ...] = (
+    OpenAIChat(),
+    OpenAICompletions(),
+    OpenAIResponses(),
+    AnthropicMessages(),
+    GeminiContent(),
+    GeminiEmbeddings(),
+    OllamaChat(),
+    OllamaGenerate(),
+    OllamaEmbeddings(),
+    OpenAIEmbeddings(),
+)
+
+
+def format_of(path: str) -> ApiFormat | None:
+    """Return the format of a POST to this path; None if it is no call of a model."""
+    return next((each for each in FORMATS if path.rstrip("/").endswith(each.paths)), None)

@@ -1,0 +1,112 @@
+"""Anthropic's Messages API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .format import (
+    DEFAULT_TOKEN_LIMIT,
+    ApiFormat,
+    ChatMessage,
+    Json,
+    ModelAnswer,
+    TokenUsage,
+    as_object,
+    as_text,
+    chat_message,
+    first_count,
+    objects_in,
+    placeholder,
+    tool_use,
+)
+
+_SAMPLING = "max_tokens output_config output_format stop_sequences stream temperature thinking tool_choice top_k top_p"
+_PARTS = "text image document base64 content tool_use tool_result thinking redacted_thinking ephemeral direct"
+
+
+class AnthropicMessages(ApiFormat):
+    provider = "anthropic"
+    paths = ("/v1/messages",)
+    prompt_fields = ("messages", "system", "container")
+    sampling_fields = frozenset(_SAMPLING.split())
+    part_types = frozenset(_PARTS.split())
+    data_keys = frozenset({"input"})
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        system = [chat_message("system", _text_of(body["system"]))] if body.get("system") else []
+        turns = objects_in(body.get("messages"))
+        return [*system, *(chat_message(turn.get("role"), _text_of(turn.get("content"))) for turn in turns)]
+
+    def token_limit(self, body: Json) -> int:
+        return first_count(body, "max_tokens") or DEFAULT_TOKEN_LIMIT
+
+    def read(self, event: Json, answer: ModelAnswer) -> None:
+        delta = as_object(event.get("delta"))
+        match event.get("type"):
+            case "message_start":
+                _read_message(as_object(event.get("message")), answer)
+            case "content_block_start":
+                _read_block(first_count(event, "index"), as_object(event.get("content_block")), answer)
+            case "content_block_delta":
+                answer.write(delta.get("text"))
+                _add_arguments(first_count(event, "index"), as_text(delta.get("partial_json")), answer)
+            case "message_delta":  # LiteLLM hangs up after it
+                _read_message({**delta, "usage": event.get("usage")}, answer)
+                answer.is_complete = True
+            case "message_stop":
+                answer.has_ended = True
+            case "message" | None:
+                _read_message(event, answer)
+
+    def is_function_tool(self, tool: Json) -> bool:
+        return tool.get("type") in (None, "custom")
+
+    def referred_ids(self, body: Json) -> Iterable[object]:
+        return filter(None, [body.get("container")])
+
+
+def _text_of(content: object) -> str:
+    return content if isinstance(content, str) else "\n".join(map(_text_of_block, objects_in(content)))
+
+
+def _text_of_block(block: Json) -> str:
+    match block.get("type"):
+        case "text":
+            return as_text(block.get("text"))
+        case "tool_use":
+            return str(tool_use(block.get("name"), block.get("input")))
+        case "tool_result":
+            return _text_of(block.get("content"))
+    return placeholder(block)
+
+
+def _read_message(message: Json, answer: ModelAnswer) -> None:
+    answer.model = as_text(message.get("model")) or answer.model
+    answer.is_cut |= message.get("stop_reason") in ("max_tokens", "model_context_window_exceeded")
+    for index, block in enumerate(objects_in(message.get("content"))):
+        _read_block(index, block, answer)
+    if usage := as_object(message.get("usage")):
+        answer.usage = _merge_usage(answer.usage or TokenUsage(), usage)
+
+
+def _merge_usage(known: TokenUsage, usage: Json) -> TokenUsage:
+    """A later event has only the counts that have changed. "input_tokens" leaves out the cached ones."""
+    uncached = known.input_tokens - known.cache_read_tokens - known.cache_write_tokens
+    uncached = first_count(usage, "input_tokens") or uncached
+    read = first_count(usage, "cache_read_input_tokens") or known.cache_read_tokens
+    written = first_count(usage, "cache_creation_input_tokens") or known.cache_write_tokens
+    output_tokens = first_count(usage, "output_tokens") or known.output_tokens
+    return TokenUsage(uncached + read + written, output_tokens, read, written)
+
+
+def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:
+    if block.get("type") == "text":
+        answer.write(block.get("text"))
+    elif block.get("type") == "tool_use":
+        answer.tools[index] = tool_use(block.get("name"), block.get("input"))
+
+
+def _add_arguments(index: int, piece: str, answer: ModelAnswer) -> None:
+    tool = answer.tools.get(index)
+    if tool is not None and piece:
+        tool.arguments = piece if tool.arguments == "{}" else tool.arguments + piece  # a stream's block starts empty

@@ -1,0 +1,179 @@
+"""`ApiFormat`: how one endpoint writes its requests and responses. `ModelAnswer`: what a response has said so far."""
+
+from __future__ import annotations
+
+import json
+from abc import ABC, abstractmethod
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Any, ClassVar, NamedTuple
+
+Json = dict[str, Any]
+ChatMessage = dict[str, str]
+"""A "role" and a "content". What is not text stands in it as "[image]", and a tool call as `name({"city": "Oslo"})`."""
+
+DEFAULT_TOKEN_LIMIT = 4096  #: reserved for a request that sets no limit
+MAX_TOKENS = 10**9  #: a larger count is a server's mistake
+
+
+class TokenUsage(NamedTuple):
+    """The tokens that a server has counted. `input_tokens` includes the cached ones, and `output_tokens` reasoning."""
+
+    input_tokens: int = 0
+    output_tokens: int = 0
+    cache_read_tokens: int = 0
+    cache_write_tokens: int = 0
+
+
+@dataclass(slots=True)
+class ToolUse:
+    """A model's call of a tool. A stream sends the `arguments` in pieces."""
+
+    name: str = ""
+    arguments: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.name}({self.arguments})"
+
+
+@dataclass(slots=True)
+class ModelAnswer:
+    """A response, or the events of a stream so far.
+
+    Attributes:
+        tools: By their index in the answer.
+        is_cut: Whether it has hit its token limit.
+        is_complete: Whether the model has finished. The usage may still follow.
+        has_ended: Whether the stream's last event has come.
+        error: The message of the server.
+        ids: Those by which a later request may refer to it.
+    """
+
+    pieces: list[str] = field(default_factory=list)
+    tools: dict[Any, ToolUse] = field(default_factory=dict)
+    usage: TokenUsage | None = None
+    model: str = ""
+    is_cut: bool = False
+    is_complete: bool = False
+    has_ended: bool = False
+    error: str = ""
+    ids: set[str] = field(default_factory=set)
+
+    @property
+    def text(self) -> str:
+        return "".join(self.pieces)
+
+    def write(self, text: object) -> None:
+        """Add to the text, if this is text."""
+        if isinstance(text, str) and text:
+            self.pieces.append(text)
+
+    def add_tool(self, name: object, arguments: object) -> None:
+        """Add a tool call that has come whole."""
+        self.tools[len(self.tools)] = tool_use(name, arguments)
+
+
+class ApiFormat(ABC):
+    """One endpoint. Requests and responses may hold anything, so no method relies on the type of a field.
+
+    Attributes:
+        paths: The endings of its paths.
+        prompt_fields: The fields of a request that have content. One without any of them is not a model call.
+        sampling_fields: Those that an experiment may set freely.
+        option_groups: Those that only group further options. These are named like "options.seed".
+        part_types: The values of "type" in content that the request itself holds.
+        data_keys: The keys in content whose values are the user's own data, such as the arguments of a tool.
+    """
+
+    provider: ClassVar[str]
+    operation: ClassVar[str] = "chat"
+    paths: ClassVar[tuple[str, ...]]
+    prompt_fields: ClassVar[tuple[str, ...]]
+    sampling_fields: ClassVar[frozenset[str]] = frozenset()
+    option_groups: ClassVar[frozenset[str]] = frozenset()
+    part_types: ClassVar[frozenset[str]] = frozenset()
+    data_keys: ClassVar[frozenset[str]] = frozenset()
+
+    def model(self, path: str, body: Json) -> str:
+        """Return the name of the model that a request asks. Azure has only the name of a deployment, in the path."""
+        return as_text(body.get("model")) or path.partition("/deployments/")[2].partition("/")[0]
+
+    def is_call(self, path: str, body: Json) -> bool:
+        """Whether a request is a call of a model. Other services have paths such as "/messages" too."""
+        return bool(self.model(path, body)) and any(name in body for name in self.prompt_fields)
+
+    @abstractmethod
+    def messages(self, body: Json) -> list[ChatMessage]:
+        """Return the prompt."""
+
+    @abstractmethod
+    def token_limit(self, body: Json) -> int:
+        """Return the output tokens to reserve."""
+
+    @abstractmethod
+    def read(self, event: Json, answer: ModelAnswer) -> None:
+        """Add a whole response, or an event of a stream."""
+
+    def with_usage(self, body: Json) -> Json | None:
+        """Return a request that also asks for the usage; None if the response will have it anyway."""
+        return None
+
+    def is_only_usage(self, event: Json) -> bool:
+        """Whether an event is the one that `with_usage` has asked for."""
+        return False
+
+    def is_function_tool(self, tool: Json) -> bool:
+        """Whether the caller runs a tool, and not the provider."""
+        return tool.get("type") == "function"
+
+    def referred_ids(self, body: Json) -> Iterable[object]:
+        """Return the ids of what the provider has stored, other than files, that a request refers to."""
+        return ()
+
+    def error_body(self, status: int, message: str) -> Json:
+        """Return a refusal of ours in the form in which this provider's SDK reads an error."""
+        return {"type": "error", "error": {"type": "hexdag_lab_refusal", "code": status, "message": message}}
+
+
+def as_text(value: object) -> str:
+    return value if isinstance(value, str) else ""
+
+
+def as_object(value: object) -> Json:
+    return value if isinstance(value, dict) else {}
+
+
+def objects_in(value: object) -> list[Json]:
+    """Return the objects in a list."""
+    return [each for each in value if isinstance(each, dict)] if isinstance(value, list) else []
+
+
+def first_count(source: Json, *names: str) -> int:
+    """Return the first of these fields that is a count above 0, or else 0."""
+    values = (source.get(name) for name in names)
+    return next((int(value) for value in values if isinstance(value, int | float) and 1 <= value < MAX_TOKENS), 0)
+
+
+def as_json(value: object) -> str:
+    """Return text as it is, and anything else as JSON."""
+    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+
+
+def tool_use(name: object, arguments: object) -> ToolUse:
+    return ToolUse(as_text(name), "" if arguments is None else as_json(arguments))
+
+
+def chat_message(role: object, *parts: str) -> ChatMessage:
+    return {"role": as_text(role) or "user", "content": "\n".join(filter(None, parts))}
+
+
+def plain_inputs(value: object) -> list[ChatMessage]:
+    """Return a message for each text of a request that has no roles."""
+    is_batch = isinstance(value, list) and not all(isinstance(each, int) for each in value)  # else it is one of tokens
+    inputs = value if isinstance(value, list) and is_batch else [value]
+    return [chat_message("user", as_json(each)) for each in inputs if each is not None]
+
+
+def placeholder(part: Json) -> str:
+    """Return "[image]" for a part of the type "image_url" or "input_image"."""
+    return f"[{as_text(part.get('type')).removeprefix('input_').removesuffix('_url') or 'data'}]"

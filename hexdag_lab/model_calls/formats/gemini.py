@@ -1,0 +1,117 @@
+"""Google's Gemini API, also on Vertex AI. It takes each field in camelCase or in snake_case."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .format import (
+    DEFAULT_TOKEN_LIMIT,
+    ApiFormat,
+    ChatMessage,
+    Json,
+    ModelAnswer,
+    TokenUsage,
+    as_json,
+    as_object,
+    as_text,
+    chat_message,
+    first_count,
+    objects_in,
+    tool_use,
+)
+
+_SAMPLING = """candidateCount frequencyPenalty logprobs maxOutputTokens presencePenalty responseJsonSchema
+responseLogprobs responseMimeType responseSchema seed stopSequences temperature thinkingConfig topK topP"""
+
+
+class GeminiContent(ApiFormat):
+    provider = "gcp.gemini"
+    operation = "generate_content"
+    paths: tuple[str, ...] = (":generateContent", ":streamGenerateContent")
+    prompt_fields: tuple[str, ...] = (
+        "contents",
+        "systemInstruction",
+        "system_instruction",
+        "cachedContent",
+        "cached_content",
+    )
+    sampling_fields = frozenset({"toolConfig", *(f"generationConfig.{name}" for name in _SAMPLING.split())})
+    option_groups = frozenset({"generationConfig", "generation_config"})
+    data_keys = frozenset({"args", "response"})
+
+    def model(self, path: str, body: Json) -> str:
+        return path.rpartition("/")[2].rpartition(":")[0]
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        instruction = as_object(body.get("systemInstruction") or body.get("system_instruction"))
+        system = [_message({**instruction, "role": "system"})] if instruction else []
+        contents = body.get("contents")
+        return [*system, *map(_message, [contents] if isinstance(contents, dict) else objects_in(contents))]
+
+    def token_limit(self, body: Json) -> int:
+        config = as_object(body.get("generationConfig") or body.get("generation_config"))
+        limit = first_count(config, "maxOutputTokens", "max_output_tokens") or DEFAULT_TOKEN_LIMIT
+        return limit * (first_count(config, "candidateCount", "candidate_count") or 1)
+
+    def read(self, event: Json, answer: ModelAnswer) -> None:
+        answer.model = as_text(event.get("modelVersion")) or answer.model
+        answer.is_complete |= bool(as_object(event.get("promptFeedback")).get("blockReason"))
+        for candidate in objects_in(event.get("candidates")):
+            reason = candidate.get("finishReason")
+            answer.is_complete |= bool(reason)
+            answer.is_cut |= reason == "MAX_TOKENS"
+            if not candidate.get("index"):  # of several candidates, the first is shown
+                _read_parts(as_object(candidate.get("content")), answer)
+        usage = as_object(event.get("usageMetadata"))
+        if input_tokens := first_count(usage, "promptTokenCount") + first_count(usage, "toolUsePromptTokenCount"):
+            output_tokens = first_count(usage, "candidatesTokenCount") + first_count(usage, "thoughtsTokenCount")
+            answer.usage = TokenUsage(input_tokens, output_tokens, first_count(usage, "cachedContentTokenCount"))
+
+    def is_function_tool(self, tool: Json) -> bool:
+        return tool.keys() <= {"functionDeclarations", "function_declarations"}
+
+    def referred_ids(self, body: Json) -> Iterable[object]:
+        return filter(None, [body.get("cachedContent"), body.get("cached_content")])
+
+    def error_body(self, status: int, message: str) -> Json:
+        return {"error": {"code": status, "message": message, "status": "FAILED_PRECONDITION"}}
+
+
+class GeminiEmbeddings(GeminiContent):
+    operation = "embeddings"
+    paths = (":embedContent", ":batchEmbedContents")
+    prompt_fields = ("content", "requests")
+    sampling_fields = frozenset({"outputDimensionality", "taskType", "title"})
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        requests = objects_in(body.get("requests")) or [body]
+        return [_message(as_object(request.get("content"))) for request in requests]
+
+    def token_limit(self, body: Json) -> int:
+        return 0
+
+
+def _message(content: Json) -> ChatMessage:
+    role = "assistant" if content.get("role") == "model" else content.get("role")
+    parts = content.get("parts")
+    return chat_message(role, *map(_text_of, [parts] if isinstance(parts, dict) else objects_in(parts)))
+
+
+def _text_of(part: Json) -> str:
+    if call := as_object(part.get("functionCall") or part.get("function_call")):
+        return str(tool_use(call.get("name"), call.get("args")))
+    if result := as_object(part.get("functionResponse") or part.get("function_response")):
+        return as_json(result.get("response"))
+    if "text" in part:
+        return as_text(part["text"])
+    data = next(filter(None, map(as_object, part.values())), {})
+    media_type = as_text(data.get("mimeType") or data.get("mime_type"))
+    return "[image]" if media_type.startswith("image/") else "[file]"
+
+
+def _read_parts(content: Json, answer: ModelAnswer) -> None:
+    for part in objects_in(content.get("parts")):
+        if call := as_object(part.get("functionCall")):
+            answer.add_tool(call.get("name"), call.get("args"))
+        elif not part.get("thought"):
+            answer.write(part.get("text"))

@@ -1,0 +1,86 @@
+"""Ollama's own API. A stream has one JSON object on each line."""
+
+from __future__ import annotations
+
+from .format import (
+    DEFAULT_TOKEN_LIMIT,
+    ApiFormat,
+    ChatMessage,
+    Json,
+    ModelAnswer,
+    TokenUsage,
+    as_object,
+    as_text,
+    chat_message,
+    first_count,
+    objects_in,
+    plain_inputs,
+    tool_use,
+)
+
+_SAMPLING = "frequency_penalty min_p num_predict presence_penalty repeat_penalty seed stop temperature top_k top_p"
+
+
+class OllamaChat(ApiFormat):
+    provider = "ollama"
+    paths: tuple[str, ...] = ("/api/chat",)
+    prompt_fields: tuple[str, ...] = ("messages",)
+    sampling_fields = frozenset({"format", "stream", "think", *(f"options.{name}" for name in _SAMPLING.split())})
+    option_groups = frozenset({"options"})
+    part_types = frozenset({"function"})
+    data_keys = frozenset({"arguments"})
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        return [_message(each.get("role"), each.get("content"), each) for each in objects_in(body.get("messages"))]
+
+    def token_limit(self, body: Json) -> int:
+        return first_count(as_object(body.get("options")), "num_predict") or DEFAULT_TOKEN_LIMIT
+
+    def read(self, event: Json, answer: ModelAnswer) -> None:
+        message = as_object(event.get("message"))
+        answer.model = as_text(event.get("model")) or answer.model
+        answer.write(message.get("content") or event.get("response"))
+        for function in _functions_in(message):
+            answer.add_tool(function.get("name"), function.get("arguments"))
+        answer.is_cut |= event.get("done_reason") == "length"
+        answer.is_complete = answer.has_ended = bool(event.get("done"))
+        usage = TokenUsage(first_count(event, "prompt_eval_count"), first_count(event, "eval_count"))
+        if any(usage):
+            answer.usage = usage
+
+    def error_body(self, status: int, message: str) -> Json:
+        return {"error": message}
+
+
+class OllamaGenerate(OllamaChat):
+    operation = "text_completion"
+    paths = ("/api/generate",)
+    prompt_fields = ("prompt", "system", "suffix", "images")
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        system = [chat_message("system", text)] if (text := as_text(body.get("system"))) else []
+        return [*system, _message("user", body.get("prompt"), body)]
+
+
+class OllamaEmbeddings(OllamaChat):
+    operation = "embeddings"
+    paths = ("/api/embed", "/api/embeddings")
+    prompt_fields = ("input", "prompt")
+    sampling_fields = frozenset({"dimensions", "truncate"})
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        return plain_inputs(body.get("input", body.get("prompt")))
+
+    def token_limit(self, body: Json) -> int:
+        return 0
+
+
+def _functions_in(message: Json) -> list[Json]:
+    return [as_object(call.get("function")) for call in objects_in(message.get("tool_calls"))]
+
+
+def _message(role: object, text: object, message: Json) -> ChatMessage:
+    images = message.get("images")
+    placeholders = ["[image]"] * len(images) if isinstance(images, list) else []
+    calls = [str(tool_use(function.get("name"), function.get("arguments"))) for function in _functions_in(message)]
+    return chat_message(role, as_text(text), *placeholders, *calls)

@@ -1,0 +1,138 @@
+"""OpenAI's chat completions, completions and embeddings, which most other servers speak too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .format import (
+    DEFAULT_TOKEN_LIMIT,
+    ApiFormat,
+    ChatMessage,
+    Json,
+    ModelAnswer,
+    TokenUsage,
+    ToolUse,
+    as_json,
+    as_object,
+    as_text,
+    chat_message,
+    first_count,
+    objects_in,
+    placeholder,
+    plain_inputs,
+    tool_use,
+)
+
+_SAMPLING = """frequency_penalty logit_bias logprobs max_completion_tokens max_tokens min_p n presence_penalty
+repetition_penalty seed stop stream stream_options temperature top_k top_logprobs top_p"""
+_SHAPE_OF_ANSWER = "parallel_tool_calls reasoning_effort response_format tool_choice verbosity"
+
+
+class OpenAIChat(ApiFormat):
+    provider = "openai"
+    paths: tuple[str, ...] = ("/chat/completions",)
+    prompt_fields: tuple[str, ...] = ("messages",)
+    sampling_fields = frozenset(f"{_SAMPLING} {_SHAPE_OF_ANSWER}".split())
+    part_types = frozenset({"text", "refusal", "image_url", "input_audio", "file", "function", "ephemeral"})
+    data_keys = frozenset({"arguments"})
+
+    def is_call(self, path: str, body: Json) -> bool:
+        return "messages" in body  # a server with one model needs no name
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        return [_message(each) for each in objects_in(body.get("messages"))]
+
+    def token_limit(self, body: Json) -> int:
+        limit = first_count(body, "max_completion_tokens", "max_tokens") or DEFAULT_TOKEN_LIMIT
+        return limit * (first_count(body, "best_of", "n") or 1)
+
+    def read(self, event: Json, answer: ModelAnswer) -> None:
+        _read_usage(event, answer)
+        for choice in objects_in(event.get("choices")):
+            reason = choice.get("finish_reason")
+            answer.is_complete |= bool(reason)
+            answer.is_cut |= reason == "length"
+            if not choice.get("index"):  # of several choices, the first is shown
+                _read_choice(choice, answer)
+
+    def with_usage(self, body: Json) -> Json | None:
+        options = as_object(body.get("stream_options"))
+        if body.get("stream") is not True or options.get("include_usage"):
+            return None
+        return {**body, "stream_options": {**options, "include_usage": True}}
+
+    def is_only_usage(self, event: Json) -> bool:
+        return not event.get("choices") and bool(event.get("usage"))
+
+    def referred_ids(self, body: Json) -> Iterable[object]:
+        return [each["audio"] for each in objects_in(body.get("messages")) if each.get("audio")]
+
+
+class OpenAICompletions(OpenAIChat):
+    operation = "text_completion"
+    paths = ("/completions",)
+    prompt_fields = ("prompt", "suffix")
+
+    def is_call(self, path: str, body: Json) -> bool:
+        return ApiFormat.is_call(self, path, body)
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        return plain_inputs(body.get("prompt"))
+
+    def token_limit(self, body: Json) -> int:
+        return super().token_limit(body) * max(1, len(self.messages(body)))
+
+
+class OpenAIEmbeddings(ApiFormat):
+    provider = "openai"
+    operation = "embeddings"
+    paths = ("/embeddings",)
+    prompt_fields = ("input",)
+    sampling_fields = frozenset({"dimensions", "encoding_format"})
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        return plain_inputs(body.get("input"))
+
+    def token_limit(self, body: Json) -> int:
+        return 0
+
+    def read(self, event: Json, answer: ModelAnswer) -> None:
+        _read_usage(event, answer)
+
+
+def _message(message: Json) -> ChatMessage:
+    functions = [as_object(call.get("function")) for call in objects_in(message.get("tool_calls"))]
+    calls = [str(tool_use(function.get("name"), function.get("arguments"))) for function in functions]
+    return chat_message(message.get("role"), text_of_content(message.get("content")), *calls)
+
+
+def text_of_content(content: object) -> str:
+    """Return the text of a content, which is a string or a list of parts."""
+    if not isinstance(content, list):
+        return "" if content is None else as_json(content)
+    return "\n".join(
+        as_text(part.get("text") or part.get("refusal")) or placeholder(part) for part in objects_in(content)
+    )
+
+
+def _read_choice(choice: Json, answer: ModelAnswer) -> None:
+    message = as_object(choice.get("message") or choice.get("delta"))
+    answer.write(choice.get("text") or text_of_content(message.get("content")) or message.get("refusal"))
+    for position, call in enumerate(objects_in(message.get("tool_calls"))):
+        function = as_object(call.get("function"))
+        piece = tool_use(function.get("name"), function.get("arguments"))
+        tool = answer.tools.setdefault(first_count(call, "index") or position, ToolUse())
+        tool.name = tool.name or piece.name
+        tool.arguments += piece.arguments
+
+
+def _read_usage(event: Json, answer: ModelAnswer) -> None:
+    answer.model = as_text(event.get("model")) or answer.model
+    usage = as_object(event.get("usage"))
+    input_tokens = first_count(usage, "prompt_tokens")
+    # Gemini's compatible endpoint counts its thinking only in the total.
+    output_tokens = max(first_count(usage, "completion_tokens"), first_count(usage, "total_tokens") - input_tokens)
+    if input_tokens or output_tokens:
+        details = as_object(usage.get("prompt_tokens_details"))
+        cached = first_count(details, "cached_tokens"), first_count(details, "cache_write_tokens")
+        answer.usage = TokenUsage(input_tokens, output_tokens, *cached)

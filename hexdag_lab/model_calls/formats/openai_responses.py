@@ -1,0 +1,89 @@
+"""OpenAI's Responses API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .format import (
+    DEFAULT_TOKEN_LIMIT,
+    ApiFormat,
+    ChatMessage,
+    Json,
+    ModelAnswer,
+    TokenUsage,
+    as_object,
+    as_text,
+    chat_message,
+    first_count,
+    objects_in,
+    placeholder,
+    tool_use,
+)
+from .openai import text_of_content
+
+_SAMPLING = "max_output_tokens parallel_tool_calls reasoning stream stream_options temperature text tool_choice top_p"
+_PARTS = """message input_text input_image input_file output_text refusal function_call function_call_output reasoning
+summary_text reasoning_text item_reference"""
+
+
+class OpenAIResponses(ApiFormat):
+    provider = "openai"
+    paths = ("/responses",)
+    prompt_fields = ("input", "instructions", "previous_response_id", "conversation", "prompt")
+    sampling_fields = frozenset(_SAMPLING.split())
+    part_types = frozenset(_PARTS.split())
+    data_keys = frozenset({"arguments"})
+
+    def messages(self, body: Json) -> list[ChatMessage]:
+        system = [chat_message("system", text)] if (text := as_text(body.get("instructions"))) else []
+        if isinstance(prompt := body.get("input"), str):
+            return [*system, chat_message("user", prompt)]
+        return [*system, *map(_message, objects_in(prompt))]
+
+    def token_limit(self, body: Json) -> int:
+        return first_count(body, "max_output_tokens") or DEFAULT_TOKEN_LIMIT
+
+    def read(self, event: Json, answer: ModelAnswer) -> None:
+        kind = event.get("type")
+        if kind == "response.output_text.delta":
+            answer.write(event.get("delta"))
+        elif kind == "error":
+            answer.error = answer.error or as_text(event.get("message")) or "the stream has an error"
+        elif kind in (None, "response.completed", "response.incomplete", "response.failed"):
+            _read_response(as_object(event.get("response")) if kind else event, answer)
+            answer.has_ended = True
+
+    def referred_ids(self, body: Json) -> Iterable[object]:
+        stored = [body.get(name) for name in ("previous_response_id", "conversation", "prompt")]
+        return filter(None, [*stored, *(item.get("id") for item in objects_in(body.get("input")))])
+
+
+def _message(item: Json) -> ChatMessage:
+    match item.get("type"):
+        case "function_call":
+            return chat_message("assistant", str(tool_use(item.get("name"), item.get("arguments"))))
+        case "function_call_output":
+            return chat_message("tool", text_of_content(item.get("output")))
+        case "message" | None if "content" in item:
+            return chat_message(item.get("role"), text_of_content(item["content"]))
+    return chat_message("assistant", placeholder(item))
+
+
+def _read_response(response: Json, answer: ModelAnswer) -> None:
+    output = objects_in(response.get("output"))
+    if output:  # it repeats what a stream has sent
+        answer.pieces.clear()
+    for item in output:
+        if item.get("type") == "message":
+            answer.write(text_of_content(item.get("content")))
+        elif item.get("type") == "function_call":
+            answer.add_tool(item.get("name"), item.get("arguments"))
+    answer.ids |= {as_text(each.get("id")) for each in (response, *output)} - {""}
+    answer.model = as_text(response.get("model"))
+    answer.error = answer.error or as_text(as_object(response.get("error")).get("message"))
+    answer.is_cut = as_object(response.get("incomplete_details")).get("reason") == "max_output_tokens"
+    answer.is_complete = True
+    if usage := as_object(response.get("usage")):
+        details = as_object(usage.get("input_tokens_details"))
+        cached = first_count(details, "cached_tokens"), first_count(details, "cache_write_tokens")
+        answer.usage = TokenUsage(first_count(usage, "input_tokens"), first_count(usage, "output_tokens"), *cached)

@@ -1,0 +1,56 @@
+"""`CallListener`: a `Recorder` that only notes calls, for code whose limits are kept elsewhere."""
+
+from __future__ import annotations
+
+import time
+from concurrent.futures import Future
+from typing import NamedTuple
+
+from .recorder import CallEnd, MadeResponse, resolved
+from .request import ModelRequest
+from .response import ResponseReader
+
+
+class HeardCall(NamedTuple):
+    request: ModelRequest
+    end: CallEnd
+    seconds: float
+    at: float
+
+
+class CallListener:
+    """Lets every call through.
+
+    Attributes:
+        calls: Those that have ended, in that order.
+        complaints: What could not be recorded.
+    """
+
+    refusal = ""
+
+    def __init__(self) -> None:
+        self.calls: list[HeardCall] = []
+        self.complaints: list[str] = []
+
+    def begin(self, request: ModelRequest) -> _ListeningTicket:
+        return _ListeningTicket(self, request)
+
+    def of_item(self, item: object, item_id: str, failures: int) -> CallListener:
+        return self
+
+    def complain(self, text: str) -> None:
+        self.complaints.append(text)
+
+
+class _ListeningTicket:
+    def __init__(self, listener: CallListener, request: ModelRequest) -> None:
+        self.decision: Future[MadeResponse | None] = resolved(None)
+        self._listener, self._request, self._began = listener, request, time.monotonic()
+
+    def show(self, response: ResponseReader) -> None:
+        pass
+
+    def end(self, end: CallEnd | None) -> Future[None]:
+        if end is not None:
+            self._listener.calls.append(HeardCall(self._request, end, time.monotonic() - self._began, time.time()))
+        return resolved(None)

@@ -1,0 +1,141 @@
+"""`Recorder`: decides what happens to the calls of some code. It is found through the context of the calling thread."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import wraps
+from typing import Any, Literal, NamedTuple, Protocol, TypeVar
+from weakref import WeakKeyDictionary
+
+from .request import ModelRequest
+from .response import ResponseReader
+
+T = TypeVar("T")
+
+#: "unreachable": the server never had the request. "lost": it may have, and the answer did not come whole.
+Fault = Literal["", "unreachable", "lost"]
+
+
+class CallEnd(NamedTuple):
+    """How a call has ended.
+
+    Attributes:
+        response: None if there was none.
+        cause: The class of the error that has caused the `fault`. Its message may hold a key.
+    """
+
+    response: ResponseReader | None
+    fault: Fault = ""
+    cause: str = ""
+
+
+class MadeResponse(NamedTuple):
+    """A response that does not come from the client's own connection.
+
+    Attributes:
+        next_chunk: Returns the next bytes, and empty ones at the end.
+    """
+
+    status: int
+    headers: dict[str, str]
+    next_chunk: Callable[[], Future[bytes]]
+
+    @classmethod
+    def of(cls, status: int, content_type: str, content: bytes) -> MadeResponse:
+        chunks = iter([content])
+        return cls(status, {"content-type": content_type}, lambda: resolved(next(chunks, b"")))
+
+    @classmethod
+    def refusal(cls, request: ModelRequest, status: int, why: str) -> MadeResponse:
+        """Return an error that no SDK retries. An exception would be retried, and would lose its reason."""
+        body = request.format.error_body(status, f"hexdag_lab has not sent this call: {why}")
+        response = cls.of(status, "application/json", json.dumps(body).encode())
+        return response._replace(headers={**response.headers, "x-should-retry": "false"})
+
+
+class CallTicket(Protocol):
+    """One call in the hands of a recorder. Any thread may use it."""
+
+    @property
+    def decision(self) -> Future[MadeResponse | None]:
+        """The response to return in place of sending the request; None to send it."""
+
+    def show(self, response: ResponseReader) -> None:
+        """More of a stream has come."""
+
+    def end(self, end: CallEnd | None) -> Future[None]:
+        """Record the end of the call; None if the client has not sent it. The caller waits before it has its answer."""
+
+
+class Recorder(Protocol):
+    def begin(self, request: ModelRequest) -> CallTicket | None:
+        """Take a call; None leaves it alone."""
+
+    def complain(self, text: str) -> None:
+        """Tell the user that a call could not be recorded."""
+
+    @property
+    def refusal(self) -> str:
+        """Why a call was refused for lack of money. Nothing that the code does afterwards may be kept."""
+
+    def of_item(self, item: Any, item_id: str, failures: int) -> Recorder:
+        """Return the recorder for one try of an item of a map, which has this key and this identity."""
+
+
+def resolved(value: T) -> Future[T]:
+    """Return a future that has its result."""
+    future = Future[T]()
+    future.set_result(value)
+    return future
+
+
+_current = ContextVar[Recorder | None]("hexdag_lab_recorder")
+_of_threads = WeakKeyDictionary[threading.Thread, Recorder]()
+
+
+def current_recorder() -> Recorder | None:
+    try:
+        return _current.get()
+    except LookupError:
+        return _of_threads.get(threading.current_thread())
+
+
+@contextmanager
+def recording(recorder: Recorder | None) -> Iterator[None]:
+    """Give a recorder the calls of this block, and of the tasks, threads and jobs that it starts."""
+    token = _current.set(recorder)
+    try:
+        yield
+    finally:
+        _current.reset(token)
+
+
+def follow_threads() -> None:
+    """Let a new thread, and a job of a `ThreadPoolExecutor`, work for whoever has started it. Call this once."""
+    start, submit = threading.Thread.start, ThreadPoolExecutor.submit
+
+    @wraps(start)
+    def start_for_recorder(self: threading.Thread) -> None:
+        if (recorder := current_recorder()) is not None:
+            _of_threads[self] = recorder
+        start(self)
+
+    @wraps(submit)
+    def submit_for_recorder(self: ThreadPoolExecutor, fn: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
+        if (recorder := current_recorder()) is None:
+            return submit(self, fn, *args, **kwargs)
+        with recording(None):  # the pool's new thread will work for other nodes too
+            return submit(self, _run_job, recorder, fn, *args, **kwargs)
+
+    threading.Thread.start = start_for_recorder  # type: ignore[method-assign]
+    ThreadPoolExecutor.submit = submit_for_recorder  # type: ignore[method-assign]
+
+
+def _run_job(recorder: Recorder, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+    with recording(recorder):
+        return fn(*args, **kwargs)

@@ -1,0 +1,119 @@
+"""`ModelRequest`: an HTTP request that calls a model."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from hashlib import sha256
+from urllib.parse import SplitResult, parse_qsl, urlsplit
+
+from .formats import format_of
+from .formats.format import ApiFormat, Json, TokenUsage
+
+KEY_HEADERS = ("authorization", "x-api-key", "api-key", "x-goog-api-key")
+KEY_PARAMETERS = ("key", "api_key", "api-key")
+#: Headers that change the answer, or who is billed. All others are left out of a replay's key, and not forwarded.
+OPTION_HEADERS = ("anthropic-", "openai-", "x-goog-user-project")
+MIN_SECRET_LENGTH = 8  #: a shorter key is a stand-in such as "none", and masking it would garble the text
+ATTACHMENT_TOKENS = 5000  #: reserved for an image or a file
+#: Its bytes say little about its tokens.
+_ATTACHMENT = re.compile(rb'(?:;base64,|"data": ?"|"images": ?\[ ?")[A-Za-z0-9+/_=-]{5000,}')
+
+
+@dataclass(frozen=True)
+class ModelRequest:
+    """A request as its client has written it.
+
+    Attributes:
+        headers: By their names in lower case.
+        content: The bytes of `body`.
+        is_in_process: Whether its client hands it to a mock or an app of this process.
+    """
+
+    format: ApiFormat
+    url: str
+    headers: Mapping[str, str]
+    content: bytes
+    body: Json
+    is_in_process: bool = False
+
+    @classmethod
+    def parse(
+        cls, url: str, headers: Mapping[str, str], content: bytes, *, is_in_process: bool = False
+    ) -> ModelRequest | None:
+        """Return the call that a POST makes; None if it is other traffic."""
+        path = urlsplit(url).path
+        if (api_format := format_of(path)) is None:
+            return None
+        try:
+            body = json.loads(content)
+        except (ValueError, RecursionError):
+            return None
+        if not isinstance(body, dict) or not api_format.is_call(path, body):
+            return None
+        lowered = {name.lower(): value for name, value in headers.items()}
+        return cls(api_format, url, lowered, content, body, is_in_process)
+
+    def __repr__(self) -> str:
+        return f"<ModelRequest {self.model} at {self.address}>"  # without the key, for tracebacks that show variables
+
+    @cached_property
+    def _parts(self) -> SplitResult:
+        return urlsplit(self.url)
+
+    @property
+    def path(self) -> str:
+        return self._parts.path
+
+    @property
+    def host(self) -> str:
+        """With the port, and without a login."""
+        return self._parts.netloc.rpartition("@")[2]
+
+    @property
+    def address(self) -> str:
+        """The URL without login and query."""
+        return f"{self._parts.scheme}://{self.host}{self.path}"
+
+    @cached_property
+    def model(self) -> str:
+        return self.format.model(self.path, self.body)
+
+    @cached_property
+    def _query(self) -> list[tuple[str, str]]:
+        return parse_qsl(self._parts.query, keep_blank_values=True)
+
+    @property
+    def parameters(self) -> list[tuple[str, str]]:
+        """Those of the query, without a key."""
+        return [(name, value) for name, value in self._query if name not in KEY_PARAMETERS]
+
+    @property
+    def option_headers(self) -> dict[str, str]:
+        return {name: value for name, value in self.headers.items() if name.startswith(OPTION_HEADERS)}
+
+    @cached_property
+    def keys(self) -> dict[str, str]:
+        """Its keys, by the name of their header, or by "?NAME" in the query."""
+        keys = {name: self.headers[name].removeprefix("Bearer ") for name in KEY_HEADERS if self.headers.get(name)}
+        return keys | {f"?{name}": value for name, value in self._query if name in KEY_PARAMETERS}
+
+    @property
+    def secrets(self) -> list[str]:
+        """What must not be stored, even if the server repeats it."""
+        found = [*self.keys.values(), self._parts.password or ""]
+        return [secret for secret in found if len(secret) >= MIN_SECRET_LENGTH]
+
+    def digest(self) -> str:
+        """Return a digest of all that decides the answer."""
+        parts = [self.address, self.parameters, self.option_headers, self.body]
+        return sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
+
+    def most_usage(self) -> TokenUsage:
+        """Return the tokens to reserve. A token has at least one byte."""
+        without_attachments, attachments = _ATTACHMENT.subn(b"", self.content)
+        input_tokens = len(without_attachments) + attachments * ATTACHMENT_TOKENS
+        return TokenUsage(input_tokens, self.format.token_limit(self.body))

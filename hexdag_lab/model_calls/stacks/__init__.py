@@ -1,0 +1,17 @@
+"""The hooks into HTTP libraries, by the module that each adapts. `tests/model_calls/test_libraries.py` tries them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from types import ModuleType
+
+from .google_genai import hook_google_genai
+from .httpx import hook_httpx
+from .requests import hook_requests
+
+STACKS: dict[str, Callable[[ModuleType], None]] = {
+    "httpx": hook_httpx,
+    "httpx2": hook_httpx,
+    "requests.adapters": hook_requests,
+    "google.genai._api_client": hook_google_genai,
+}

@@ -1,0 +1,109 @@
+"""Hooks httpx and httpx2. Each client's own transport is wrapped, because LiteLLM and others bring theirs."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from functools import partial, wraps
+from typing import Any
+
+from ..exchange import AsyncResponse, BlockingResponse, TappedCall, exchange, exchange_async
+from ..formats import format_of
+from ..recorder import Recorder, current_recorder, recording
+
+_IN_PROCESS = ("MockTransport", "ASGITransport", "WSGITransport")
+_OF_COMPRESSED = ("content-encoding", "content-length")
+
+
+def hook_httpx(httpx: Any) -> None:
+    streams = _stream_classes(httpx)
+    for name in ("Client", "AsyncClient"):
+        client = getattr(httpx, name, None)
+        if hasattr(client, "_transport_for_url"):
+            client._transport_for_url = _tapping(client._transport_for_url, partial(_TappedTransport, httpx, streams))  # type: ignore[union-attr]
+
+
+def _tapping(transport_for_url: Any, tapped: Any) -> Any:
+    @wraps(transport_for_url)
+    def find_transport(client: Any, url: Any) -> Any:
+        transport, recorder = transport_for_url(client, url), current_recorder()
+        if recorder is None or format_of(url.path) is None:
+            return transport
+        return tapped(transport, recorder)
+
+    return find_transport
+
+
+class _TappedTransport:
+    def __init__(self, httpx: Any, streams: tuple[Any, Any], transport: Any, recorder: Recorder) -> None:
+        self._httpx, self._transport, self._recorder = httpx, transport, recorder
+        self._blocking_stream, self._async_stream = streams
+
+    def handle_request(self, request: Any) -> Any:
+        def send(content: bytes | None) -> BlockingResponse:
+            with recording(None):  # a transport may send through another client
+                got = self._transport.handle_request(self._with_content(request, content))
+            return BlockingResponse(got.status_code, got.headers, got.iter_bytes(), got.close, got)
+
+        if request.method != "POST" or (call := self._begin(request, request.read())) is None:
+            return self._transport.handle_request(request)
+        response = exchange(call, send)
+        return self._as_httpx(response, self._blocking_stream(response))
+
+    async def handle_async_request(self, request: Any) -> Any:
+        async def send(content: bytes | None) -> AsyncResponse:
+            with recording(None):
+                got = await self._transport.handle_async_request(self._with_content(request, content))
+            return AsyncResponse(got.status_code, got.headers, got.aiter_bytes(), got.aclose, got)
+
+        if request.method != "POST" or (call := self._begin(request, await request.aread())) is None:
+            return await self._transport.handle_async_request(request)
+        response = await exchange_async(call, send)
+        return self._as_httpx(response, self._async_stream(response))
+
+    def _begin(self, request: Any, content: bytes) -> TappedCall | None:
+        is_in_process = type(self._transport).__name__ in _IN_PROCESS
+        return TappedCall.begin(self._recorder, str(request.url), request.headers, content, is_in_process=is_in_process)
+
+    def _with_content(self, request: Any, content: bytes | None) -> Any:
+        if content is None:
+            return request
+        headers = [(name, value) for name, value in request.headers.raw if not _frames_content(name)]
+        return self._httpx.Request("POST", request.url, headers=headers, content=content, extensions=request.extensions)
+
+    def _as_httpx(self, response: BlockingResponse | AsyncResponse, stream: Any) -> Any:
+        original = response.original
+        if original is None:
+            return self._httpx.Response(response.status, headers=response.headers, stream=stream)
+        headers = original.headers.copy()
+        if "content-encoding" in headers:  # the chunks are decompressed
+            for name in _OF_COMPRESSED:
+                headers.pop(name, None)
+        return self._httpx.Response(response.status, headers=headers, stream=stream, extensions=original.extensions)
+
+
+def _frames_content(header: bytes) -> bool:
+    return header.lower() in (b"content-length", b"transfer-encoding")
+
+
+def _stream_classes(httpx: Any) -> tuple[Any, Any]:
+    class BlockingStream(httpx.SyncByteStream):  # type: ignore[misc]
+        def __init__(self, response: BlockingResponse) -> None:
+            self._response = response
+
+        def __iter__(self) -> Iterator[bytes]:
+            return self._response.chunks
+
+        def close(self) -> None:
+            self._response.close()
+
+    class AsyncStream(httpx.AsyncByteStream):  # type: ignore[misc]
+        def __init__(self, response: AsyncResponse) -> None:
+            self._response = response
+
+        def __aiter__(self) -> AsyncIterator[bytes]:
+            return self._response.chunks
+
+        async def aclose(self) -> None:
+            await self._response.close()
+
+    return BlockingStream, AsyncStream

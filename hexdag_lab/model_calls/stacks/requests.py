@@ -1,0 +1,104 @@
+"""Hooks the library requests."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator
+from functools import wraps
+from http.client import responses
+from typing import Any
+
+from ..exchange import BlockingResponse, TappedCall, exchange
+from ..recorder import current_recorder
+
+CHUNK_BYTES = 65_536
+SMALL_CHUNK_BYTES = 512  #: as in `iter_lines`, for a urllib3 that waits until a chunk is full
+
+
+def hook_requests(adapters: Any) -> None:
+    real_send = adapters.HTTPAdapter.send
+
+    @wraps(real_send)
+    def send(adapter: Any, request: Any, *args: Any, **kwargs: Any) -> Any:
+        def send_content(content: bytes | None) -> BlockingResponse:
+            got = real_send(adapter, _with_content(request, content), *args, **kwargs)
+            return BlockingResponse(got.status_code, got.headers, _chunks_of(got.raw), got.raw.close, got)
+
+        if (call := _begin(request)) is None:
+            return real_send(adapter, request, *args, **kwargs)
+        response = exchange(call, send_content)
+        if response.original is None:
+            return adapter.build_response(request, _RawResponse(response))
+        original = response.original
+        original.raw, original.request = _RawResponse(response, original.raw), request
+        return original
+
+    adapters.HTTPAdapter.send = send
+
+
+def _begin(request: Any) -> TappedCall | None:
+    recorder = current_recorder()
+    if recorder is None or request.method != "POST" or not isinstance(request.body, str | bytes):
+        return None
+    content = request.body.encode(errors="replace") if isinstance(request.body, str) else request.body
+    headers = {name: value for name, value in request.headers.items() if isinstance(value, str)}
+    return TappedCall.begin(recorder, request.url, headers, content)
+
+
+def _with_content(request: Any, content: bytes | None) -> Any:
+    if content is None:
+        return request
+    copy = request.copy()
+    copy.body = content
+    copy.headers["Content-Length"] = str(len(content))
+    return copy
+
+
+def _chunks_of(raw: Any) -> Iterator[bytes]:
+    if raw.chunked or not hasattr(raw, "read1"):
+        yield from raw.stream(CHUNK_BYTES if raw.chunked else SMALL_CHUNK_BYTES, decode_content=True)
+    else:
+        yield from iter(lambda: raw.read1(CHUNK_BYTES, decode_content=True), b"")
+
+
+class _RawResponse(io.RawIOBase):
+    """As much of urllib3's response as requests and its users need."""
+
+    def __init__(self, response: BlockingResponse, original: Any = None) -> None:
+        self.status, self.headers = response.status, response.headers
+        self.reason = responses.get(response.status, "")
+        self._response, self._original = response, original
+        self._original_response = getattr(original, "_original_response", None)  # requests reads the cookies there
+        self._unread = b""
+
+    def readable(self) -> bool:
+        return True
+
+    def stream(self, amt: int | None = None, decode_content: bool | None = None) -> Iterator[bytes]:
+        return iter(lambda: self._take(amt), b"")
+
+    def read(self, amt: int | None = None, decode_content: bool | None = None) -> bytes:
+        return b"".join(self.stream()) if amt is None or amt < 0 else self._take(amt)
+
+    def readinto(self, buffer: Any) -> int:
+        data = self._take(len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
+
+    def _take(self, most: int | None) -> bytes:
+        data = self._unread or next(self._response.chunks, b"")
+        end = len(data) if most is None else most
+        self._unread = data[end:]
+        return data[:end]
+
+    def close(self) -> None:
+        if not self.closed:
+            super().close()
+            self._response.close()
+
+    def __del__(self) -> None:
+        """Closing waits for the lab, which the garbage collector must not do."""
+
+    def release_conn(self) -> None:
+        if self._original is not None:
+            self._original.release_conn()

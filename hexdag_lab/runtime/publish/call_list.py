@@ -1,0 +1,243 @@
+"""Calls of language models as people see them: `ModelCall` and `CallList`. A text is read when it is asked for."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property, lru_cache
+from importlib import import_module
+from typing import Any, NamedTuple, overload
+
+from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import dots_more, shortened
+from ...core.machine.model_calls.ledger import CallEntry
+from ...core.runs.model_calls import NO_CALLS, CallTotals, advise_price, dollars
+from ...core.runs.value import Kept
+from ...model_calls.formats.format import ChatMessage, ModelAnswer
+from ...model_calls.texts import texts_at
+
+MAX_PRINTED = 10  #: calls in a repr
+MAX_LINE = 120  #: characters of a call in a repr
+MAX_SERVER_MESSAGE = 2000  #: characters
+MAX_BATCHES = 8  #: of texts that a list keeps in memory
+FIGURES = (
+    "node", "item", "agent", "experiment", "version", "model", "input_tokens", "output_tokens", "cost", "is_estimate",
+    "seconds", "replayed", "is_cut",
+)  # fmt: skip
+
+ReadBatch = Callable[[Kept], Any]
+WhyHidden = Callable[[CallEntry], str]
+"""Returns why the reader may not see the text of a call; empty if they may."""
+
+
+class _Text(NamedTuple):
+    messages: list[ChatMessage]
+    answer: ModelAnswer
+    why_none: str = ""
+
+
+class ModelCall:
+    """One call of a language model.
+
+    Attributes:
+        node: The node that has made it. None for an agent's vote or proposal, and in a checked file.
+        item: In a map, the position of the item, or its key in a dict.
+        agent: The `LLMAgent` that has made it, if any.
+        experiment: In a study, the experiment that has made it.
+        version: The version of the graph when it ended.
+        at: When it ended, in unix seconds.
+        input_tokens: As the server has counted them; None if it has not. So is `output_tokens`.
+        cost: Dollars; None if the price is unknown. A replayed call costs 0.
+        is_estimate: Whether `cost` is an upper bound, because the answer was lost or had no usage.
+        replayed: Whether it got a recorded answer.
+        is_cut: Whether the answer has hit its token limit.
+    """
+
+    def __init__(self, entry: CallEntry, read: ReadBatch, why_hidden: WhyHidden) -> None:
+        source, receipt = entry.source, entry.receipt
+        self.id, self.at, self.version = receipt.id, entry.at, entry.version
+        self.node, self.item = source.node or None, source.item
+        self.agent, self.experiment = source.agent or None, source.experiment or None
+        self.model, self.host = receipt.model, receipt.host
+        self.input_tokens, self.output_tokens = receipt.input_tokens, receipt.output_tokens
+        self.cost = None if receipt.cost is None else float(receipt.cost)
+        self.is_estimate = receipt.is_estimate and not receipt.replayed
+        self.seconds, self.replayed, self.is_cut = receipt.seconds, receipt.replayed, receipt.is_cut
+        self._entry, self._read, self._why_hidden = entry, read, why_hidden
+
+    @cached_property
+    def _text(self) -> _Text:
+        stored = self._entry.receipt.text
+        why = self._why_hidden(self._entry) or ("its text was not stored" if stored is None else "")
+        if why or stored is None:
+            return _Text([], ModelAnswer(), why)
+        try:
+            texts = texts_at(self._read(stored.batch), stored.position)
+        except (HexdagError, OSError) as error:
+            return _Text([], ModelAnswer(), f"its text cannot be read: {error}")
+        return _Text(texts.messages(), texts.answer())
+
+    @property
+    def messages(self) -> list[ChatMessage] | None:
+        """The prompt, as a list of {"role", "content"}. None if `why_no_text` has a reason."""
+        return None if self.why_no_text else self._text.messages
+
+    @property
+    def answer(self) -> str | None:
+        """The text of the answer. None if `why_no_text` has a reason."""
+        return None if self.why_no_text else self._text.answer.text
+
+    @property
+    def tool_calls(self) -> list[dict[str, Any]]:
+        """The tools that the answer calls, as {"name", "arguments"}."""
+        return [{"name": tool.name, "arguments": _parse(tool.arguments)} for tool in self._text.answer.tools.values()]
+
+    @property
+    def why_no_text(self) -> str:
+        """Why its prompt and answer are not shown; empty if they are."""
+        return self._text.why_none
+
+    @property
+    def error(self) -> str | None:
+        """Why it has no answer, with the server's message if its text is shown; None if it has one."""
+        if not self.fault:
+            return None
+        message = shortened(self._text.answer.error, MAX_SERVER_MESSAGE)
+        return f"{self.fault}: {message}" if message else self.fault
+
+    @property
+    def fault(self) -> str:
+        """`error` without the server's message, such as "HTTP 429"; empty if it has an answer."""
+        return self._entry.receipt.error
+
+    @property
+    def money(self) -> str:
+        """The cost in words: "$0.0031", "at most $0.04", "replayed" or "price unknown"."""
+        if self.replayed:
+            return "replayed"
+        if self.cost is None:
+            return "price unknown"
+        return f"at most {dollars(self.cost)}" if self.is_estimate else dollars(self.cost)
+
+    @property
+    def caller(self) -> str:
+        """Who has made it: "read[3]", "e2 classify" or "scout"."""
+        node = self.node if self.item is None else f"{self.node}[{self.item!r}]"
+        return " ".join(filter(None, [self.experiment, node or self.agent]))
+
+    def figures(self) -> dict[str, Any]:
+        """Return its attributes without any text of the prompt, the answer or the server."""
+        return {name: getattr(self, name) for name in FIGURES} | {"error": self.fault or None}
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ModelCall) and self._entry == other._entry
+
+    def __hash__(self) -> int:
+        return hash(self.id)
+
+    def __repr__(self) -> str:
+        tokens = "" if self.input_tokens is None else f"{self.input_tokens:,} + {self.output_tokens:,} tokens"
+        parts = [self.caller, self.model, tokens, self.money, f"{self.seconds:.1f} s", self.fault]
+        return safe_line(f"<ModelCall {' · '.join(filter(None, parts))}>")
+
+
+def _parse(arguments: str) -> Any:
+    try:
+        return json.loads(arguments or "{}")
+    except (ValueError, RecursionError):  # a model may write anything
+        return arguments
+
+
+class CallList(Sequence[ModelCall]):
+    """Calls of language models, in the order of their ends.
+
+    Example:
+        >>> for call in run.calls:
+        ...     print(call.node, call.cost, call.answer)
+    """
+
+    def __init__(
+        self,
+        entries: Callable[[], Iterable[CallEntry]] = tuple,
+        read: ReadBatch = lambda batch: None,
+        why_hidden: WhyHidden = lambda entry: "",
+    ) -> None:
+        self._find, self._read_batch, self._why_hidden = entries, read, why_hidden
+
+    @cached_property
+    def _entries(self) -> list[CallEntry]:
+        return sorted(self._find(), key=lambda entry: entry.seq)
+
+    @cached_property
+    def _read(self) -> ReadBatch:
+        return lru_cache(MAX_BATCHES)(self._read_batch)
+
+    def __len__(self) -> int:
+        return len(self._entries)
+
+    @overload
+    def __getitem__(self, index: int) -> ModelCall: ...
+
+    @overload
+    def __getitem__(self, index: slice) -> list[ModelCall]: ...
+
+    def __getitem__(self, index: int | slice) -> ModelCall | list[ModelCall]:
+        if isinstance(index, slice):
+            return [ModelCall(entry, self._read, self._why_hidden) for entry in self._entries[index]]
+        if not -len(self) <= index < len(self):
+            raise IndexError(f"there are {len(self):,} calls, so there is none at {index}")
+        return ModelCall(self._entries[index], self._read, self._why_hidden)
+
+    def __iter__(self) -> Iterator[ModelCall]:
+        return (ModelCall(entry, self._read, self._why_hidden) for entry in self._entries)
+
+    def where(self, is_wanted: Callable[[CallEntry], bool]) -> CallList:
+        """Return some of the calls.
+
+        :meta private:"""
+        return CallList(lambda: filter(is_wanted, self._entries), self._read_batch, self._why_hidden)
+
+    @cached_property
+    def totals(self) -> CallTotals:
+        """How many there are and what they have cost."""
+        totals = NO_CALLS
+        for entry in self._entries:
+            totals = totals.plus(entry.receipt)
+        return totals
+
+    @property
+    def price_advice(self) -> str:
+        """The line that sets the price of a model, if one is unknown; else empty."""
+        model = next((entry.receipt.model for entry in self._entries if entry.receipt.cost is None), None)
+        if model is None:
+            return ""
+        return f"The price of {model} is unknown. Set dollars for a million tokens with {advise_price(model)}"
+
+    def table(self) -> Any:
+        """Return a pandas DataFrame with a row for each call, with its prompt and its answer."""
+        pd: Any = import_module("pandas")
+        texts = ("error", "messages", "answer", "tool_calls")
+        rows = [{name: getattr(call, name) for name in (*FIGURES, *texts)} for call in self]
+        return pd.DataFrame(rows, columns=[*FIGURES, *texts])
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Sequence) and list(self) == list(other)
+
+    def __hash__(self) -> int:
+        return hash(tuple(self))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _of_figures, (self._entries,)
+
+    def __repr__(self) -> str:
+        if not self._entries:
+            return "no calls"
+        lines = [shortened(f"  {repr(call).removeprefix('<ModelCall ')[:-1]}", MAX_LINE) for call in self[:MAX_PRINTED]]
+        if len(self) > MAX_PRINTED:
+            lines.append(f"  {dots_more(len(self) - MAX_PRINTED)}")
+        return "\n".join(filter(None, [str(self.totals), *lines, safe_line(self.price_advice)]))
+
+
+def _of_figures(entries: list[CallEntry]) -> CallList:
+    return CallList(lambda: entries, why_hidden=lambda entry: "its text stays in the lab; use calls.table() to copy it")

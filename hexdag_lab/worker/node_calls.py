@@ -1,0 +1,91 @@
+"""Connects an attempt's calls of language models to its lab."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from hashlib import sha256
+from itertools import count
+
+from ..core.base.errors import HexdagError
+from ..core.base.safe_text import safe
+from ..core.machine.messages import CallsReported
+from ..core.runs.attempt import Task
+from ..core.runs.model_calls import CallGrant, CallReport, CallSettings, advise_price
+from ..core.runs.surroundings import RunNotice
+from ..core.runs.value import Kept
+from ..model_calls import tap
+from ..model_calls.attempt_calls import AttemptCalls, LabLink
+from ..model_calls.recorder import recording
+from .context import CodeBlob, Note, Say, stop_if_refused
+from .services import Services
+
+
+class _Link:
+    def __init__(self, task: Task, say: Say, world: Services) -> None:
+        self._task, self._say, self._world = task, say, world
+        self._numbers = count(-1, -1)
+
+    def report(self, report: CallReport) -> Sequence[CallGrant]:
+        task, answers, number = self._task, self._world.answers, next(self._numbers)
+        fit = "" if task.confined is None else task.confined.fit
+        assert answers is not None
+
+        def say() -> None:
+            self._say(CallsReported(time.time(), task.node, task.fence, number, report, self._world.worker, fit))
+
+        grants = answers.ask(task.id, number, say)
+        if not isinstance(grants, tuple):
+            raise HexdagError("the lab is closed")
+        return grants
+
+    def store(self, data: bytes) -> Kept:
+        if self._world.keep is not None:
+            return Kept("json", len(data), self._world.keep(data), where="blob")
+        blob = CodeBlob(sha256(data).hexdigest(), data)  # the lab stores it before it reads the next report
+        self._say(blob)
+        return Kept("json", len(data), blob.sha256, where="blob")
+
+    def fetch(self, batch: Kept) -> bytes:
+        return self._world.fetch(batch.sha256)
+
+    def complain(self, text: str) -> None:
+        self._say(Note(time.time(), self._task.node, self._task.fence, text, attempt=self._task.attempt))
+
+    def show(self, call: str, text: str) -> None:
+        task = self._task
+        if task.confined is None:
+            self._say(Note(time.time(), task.node, task.fence, safe(text), attempt=task.attempt, call=call))
+
+    def warn_of_price(self, model: str) -> None:
+        if self._task.confined is None:  # the terms of a study say it
+            text = f"the price of {model} is unknown, so the budget does not limit its calls"
+            fix = f"set dollars for a million tokens, in and out, with {advise_price(model)}"
+            self._say(RunNotice(f"price of {model}", safe(f"{text}; {fix}")))
+
+
+def calls_of(task: Task, say: Say, world: Services, *, is_private: bool = False) -> AttemptCalls:
+    """Return the calls of an attempt whose lab answers."""
+    link = _Link(task, say, world)
+    functions = LabLink(link.report, link.store, link.fetch, link.complain, link.show, link.warn_of_price)
+    settings = task.calls or CallSettings()
+    # A trial runs code that nobody has approved yet.
+    return AttemptCalls(settings, functions, is_private=is_private, notes_routes=task.fence > 0)
+
+
+@contextmanager
+def recording_calls(task: Task, say: Say, world: Services, *, is_private: bool) -> Iterator[None]:
+    """Record the calls of this block. If one is refused, it ends with `Suspend`, whatever its code makes of that."""
+    if world.answers is None:
+        with recording(world.broker):
+            yield
+        return
+    tap.install()
+    calls = calls_of(task, say, world, is_private=is_private)
+    with recording(calls.scope):
+        try:
+            yield
+        finally:
+            calls.flush()
+            stop_if_refused()
