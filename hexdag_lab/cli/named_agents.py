@@ -29,7 +29,8 @@ def add_options(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--reviewer", action="append", default=[], metavar="MODEL", help=text)
     group.add_argument("--url", help="an OpenAI-compatible server that has the models")
     group.add_argument("--key", metavar="VARIABLE", help="the environment variable with the key for --url")
-    group.add_argument("--cost", type=float, metavar="AMOUNT", help="the cost limit of each model, and of claude")
+    limit = "the cost limit of each model, of claude, and separately of the experiments' calls (default: 2)"
+    group.add_argument("--cost", type=float, metavar="AMOUNT", help=limit)
 
 
 def _built_in_choices() -> str:
@@ -44,6 +45,8 @@ def named_agents(options: argparse.Namespace) -> list[Agent | str] | None:
     flags = [name for name in ("url", "key", "cost") if getattr(options, name) is not None]
     if "cost" in flags and any(_is_program(text, options) for text in texts):
         flags.remove("cost")  # a program takes it, or says why it cannot
+    if "cost" in flags and getattr(options, "objective", None):
+        flags.remove("cost")  # the study of a run has a limit of its own
     if flags and not any(_is_model(text, options) for text in (*texts, *_reviewing_models(options))):
         raise ValueError(f"--{flags[0]} is for a model; name one, as in --with openai:MODEL")
     if options.key and not options.url:

@@ -52,6 +52,7 @@ ONLY_FOR_PEOPLE = (
     "runtime/leader/commands.py::drained",
     "runtime/pools/",
     "runtime/process_ids.py",
+    "runtime/publish/run_view.py::items_in",
     "runtime/publish/run_view.py::result",
     "runtime/publish/run_view.py::table",
     "runtime/stores/__init__.py",

@@ -14,8 +14,10 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
+from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 import pytest
@@ -251,7 +253,16 @@ class JupyterLab:
 
     def end_kernels(self) -> None:
         for session in json.loads(self._asked("sessions")):
-            self._asked(f"sessions/{session['id']}", "DELETE")
+            until(partial(self._end_session, session["id"]), "the end of a kernel")
+
+    def _end_session(self, session: str) -> bool:
+        try:
+            self._asked(f"sessions/{session}", "DELETE")
+        except HTTPError as error:
+            if error.code != 500:  # which Jupyter Server answers while the kernel is still restarting
+                raise
+            return False
+        return True
 
     def _asked(self, what: str, method: str = "GET") -> bytes:
         request = Request(f"{self.address}/api/{what}", method=method, headers={"Authorization": "token tok"})

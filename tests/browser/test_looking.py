@@ -118,7 +118,7 @@ def test_an_approval_that_became_stale_is_void_and_the_card_says_why_and_asks_ag
     shows(page, "would now discard more work than it says here; if approved, it needs a new vote")
     approve_button(page).click()
     shows(page, "needs a new vote, earlier ballots no longer count: it now throws away other work than was voted on")
-    assert (p.state, run.dag.version) == ("OPEN", 1)
+    assert (p.state, run.dag.version) == ("OPEN", 2)  # the second version has only added "mail"
     approve_button(page).click()
     run.wait(20)
     assert (p.state, run.result("report")) == ("APPLIED", "new")

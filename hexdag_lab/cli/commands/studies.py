@@ -14,7 +14,7 @@ from ...core.base.safe_text import safe
 from ...core.runs.run import NodeState
 from ...core.runs.sandbox import Sandbox
 from ...core.votes.proposal import ProposalState
-from ...core.votes.study import DEFAULT_EXPERIMENTS, UNCONFINED, describe_limit
+from ...core.votes.study import DEFAULT_COST, DEFAULT_EXPERIMENTS, UNCONFINED, describe_limit
 from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
 from ..named_agents import add_options, named_agents
@@ -208,6 +208,7 @@ def _open(run: Run, options: argparse.Namespace, sandbox: Sandbox | bool) -> Stu
             timeout=options.timeout,
             sandbox=sandbox,
             repeats=options.repeats,
+            cost=DEFAULT_COST if options.cost is None else options.cost,
             by=options.by,
         )
 

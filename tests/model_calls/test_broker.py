@@ -1,0 +1,166 @@
+"""Experiments call the run's model from a sandbox that has neither the network nor the key."""
+
+from __future__ import annotations
+
+import os
+from fractions import Fraction
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.testing.endpoint import Misbehaviour
+from hexdag_lab.worker.sandbox.confine import obstacle
+from tests.lab.conftest import until
+from tests.model_calls.billing import KEY, MODELS, PRICE, Model
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(obstacle()), reason="this machine has no sandbox")]
+
+
+@hx.node(each="rows")
+def answers(row: int, prompt: str = "Say", options: dict | None = None, url: str = "", key: str = ""):
+    import json
+    import os
+
+    import requests
+
+    body = {"model": "metered", "messages": [{"role": "user", "content": f"{prompt} {row}"}], "max_tokens": 100}
+    headers = {"Authorization": f"Bearer {key or os.environ.get('METERED_API_KEY')}"}
+    address = f"{url or os.environ['METERED_BASE_URL']}/chat/completions"
+    response = requests.post(address, json={**body, "user": "dana", **(options or {})}, headers=headers)
+    print(response.text, json.dumps(dict(os.environ)))
+    return response.json()["choices"][0]["message"]["content"] if response.ok else "unknown"
+
+
+@hx.node
+def length(answers: list):
+    return [float(answer.count("!")) for answer in answers]
+
+
+def exclaim(prompt):
+    return ("!" * prompt.count("!")).ljust(40)
+
+
+@pytest.fixture
+def study_of(model, monkeypatch):
+    monkeypatch.setenv("METERED_API_KEY", KEY)
+    monkeypatch.setenv("METERED_BASE_URL", model.url)
+    model.script = exclaim
+
+    def open_study(lab, budget=None, inputs=(), **options):
+        dag = hx.Dag.of(answers, length.after("answers"))
+        run = lab.start(dag, inputs={"rows": [1, 2], **dict(inputs)}, budget=budget)
+        run.wait(60)
+        study = run.improve("length", may_change="answers", best="max", **options)
+        until(lambda: study.state.control, 100)
+        return study
+
+    return open_study
+
+
+def try_params(study, **params):
+    return study.submit(params={"answers": params}, base="baseline").wait(60)
+
+
+def test_an_experiment_is_answered_with_the_owners_key_which_it_never_sees(model, study_of, tmp_path):
+    with hx.Lab(workers=1, store=f"sqlite:///{tmp_path}/lab.db", models=MODELS) as lab:
+        study = study_of(lab)
+        assert "One experiment costs about $0.02, for 2 calls." in " ".join(study.terms.lines())
+        assert study.state.control.outcome == "faithful"
+        assert try_params(study, prompt="Shout!").score == 1
+        assert {request.headers["authorization"] for request in model.asked} == {f"Bearer {KEY}"}
+        own = [call for call in study.calls if call.experiment == "e1"]
+        assert sorted((call.item, call.messages[0]["content"]) for call in own) == [(0, "Shout! 1"), (1, "Shout! 2")]
+
+        model.script = lambda prompt: Misbehaviour(401, b'{"error": "wrong key %s"}' % KEY.encode())
+        printed = try_params(study, prompt="Leak").output
+        assert "wrong key withheld-by-the-sandbox" in printed
+        assert KEY not in printed
+        assert (len(study.run.calls), study.run.spent) == (2, 6 * PRICE)
+
+
+def test_what_the_run_has_not_used_is_refused_even_if_the_code_swallows_the_error(inline_lab, model, study_of):
+    image = {"type": "image_url", "image_url": {"url": f"{model.url}/secret"}}
+    with Model() as other:
+        refusals = {
+            "has not called 'other'": {"options": {"model": "other"}},
+            "has not called 'metered' at": {"url": other.url},
+            "the field 'user' differs": {"options": {"user": "mallory"}},
+            "the field 'web_search_options' differs": {"options": {"web_search_options": {}}},
+            "a URL in place of content": {"options": {"messages": [{"role": "user", "content": [image]}]}},
+            "a tool that the provider would run": {"options": {"tools": [{"type": "mcp"}]}},
+        }
+        study = study_of(inline_lab)
+        sent = len(model.asked)
+        for reason, params in refusals.items():
+            assert reason in try_params(study, **params).error
+        assert (len(model.asked), other.asked) == (sent, [])
+    assert try_params(study, options={"temperature": 0.5}, key="a-key-of-somebody-else").score == 0
+    assert model.asked[-1].headers["authorization"] == f"Bearer {KEY}"
+
+
+def test_a_key_in_the_code_is_the_only_one_that_is_forwarded(inline_lab, model, study_of, monkeypatch):
+    monkeypatch.delenv("METERED_API_KEY")  # so its key is "None"
+    study = study_of(inline_lab)
+    assert try_params(study, prompt="Shout!").score == 1
+    assert "its key is not the run's" in try_params(study, key="a-key-of-somebody-else").error
+
+
+def test_an_experiment_waits_for_a_missing_key(inline_lab, model, study_of):
+    study = study_of(inline_lab)
+    del os.environ["METERED_API_KEY"]
+    experiment = study.submit(params={"answers": {"prompt": "Shout!"}})
+    until(lambda: "METERED_API_KEY" in str(study.state.outages), 60)
+    os.environ["METERED_API_KEY"] = KEY
+    assert experiment.wait(100).score == 1
+
+
+@pytest.mark.parametrize("limit", [{"cost": 0.3}, {"budget": 0.32}])
+def test_at_either_limit_the_study_ends_with_its_best_experiment(inline_lab, model, study_of, limit):
+    study = study_of(inline_lab, **limit)
+    marks = 0
+    while study.open:
+        marks += 1
+        try_params(study, prompt="!" * marks)
+    proposal = study.wait(100)
+    assert "the money for its search is used up" in study.state.ended
+    assert proposal.evidence.experiment == f"e{marks - 1}"
+    assert proposal.evidence.after == marks - 1
+    assert study.run.status != "PAUSED"
+    assert model.bill <= study.run.spent <= Fraction(32, 100)
+    assert study.run.state.ledger.held == 0
+
+
+def test_with_an_unknown_price_an_experiment_makes_at_most_twice_the_calls_of_the_run(model, study_of):
+    source = """
+def answers(row):
+    import os, requests
+    body = {"model": "metered", "messages": [{"role": "user", "content": "again"}]}
+    for _ in range(10):
+        requests.post(os.environ["METERED_BASE_URL"] + "/chat/completions", json=body)
+    return "!"
+"""
+    with hx.Lab(pool="inline", store="memory://") as lab:
+        study = study_of(lab)
+        sent = len(model.asked)
+        assert "may make 4 calls, twice the run's" in study.submit(code={"answers": source}).wait(60).error
+        assert len(model.asked) - sent <= 4
+        assert study.open
+
+
+def test_with_the_network_an_experiment_sends_any_call_itself_and_is_charged(inline_lab, study_of):
+    study = study_of(inline_lab, sandbox=hx.Sandbox(network=True))
+    with Model() as other:
+        assert try_params(study, url=other.url, key="its-own-key-for-that").score == 0
+        assert [request.headers["authorization"] for request in other.asked] == ["Bearer its-own-key-for-that"] * 2
+    assert [call.cost for call in study.calls if call.experiment == "e1"] == [0.01, 0.01]
+
+
+def test_each_repeat_has_new_answers_and_equal_requests_of_the_search_share_theirs(inline_lab, model, study_of):
+    model.script = lambda prompt: "!" * (len(model.asked) % 7) + "."
+    study = study_of(inline_lab)
+    assert study.state.control.outcome == "random"
+    assert not any(call.replayed for call in study.calls)
+    first = try_params(study, options={"seed": 1})
+    second = try_params(study, options={"seed": 1, "user": "dana"})
+    assert first.score == second.score
+    assert [call.replayed for call in study.calls if call.experiment == "e2"] == [True, True]
