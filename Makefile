@@ -19,11 +19,11 @@ NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
 export PYTHONDONTWRITEBYTECODE :=
 # See .ci/quick-start.pth. And idle threads of OpenMP and OpenBLAS sleep, or they would spin on another test's core.
-test test-slow: export QUICK_PYTHON_START := 1
-test test-slow test-deep: export OMP_WAIT_POLICY := PASSIVE
-test test-slow test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
+test test-slow test-settled: export QUICK_PYTHON_START := 1
+test test-slow test-settled test-deep: export OMP_WAIT_POLICY := PASSIVE
+test test-slow test-settled test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
-.PHONY: help install demo test test-slow test-deep test-training test-stalled local-llm lint docs format notebooks pythons bench soak \
+.PHONY: help install demo test test-slow test-settled test-deep test-training test-stalled local-llm lint docs format notebooks pythons bench soak \
 	screenshots lock clean node-modules bundles extension-check deep-examples deep-slow deep-pythons deep-newest
 
 help:
@@ -55,6 +55,10 @@ test-slow: node-modules ## the tests marked slow, such as those with a browser; 
 	$(call beside,extension-check docs,--skip-settled -m "slow and not alone and not local_llm")
 	$(BIN)/python -m pytest $(call DURATIONS,-alone) -m "slow and alone" $(call tests-with,mark\.alone)
 
+test-settled: node-modules ## the slow tests that rest in CI while their parts are unchanged: see tests/settled.py
+	@sh .ci/packages
+	$(PYTEST) $(PROCESSES) --only-settled -m "slow and not alone and not local_llm" $(ARGS)
+
 # The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
 DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)
 DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training deep-pythons deep-newest
@@ -67,10 +71,12 @@ deep-examples: node-modules
 	@sh .ci/packages && sh .ci/ipykernel-6 && sh .ci/jupyter-ai && sh .ci/s3
 	$(PYTEST) logical -m "not local_llm" --timeout 3000 $(DEEP_FILES)
 
-deep-slow: install
+deep-slow: node-modules
 	@sh .ci/packages
 	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 \
 		tests/conformance tests/runtime tests/lab tests/plain_files $$(printf -- '--ignore=%s ' $(DEEP_FILES))
+	$(PYTEST) logical --only-settled -m "slow and not alone and not local_llm" --timeout 3000 \
+		tests/browser tests/cli tests/demo tests/feature_finder tests/tuner $$(printf -- '--ignore=%s ' $(DEEP_FILES))
 
 deep-pythons: install
 	@sh .ci/pythons tests/core tests/laws tests/pythons tests/worker/test_ship.py
@@ -136,6 +142,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.makespan
 	$(BIN)/python -m tests.benchmarks.async_nodes
 	$(BIN)/python -m tests.benchmarks.maps
+	$(BIN)/python -m tests.benchmarks.model_calls
 	$(BIN)/python -m tests.benchmarks.imports
 	$(BIN)/python -m tests.benchmarks.live
 	$(BIN)/python -m tests.benchmarks.views

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import gc
+import re
 import signal
 import sys
 import warnings
@@ -48,7 +49,8 @@ QUICK_RELEASED = {
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--skip-settled", action="store_true", help="skip the slow tests of unchanged server stores")
+    parser.addoption("--skip-settled", action="store_true", help="skip the slow tests of unchanged parts")
+    parser.addoption("--only-settled", action="store_true", help="run only the tests that may be skipped in this way")
 
 
 def pytest_collection() -> None:
@@ -74,16 +76,20 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker("slow")
         if item.path.parent == RELEASED and item.name.partition("[")[2].removesuffix("]") not in QUICK_RELEASED:
             item.add_marker("slow")
+    if config.getoption("--only-settled"):
+        items[:] = [item for item in items if any(re.match(part.tests, item.nodeid) for part in settled.PARTS)]
     if config.getoption("--skip-settled"):
-        skip_settled(settled.Checkout(config.rootpath), items)
+        for part in settled.PARTS:
+            skip_settled(part, config.rootpath, items)
 
 
-def skip_settled(checkout: settled.Checkout, items: list[pytest.Item]) -> None:
-    if checkout.difference(settled.STORE_FILES):
+def skip_settled(part: settled.SettledPart, root: Path, items: list[pytest.Item]) -> None:
+    if part.change_in(root):
         return
-    skip = pytest.mark.skip(reason=f"the server stores are those of {settled.RELEASE}; `make test-deep` runs it")
+    checkout = settled.Checkout(root, part.commit)
+    skip = pytest.mark.skip(reason=f"{part.name} are those of {part.commit}; `make test-settled` runs it")
     for item in items:
-        is_settled = item.get_closest_marker("slow") and settled.STORE_TESTS.match(item.nodeid)
+        is_settled = item.get_closest_marker("slow") and re.match(part.tests, item.nodeid)
         if is_settled and not checkout.has_changed(item.nodeid.partition("::")[0]):
             item.add_marker(skip)
 

@@ -1,6 +1,8 @@
-"""We no longer extend the server stores. Their slow tests run when they, or what they import, differ from a release.
+"""The slow tests of some parts rest in CI while those parts are as in a commit on which all these tests have passed.
 
-Imports are followed name by name, because nearly every module imports one that has gained an unrelated function.
+For the server stores, imports are followed name by name, because nearly every module imports one that has gained an
+unrelated function. The other parts stand on the whole engine, so only their own files count. Their wiring with the
+engine is tested in every run: by the released programs, the manual, the tutorials and the first day in a browser.
 """
 
 from __future__ import annotations
@@ -13,28 +15,74 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from importlib.util import resolve_name
 from pathlib import Path
+from typing import NamedTuple
 
-RELEASE = "c290a134"  #: all their tests have passed on it
 LOCK = "requirements.lock"
 EVERYTHING = "*"
 ON_IMPORT = ""  #: stands for the statements of a module that define no name
-STORE_FILES = (
-    "hexdag_lab/runtime/stores/*.py",
-    "hexdag_lab/testing/conformance.py",
-    "tests/runtime/stores/load.py",
-    "tests/servers.py",
-)
-#: A test of the code above the stores still runs on SQLite and Redis.
-STORE_TESTS = re.compile(
-    r"tests/runtime/stores/test_(server_faults|answers_lost)"
-    r"|tests/(conformance|runtime|lab)/.*[\[-](valkey|etcd|consul)\b"
+
+
+class SettledPart(NamedTuple):
+    """A part whose slow `tests`, a pattern for their ids, have all passed on `commit`."""
+
+    name: str
+    commit: str
+    files: tuple[str, ...]
+    tests: str
+    follows_imports: bool = False
+
+    def change_in(self, root: Path) -> str:
+        """Return the first thing that differs from its commit; "" if nothing does."""
+        checkout = Checkout(root, self.commit)
+        return checkout.difference(self.files) if self.follows_imports else checkout.changed_file(self.files)
+
+
+_OF_FILES = "built_in_agents demo feature_finder lab/history lab/pull lab/tidying plain_files tuner worker/scores"
+_FILE_COMMANDS = "check_file.py demo_*.py file_history.py fix_file.py improve_file.py smaller.py"
+_FILE_SCREENS = """model/cell_waves* model/file_* model/report_cell.py session/file_* session/followed_file.py
+session/study_cell.py notebook/history_outputs.py notebook/study_outputs.py notebook/version_offers.py static/file/*
+static/waves/* static/study/cell.tsx static/study/find_notebook.ts static/study/merged_edits.ts static/study/report.tsx
+static/study/update.tsx"""
+
+PARTS = (
+    SettledPart(
+        name="the server stores",
+        commit="ec3c6c02",
+        files=(
+            "hexdag_lab/runtime/stores/*.py",
+            "hexdag_lab/testing/conformance.py",
+            "tests/runtime/stores/load.py",
+            "tests/servers.py",
+        ),
+        # A test of the code above the stores still runs on SQLite and Redis.
+        tests=r"tests/runtime/stores/test_(server_faults|answers_lost)"
+        r"|tests/(conformance|runtime|lab)/.*[\[-](valkey|etcd|consul)\b",
+        follows_imports=True,
+    ),
+    SettledPart(
+        name="the checks and studies of files",
+        commit="da102001",
+        files=(
+            *(f"hexdag_lab/{folder}/*" for folder in _OF_FILES.split()),
+            *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
+            "tests/plain_files/*",
+        ),
+        tests=r"tests/(plain_files|tuner|feature_finder|demo)/"
+        r"|tests/cli/test_(built_in_agents|check|check_edits|fewer_parts|improve_file|improve_waits|pull_request)\.py",
+    ),
+    SettledPart(
+        name="the screens of files",
+        commit="ec3c6c02",
+        files=(*(f"hexdag_lab/views/{name}" for name in _FILE_SCREENS.split()), "extensions/jupyterlab/src/*"),
+        tests=r"tests/browser/test_(check_cell|history|one_cell|parts)\.py",
+    ),
 )
 
 
 class Checkout:
     """Compares the files in a folder with a commit. Without that commit, or without git, everything differs."""
 
-    def __init__(self, root: Path, commit: str = RELEASE) -> None:
+    def __init__(self, root: Path, commit: str) -> None:
         self._root = root
         self._commit = commit
         self._released = cache(self._read_released)
@@ -44,12 +92,28 @@ class Checkout:
         """Return whether a file is new or edited."""
         return self._released(path) != self._current(path)
 
-    def difference(self, patterns: Sequence[str]) -> str:
-        """Return the first thing that differs in some modules or in what they import; "" if nothing does."""
+    def changed_file(self, patterns: Sequence[str]) -> str:
+        """Return the first of some files that is new, edited or gone; "" if none is. A `*` also matches folders."""
+        if obstacle := self._obstacle():
+            return obstacle
+        for pattern in patterns:
+            if not self._git("ls-files", "--", pattern):
+                return pattern
+        edited = self._git("diff", "--name-only", self._commit, "--", *patterns)
+        new = self._git("ls-files", "--others", "--exclude-standard", "--", *patterns)
+        if edited is None or new is None:
+            return "git has failed"
+        return (edited + new).partition("\n")[0]
+
+    def _obstacle(self) -> str:
         if not self._has_release:
             return f"{self._commit} is not in the history"
-        if not _pins(self._released(LOCK)) <= _pins(self._current(LOCK)):
-            return LOCK
+        return "" if _pins(self._released(LOCK)) <= _pins(self._current(LOCK)) else LOCK
+
+    def difference(self, patterns: Sequence[str]) -> str:
+        """Return the first thing that differs in some modules or in what they import; "" if nothing does."""
+        if obstacle := self._obstacle():
+            return obstacle
         pending = []
         for pattern in patterns:
             files = sorted(self._root.glob(pattern))

@@ -1,10 +1,11 @@
 """Slow tests are skipped only while nothing that they depend on has changed."""
 
+import re
 import subprocess
 
 import pytest
 
-from tests.settled import Checkout
+from tests.settled import PARTS, Checkout
 
 FILES = {
     "requirements.lock": "redis==1.0\n",
@@ -50,6 +51,27 @@ def test_a_part_differs_if_it_has_moved_or_has_a_new_file(project):
 
 
 def test_everything_differs_without_the_release_or_without_git(project, monkeypatch):
-    assert Checkout(project).difference(["app/store.py"]) == "c290a134 is not in the history"
+    assert Checkout(project, "c290a134").difference(["app/store.py"]) == "c290a134 is not in the history"
     monkeypatch.setenv("PATH", "")
     assert Checkout(project, "HEAD").difference(["app/store.py"]) == "HEAD is not in the history"
+
+
+def test_the_files_of_a_part_differ_if_one_is_edited_new_or_gone(project):
+    def change():
+        return Checkout(project, "HEAD").changed_file(["app/*"])
+
+    (project / "notes.md").write_text("elsewhere")
+    assert change() == ""
+    (project / "app/deep").mkdir()
+    (project / "app/deep/new.css").write_text("")
+    assert change() == "app/deep/new.css"
+    (project / "app/urls.py").unlink()
+    assert change() == "app/urls.py"
+    (project / "app/limits.py").write_text("MAX = 2\n")
+    assert change() == "app/limits.py"
+    assert Checkout(project, "HEAD").changed_file(["moved/*"]) == "moved/*"
+
+
+@pytest.mark.parametrize("part", PARTS, ids=lambda part: part.name)
+def test_the_released_programs_never_rest(part):
+    assert not re.match(part.tests, "tests/released/test_released.py::test_a_program_prints_what_it_printed[etcd]")

@@ -4,6 +4,7 @@ python -m tests.benchmarks.maps [rounds]
 
 Each way makes 1,000 calls of 200 ms, 100 at once, with the OpenAI SDK and a server on this machine. The ways take
 turns, after one round to warm up. LangGraph needs `langgraph-checkpoint-sqlite`, and is left out without it.
+The lab journals, prices and stores each call of the map.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ def new_client():
 client = new_client()
 
 async def ask(number, client=client):
-    reply = await client.chat.completions.create(model="small", messages=[dict(role="user", content=str(number))])
+    reply = await client.chat.completions.create(model="gpt-4o-mini", messages=[dict(role="user", content=str(number))])
     return reply.choices[0].message.content
 """
 
@@ -55,7 +56,8 @@ async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> 
             length = int(head.partition(b"content-length:")[2].split()[0])
             question = json.loads(await reader.readexactly(length))["messages"][0]["content"]
             await asyncio.sleep(LATENCY)
-            body = json.dumps({"choices": [{"index": 0, "message": {"role": "assistant", "content": question}}]})
+            choice = {"index": 0, "message": {"role": "assistant", "content": question}}
+            body = json.dumps({"choices": [choice], "usage": {"prompt_tokens": 10, "completion_tokens": 10}})
             writer.write(f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}".encode())
             writer.write(f"\r\n\r\n{body}".encode())
 

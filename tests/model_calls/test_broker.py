@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from fractions import Fraction
 
 import pytest
@@ -105,13 +104,17 @@ def test_a_key_in_the_code_is_the_only_one_that_is_forwarded(inline_lab, model, 
     assert "its key is not the run's" in try_params(study, key="a-key-of-somebody-else").error
 
 
-def test_an_experiment_waits_for_a_missing_key(inline_lab, model, study_of):
-    study = study_of(inline_lab)
-    del os.environ["METERED_API_KEY"]
-    experiment = study.submit(params={"answers": {"prompt": "Shout!"}})
-    until(lambda: "METERED_API_KEY" in str(study.state.outages), 60)
-    os.environ["METERED_API_KEY"] = KEY
-    assert experiment.wait(100).score == 1
+def test_a_study_waits_for_a_missing_key(model, study_of, tmp_path, monkeypatch):
+    store = f"sqlite:///{tmp_path}/lab.db"
+    with hx.Lab(pool="inline", store=store, models=MODELS) as lab:
+        lab.start(hx.Dag.of(answers, length.after("answers")), inputs={"rows": [1]}).wait(60)
+    monkeypatch.delenv("METERED_API_KEY")
+    with hx.Lab(pool="inline", store=store) as lab:
+        study = lab.attach("run-1").improve("length", may_change="answers")
+        until(lambda: "need the variable METERED_API_KEY" in str(study.state.outages), 60)
+        monkeypatch.setenv("METERED_API_KEY", KEY)
+        until(lambda: study.state.control, 100)
+        assert study.state.control.outcome == "faithful"
 
 
 @pytest.mark.parametrize("limit", [{"cost": 0.3}, {"budget": 0.32}])

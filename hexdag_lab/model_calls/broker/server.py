@@ -36,6 +36,7 @@ MAX_LABEL = 200  #: characters of an item's key
 TIMEOUT = 600.0  #: seconds, as in the SDKs
 FORBIDDEN, BAD_GATEWAY = 403, 502
 _PASSED_BACK = ("content-type", "retry-after", "retry-after-ms", "x-should-retry")
+_client_lock = threading.Lock()
 
 
 class Broker:
@@ -177,8 +178,13 @@ def _mask(text: str, key: str) -> str:
     return masked_known(text, [key], WITHHELD_KEY) if len(key) >= MIN_SECRET_LENGTH else text
 
 
-@cache
 def _client() -> httpx2.Client:
+    with _client_lock:  # `cache` alone would make one for each of the first calls
+        return _make_client()
+
+
+@cache
+def _make_client() -> httpx2.Client:
     """It keeps no cookie, because it serves all attempts of this process."""
     import httpx2
 
