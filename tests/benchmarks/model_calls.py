@@ -2,7 +2,7 @@
 
 python -m tests.benchmarks.model_calls
 
-All runs use the default pool with two workers, the OpenAI SDK, and gpt-4o's public price. The server is on this machine.
+All runs use the default pool with two workers, the OpenAI SDK, and gpt-4o's public price. The server is local.
 """
 
 from __future__ import annotations
@@ -140,9 +140,8 @@ def within_a_budget(lab, server):
     run = lab.start(dag, inputs={"wishes": wishes, "url": server.url}, budget=1)
     run.feed.wait(lambda state: state.status == "PAUSED" and not state.outstanding, 600)
     workers = {node.worker for node in run.nodes.values()}
-    print(
-        f"$1, 50 calls at once on {len(workers)} workers: the server ${float(server.bill):.4f}, the lab ${float(run.spent):.4f}"
-    )
+    print(f"$1, 50 calls at once on {len(workers)} workers:")
+    print(f"the server ${float(server.bill):.4f}, the lab ${float(run.spent):.4f}")
     run.cancel()
     return MIN_USED <= server.bill == run.spent <= 1
 

@@ -25,8 +25,8 @@ def violations(state: RunState) -> list[str]:
     if not state.started:
         return []
     if (study := state.study) is not None:  # the nodes of its graph never run
-        return [*_experiments(study), *_evaluations(study), *_ending(state, study)]
-    parts = (_nodes, _counts, _queues, _at_work, _items, _order, _claims, _holds, _versions, _proposals)
+        return [*_experiments(study), *_evaluations(study), *_ending(state, study), *_money(state)]
+    parts = (_nodes, _counts, _queues, _at_work, _items, _order, _claims, _holds, _versions, _proposals, _money)
     return [text for part in parts for text in part(state)]
 
 
@@ -64,6 +64,19 @@ def _nodes(state: RunState) -> Iterator[str]:  # noqa: C901
             yield f"{name} is to move from its next safe point, but it has none: it is {rec.state}"
         if rec.state is NodeState.RUNNING and not rec.submitted:
             yield f"{name} runs, but is not submitted"
+
+
+def _money(state: RunState) -> Iterator[str]:
+    ledger = state.ledger
+    accounts = dict(ledger.accounts.items())
+    if state.paid != sum(each.charged for each in accounts.values()) + sum(paid for paid, _ in ledger.studies.values()):
+        yield "the run has paid another sum than its accounts and its studies"
+    if ledger.held != sum(each.held for each in accounts.values()) + sum(held for _, held in ledger.studies.values()):
+        yield "the run holds another sum than its accounts and its studies"
+    if sum(each.reserved for each in accounts.values()) != sum(each.amount or 0 for each in ledger.open.values()):
+        yield "money is reserved for a call that is not under way"
+    if ledger.totals.cost != sum(entry.receipt.cost or 0 for entry in ledger.entries.values()):
+        yield "the calls of the run have cost another sum than their receipts"
 
 
 def _claims(state: RunState) -> Iterator[str]:

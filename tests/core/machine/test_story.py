@@ -14,6 +14,7 @@ from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.items import ItemReport
+from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource, Models
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
@@ -35,6 +36,7 @@ DAG = graph("load > fit")
 CHANGE = Changeset.on(DAG).replace_node("load", spec("load", "2"), finished="rerun").add_node(spec("plot"))
 FROM_V1 = "reused from v1: same code, same inputs"
 MADE = Made("r", "fit", 1, 1.5, result("fit"))
+RECEIPT = CallReceipt("c1", "gpt-4o", price=Fraction(1, 25))
 TERMS = StudyTerms("r~s1", "fit", "", "min", ("load",), Measure(1.0), 1, FrozenDict())
 
 SENTENCES = [
@@ -44,6 +46,15 @@ SENTENCES = [
     (ev.HoldBegan(2, 0.0, "fit", 1, "scout", 1, 60.0), "the nodes below fit wait for scout"),
     (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
     (ev.HoldEnded(4, 0.0, "fit", 1, "scout", 1, "why"), "the nodes below fit no longer wait for scout: why"),
+    (ev.CallsReserved(1, 0.0), ""),
+    (ev.StudyCharged(1, 0.0, "r~s1", Fraction(1)), ""),
+    (ev.ModelCalled(1, 0.0, "fit", 1, CallSource("fit"), RECEIPT), ""),
+    (
+        ev.ModelCalled(1, 0.0, "fit", 1, CallSource("fit"), RECEIPT, is_lost=True),
+        "fit has lost an answer of gpt-4o, which is charged $0.04",
+    ),
+    (ev.CallRefused(1, 0.0, "fit", 1, Fraction(1, 25)), "fit lacks the money for a call that may cost $0.04"),
+    (ev.ModelsSet(1, 0.0, Models(), "ada"), "ada changed the prices or settings for calls of models"),
     (ev.RunResumed(1, 0.0, "bob"), "bob resumed the run"),
     (ev.RunFinished(1, 0.0, RunStatus.SUCCEEDED), "the run ended: SUCCEEDED"),
     (ev.RunFinished(1, 0.0, RunStatus.CANCELLED, "ada"), "the run ended: CANCELLED, by ada"),
