@@ -270,6 +270,7 @@ IN_A_TERMINAL = {
     "code": ["r"],
     "pull": ["r pipeline.py"],
     "compare": ["r 1 2"],
+    "calls": ["r"],
     "replay": ["r"],
     "story": ["r fit"],
     "trust": ["bot"],

@@ -17,6 +17,7 @@ from ..runtime.process_ids import check_system
 from ..runtime.temporary_folders import remove_abandoned_cells
 from .commands import (
     audit,
+    calls,
     check,
     decisions,
     demo,
@@ -50,6 +51,7 @@ MODULES = (
     service,
     worker,
     watch,
+    calls,
     decisions,
     pull,
     mcp,

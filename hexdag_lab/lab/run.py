@@ -41,6 +41,7 @@ from ..core.machine.evolve import replayed
 from ..core.machine.execution import pruning
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.explain.diffs import version_code
+from ..core.machine.explain.pass_cost import versions_cost
 from ..core.machine.explain.story import OrderedEvent, chronicle, story
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
@@ -1141,7 +1142,8 @@ class Run:
             return comparison(a.view, b.view, (a.id, b.id))
         if type(a) is int and type(b) is int:
             one, two = (self.in_state(self._in_version(self.state, number)) for number in (a, b))
-            return with_study_scores(comparison(one, two, (f"v{a}", f"v{b}")), one.state, two.state)
+            found = comparison(one, two, (f"v{a}", f"v{b}")).with_cost(versions_cost(self.state, a, b))
+            return with_study_scores(found, one.state, two.state)
         if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):
             raise refused((a, b))
         return nodes_compared(self.view, self.node(a).name, self.node(b).name)

@@ -21,7 +21,9 @@ from ..lab.notebook.live_graph import LiveGraph
 from ..lab.run import run_holding
 from ..plain_files.cell_search import Search
 from ..plain_files.report import Report
+from ..runtime.publish.call_list import CallList
 from .model.drafts import draft_text
+from .render.calls import calls_html
 from .render.pictures import pictures_of
 from .render.study import study_svg
 from .render.svg import dag_svg, run_svg
@@ -47,6 +49,8 @@ def render(value: object, screen: Screen) -> Any:
             return _card_pictures(proposal, css_class="hexdag-card")
         case "outputs", ProposalHandle() | InboxList() | FileHistory() as shown:
             return _display(shown)
+        case "output", CallList() as calls:
+            return {HTML: calls_html(calls)}
         case "output", _:
             return pictures_of(value)
         case "dashboard", Lab() as lab:

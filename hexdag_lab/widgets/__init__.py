@@ -8,6 +8,6 @@ Example:
 from .board import StudyBoard
 from .deciding import Approvals, RunPanel
 from .files import CellWaves, History
-from .showing import NodeResult, VersionDiff, Waves
+from .showing import Calls, NodeResult, VersionDiff, Waves
 
-__all__ = ["Approvals", "CellWaves", "History", "NodeResult", "RunPanel", "StudyBoard", "VersionDiff", "Waves"]
+__all__ = ["Approvals", "Calls", "CellWaves", "History", "NodeResult", "RunPanel", "StudyBoard", "VersionDiff", "Waves"]

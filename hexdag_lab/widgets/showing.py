@@ -10,7 +10,7 @@ from ..core.dag.node import Node, NodeSpec, name_of
 from ..lab import Run
 from ..views.model.messages import GoMessage
 from ..views.render.svg import run_svg
-from ..views.session.run_parts import DiffPart, NodeResultPart, WavesPart
+from ..views.session.run_parts import CallsPart, DiffPart, NodeResultPart, WavesPart
 from ..views.session.updates import Bench
 from ..views.session.workbench import SendToPage
 from .base import RunComponent
@@ -71,11 +71,42 @@ class NodeResult(NodeComponent):
     _selection = ("node",)
 
     def __init__(self, run: Run, node: Any = None, **params: Any) -> None:
-        is_node = isinstance(node, Node | NodeSpec) or (callable(node) and not param.parameterized.resolve_ref(node))
-        super().__init__(run, node=name_of(node) if is_node else node, **params)
+        super().__init__(run, node=_name_or_reference(node), **params)
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
         return NodeResultPart(self._lab, self._run(), send)
+
+
+class Calls(RunComponent):
+    """The live calls of language models, with their prices. A click on one shows its prompt and its answer.
+
+    Args:
+        run: The run to show.
+        node: A node or its name, or a reference such as `waves.param.selected`. By default, all nodes and agents.
+        **params: Panel's parameters.
+
+    Example:
+        >>> pn.Row(waves, widgets.Calls(run, waves.param.selected))
+    """
+
+    node = param.String(None, allow_None=True, doc="The name of the node whose calls are shown; None for all calls.")
+
+    _constants: ClassVar = {"kind": "Calls"}
+    _selection = ("node",)
+
+    def __init__(self, run: Run, node: Any = None, **params: Any) -> None:
+        super().__init__(run, node=_name_or_reference(node), **params)
+
+    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+        return CallsPart(self._lab, self._run(), send)
+
+    def _asked(self) -> GoMessage:
+        return {"t": "go", "node": self.node or ""}
+
+
+def _name_or_reference(node: Any) -> Any:
+    is_node = isinstance(node, Node | NodeSpec) or (callable(node) and not param.parameterized.resolve_ref(node))
+    return name_of(node) if is_node else node
 
 
 class VersionDiff(RunComponent):

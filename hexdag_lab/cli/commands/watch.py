@@ -221,7 +221,7 @@ def _diff(options: argparse.Namespace) -> None:
         found = lab.open_run(options.run).diff(options.old, options.new)
         only_names = not found.changed and (found.added or found.removed)  # scripts read this list
         text = "" if only_names and not (options.full or sys.stdout.isatty()) else found.text
-        print(f"{found}\n\n{text}".rstrip())
+        print(f"{found if text else replace(found, cost=None)}\n\n{text}".rstrip())
 
 
 def _code(options: argparse.Namespace) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
+from fractions import Fraction
 from itertools import islice
 
 
@@ -22,6 +23,15 @@ def counted(count: int, noun: str) -> str:
 def number(value: float) -> str:
     """Return a score with six significant digits."""
     return f"{value:,.0f}" if 1e6 <= abs(value) < 1e15 else f"{value + 0.0:,.6g}"
+
+
+def dollars(amount: Fraction | float) -> str:
+    """Return "$0.41". An amount under a cent keeps two digits, as in "$0.0031"."""
+    value = float(amount)
+    if value == 0 or abs(value) >= 0.01:
+        return f"${value:,.2f}"
+    first_digit = -int(f"{value:.1e}".partition("e")[2])
+    return f"${value:.{first_digit + 1}f}".removesuffix("0")
 
 
 def first_few(items: Collection[object], most: int, separator: str = ", ") -> str:

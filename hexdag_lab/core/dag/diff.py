@@ -4,13 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..base.screens import bundle
+from ..base.wording import dollars
 from .changeset import Changeset
 from .code.display.text_diff import Differ
 from .dag import Dag
 from .structure.entry import Edge
+
+
+class PassCost(NamedTuple):
+    """The dollars for the calls of models in one pass of each of two graphs, as if no call were replayed."""
+
+    before: float
+    after: float
+
+    def __str__(self) -> str:
+        change = round(self.after - self.before, 9)
+        if not change:
+            return f"one pass costs {dollars(self.after)}, as before"
+        sign = "+" if change > 0 else "-"
+        return f"one pass costs {dollars(self.before)} -> {dollars(self.after)} ({sign}{dollars(abs(change))})"
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -24,6 +39,7 @@ class Diff:
         edges_added: The new edges, as (upstream, downstream).
         edges_removed: The edges that are gone.
         graphs: The old and the new graph, for drawing.
+        cost: The dollars for one pass, `before` and `after`. None unless models are called, and both have run.
     """
 
     added: tuple[str, ...] = ()
@@ -33,6 +49,7 @@ class Diff:
     edges_removed: tuple[Edge, ...] = ()
     graphs: tuple[Dag, Dag] | None = field(default=None, compare=False)
     _text: Callable[[], str] | None = field(default=None, compare=False)
+    cost: PassCost | None = field(default=None, compare=False)
 
     @property
     def text(self) -> str:
@@ -51,7 +68,8 @@ class Diff:
     def __str__(self) -> str:
         lines = [f"+ {n}" for n in self.added] + [f"- {n}" for n in self.removed] + [f"~ {n}" for n in self.changed]
         lines += [f"+ {u} -> {d}" for u, d in self.edges_added] + [f"- {u} -> {d}" for u, d in self.edges_removed]
-        return "\n".join(lines) or "(no difference)"
+        text = "\n".join(lines) or "(no difference)"
+        return text if self.cost is None else f"{text}\n{self.cost}"
 
     __repr__ = __str__
 

@@ -112,10 +112,12 @@ class RunPaused(Event):
 
     Attributes:
         short: The missing part of the budget, if that is the reason.
+        in_dollars: Whether the cost in it is money, because no node declares a cost.
     """
 
     by: str
     short: Budget | None = None
+    in_dollars: bool = False
 
 
 @record

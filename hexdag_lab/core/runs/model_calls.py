@@ -16,6 +16,7 @@ from ..base.errors import SchemaError
 from ..base.field_types import brief, builtin, check_nested
 from ..base.frozen import FrozenDict
 from ..base.wording import counted
+from ..base.wording import dollars as dollars
 from ..dag.options import exact
 from .value import Kept
 
@@ -81,15 +82,6 @@ DEFAULT_MODELS = Models()
 def advise_price(model: str) -> str:
     """Return the line that sets the price of a model."""
     return f"hx.Lab(models=hx.Models(prices={{{model!r}: (0.1, 0.4)}}))"
-
-
-def dollars(amount: Fraction | float) -> str:
-    """Return "$0.41". An amount under a cent keeps two digits, as in "$0.0031"."""
-    value = float(amount)
-    if value == 0 or abs(value) >= 0.01:
-        return f"${value:,.2f}"
-    first_digit = -int(f"{value:.1e}".partition("e")[2])
-    return f"${value:.{first_digit + 1}f}".removesuffix("0")
 
 
 @record

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..base.codec import record
 from ..base.errors import SchemaError
-from ..base.wording import counted
+from ..base.wording import counted, dollars
 
 
 @record
@@ -75,10 +75,16 @@ class Budget:
         )
 
     def __str__(self) -> str:
-        """ "3.00, 90 s and 2 nodes"."""
-        parts = (
-            [] if self.cost is None else [f"{float(self.cost):.{2 if not self.cost or self.cost * 100 >= 1 else 6}f}"]
-        )
+        return self.describe(in_dollars=False)
+
+    def describe(self, *, in_dollars: bool) -> str:
+        """Return "$3.00, 90 s and 2 nodes". A cost in units of the user's own has no sign.
+
+        :meta private:"""
+        parts = []
+        if self.cost is not None:
+            digits = 6 if 0 < self.cost * 100 < 1 else 2
+            parts.append(dollars(self.cost) if in_dollars else f"{float(self.cost):.{digits}f}")
         parts += [f"{self.seconds:.0f} s"] if self.seconds is not None else []
         parts += [counted(self.nodes, "node")] if self.nodes is not None else []
         return " and ".join([", ".join(parts[:-1]), parts[-1]]) if len(parts) > 1 else "".join(parts) or "nothing"

@@ -291,6 +291,7 @@ class Proposal:
     fix          what it does about the mistakes that `check` has found in a file
     voided       the voter of each ballot that no longer counts, because the proposal needed a new vote
     portable     of a node's change: the digest by which a study knows it again; empty up to release 0.5
+    in_dollars   whether the cost in `raises` is money, because no node of the run declared a cost
     """
 
     id: str
@@ -337,6 +338,12 @@ class Proposal:
     fix: FixSummary | None = None
     voided: tuple[str, ...] = ()
     portable: bytes = b""
+    in_dollars: bool = False
+
+    @property
+    def increase(self) -> str:
+        """By how much it raises the budget: "$3.00"; empty if it does not."""
+        return "" if self.raises is None else self.raises.describe(in_dollars=self.in_dollars)
 
     @property
     def awaited_reviewers(self) -> dict[str, Reviewer]:
@@ -403,7 +410,7 @@ class Proposal:
             return str(self.steers)
         if self.fix is not None:
             return self.fix.title
-        return self.changeset.summary if self.raises is None else f"the budget raised by {self.raises}"
+        return self.changeset.summary if self.raises is None else f"the budget raised by {self.increase}"
 
     @property
     def keeps_her_model(self) -> bool:
@@ -419,7 +426,7 @@ class Proposal:
     def action(self) -> str:
         """A title with a verb and names: "add fit_10 … fit_15"."""
         if not self.changes_graph:
-            return str(self.steers) if self.raises is None else f"raise the budget by {self.raises}"
+            return str(self.steers) if self.raises is None else f"raise the budget by {self.increase}"
         if self.fix is not None:
             return self.fix.title
         change = self.changeset

@@ -10,9 +10,10 @@ from typing import Any, NamedTuple, overload
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
+from ...core.base.screens import bundle
 from ...core.base.wording import dots_more, shortened
 from ...core.machine.model_calls.ledger import CallEntry
-from ...core.runs.model_calls import NO_CALLS, CallTotals, advise_price, dollars
+from ...core.runs.model_calls import NO_CALLS, CallSource, CallTotals, advise_price, dollars
 from ...core.runs.value import Kept
 from ...model_calls.formats.format import ChatMessage, ModelAnswer
 from ...model_calls.texts import texts_at
@@ -99,6 +100,13 @@ class ModelCall:
         return self._text.why_none
 
     @property
+    def is_withheld(self) -> bool:
+        """Whether the reader may not see its text. Unlike `why_no_text`, this does not read it.
+
+        :meta private:"""
+        return bool(self._why_hidden(self._entry))
+
+    @property
     def error(self) -> str | None:
         """Why it has no answer, with the server's message if its text is shown; None if it has one."""
         if not self.fault:
@@ -123,8 +131,7 @@ class ModelCall:
     @property
     def caller(self) -> str:
         """Who has made it: "read[3]", "e2 classify" or "scout"."""
-        node = self.node if self.item is None else f"{self.node}[{self.item!r}]"
-        return " ".join(filter(None, [self.experiment, node or self.agent]))
+        return caller_of(self._entry.source)
 
     def figures(self) -> dict[str, Any]:
         """Return its attributes without any text of the prompt, the answer or the server."""
@@ -140,6 +147,12 @@ class ModelCall:
         tokens = "" if self.input_tokens is None else f"{self.input_tokens:,} + {self.output_tokens:,} tokens"
         parts = [self.caller, self.model, tokens, self.money, f"{self.seconds:.1f} s", self.fault]
         return safe_line(f"<ModelCall {' · '.join(filter(None, parts))}>")
+
+
+def caller_of(source: CallSource) -> str:
+    """Return who makes a call, as in `ModelCall.caller`."""
+    node = source.node if source.item is None else f"{source.node}[{source.item!r}]"
+    return " ".join(filter(None, [source.experiment, node or source.agent]))
 
 
 def _parse(arguments: str) -> Any:
@@ -226,6 +239,9 @@ class CallList(Sequence[ModelCall]):
 
     def __hash__(self) -> int:
         return hash(tuple(self))
+
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, str]:
+        return bundle(self, repr(self))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _of_figures, (self._entries,)

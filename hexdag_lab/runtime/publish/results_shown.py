@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from difflib import get_close_matches
 from typing import Any, NamedTuple
 
@@ -11,8 +12,9 @@ from ...core.base.field_types import full_repr
 from ...core.base.safe_text import safe
 from ...core.base.wording import natural
 from ...core.dag.code.source.text_nodes import is_text
-from ...core.dag.diff import Diff, diff
+from ...core.dag.diff import Diff, PassCost, diff
 from ...core.dag.node import TEXT_PARAMS
+from ...core.machine.explain.pass_cost import GraphPass, pass_cost
 from ...core.runs.run import NodeState
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
@@ -69,10 +71,22 @@ class Comparison(NamedTuple):
     previews: Mapping[str, tuple[Preview, Preview]]
     settings: tuple[Change, ...] = ()
 
+    @property
+    def cost(self) -> PassCost | None:
+        """The dollars for one pass, `before` and `after`. None unless models are called, and both sides have run."""
+        return self.graph.cost
+
+    def with_cost(self, cost: PassCost | None) -> Comparison:
+        """Return it with another `cost`.
+
+        :meta private:"""
+        return self._replace(graph=replace(self.graph, cost=cost))
+
     def as_data(self) -> dict[str, Any]:
-        """Return the comparison as plain data."""
+        """Return the comparison as plain data. It has a "cost" only if that is known."""
         return {
-            "names": list(self.names), "graph": str(self.graph).splitlines(),
+            **({} if self.cost is None else {"cost": self.cost._asdict()}),
+            "names": list(self.names), "graph": str(self.with_cost(None).graph).splitlines(),
             "params": [change.as_data() for change in self.params],
             "settings": [change.as_data() for change in self.settings],
             "metrics": [change.as_data() for change in self.metrics],
@@ -113,7 +127,8 @@ def told_apart(one: float, two: float) -> tuple[str, str]:
 def comparison(old: RunView, new: RunView, names: tuple[str, str]) -> Comparison:
     """The differences between two moments of a run, or between two runs."""
     nodes = sorted({*old.state.nodes, *new.state.nodes}, key=natural)
-    return _compared(old, new, [(name, name) for name in nodes], names)
+    found = _compared(old, new, [(name, name) for name in nodes], names)
+    return found.with_cost(pass_cost(*(GraphPass(view.dag, view.state.nodes) for view in (old, new))))
 
 
 def nodes_compared(view: RunView, one: str, two: str) -> Comparison:

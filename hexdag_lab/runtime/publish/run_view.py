@@ -25,6 +25,7 @@ from ...core.dag.node import NodeSpec
 from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
 from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated
+from ...core.machine.explain.pass_cost import versions_cost
 from ...core.machine.explain.title import title_of
 from ...core.machine.explain.why import why
 from ...core.machine.model_calls.ledger import CallEntry
@@ -492,6 +493,8 @@ class RunView:
         seat = self.state.seats.get(self._viewer or "")
         if seat is not None and not seat.human:
             return "agents do not read the calls of a run"
+        if self._viewer is not None and not entry.source.node and _may_be_sealed(self.state, entry, self._viewer):
+            return "it may have a sealed ballot, so vote first"
         key = entry.source.node, entry.version, entry.receipt.is_private
         if key not in self._private:
             self._private[key] = why_private(self, entry)
@@ -625,7 +628,9 @@ class RunView:
 def diff_in(view: RunView, old: int, new: int, earlier: FunctionText | None = None) -> Diff:
     """Return the differences between two versions. `earlier` finds the functions that earlier releases have stored."""
     found, state = diff(view.version(old).dag, view.version(new).dag), view.state
-    return replace(found, _text=lambda: versions_diff(state, old, new, earlier=earlier).text)
+    return replace(
+        found, cost=versions_cost(state, old, new), _text=lambda: versions_diff(state, old, new, earlier=earlier).text
+    )
 
 
 def preview_in(view: RunView, name: str, rec: NodeRecord) -> Preview:
@@ -651,6 +656,16 @@ def _hides_result(view: RunView, name: str) -> bool:
     if spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options)):
         return True
     return view.result_preview(name).kind == "none"
+
+
+def why_no_text(view: RunView, entry: CallEntry) -> str:
+    """Say why the viewer may not read the text of a call; empty if they may."""
+    return view._why_no_text(entry)
+
+
+def _may_be_sealed(state: RunState, entry: CallEntry, viewer: str) -> bool:
+    """The answer of a voting model is its ballot."""
+    return any(p.at <= entry.at and p.sealed_to(viewer, state.policy) for p in state.open_proposals())
 
 
 def why_private(view: RunView, entry: CallEntry) -> str:

@@ -1,4 +1,5 @@
-"""`TracedSpans`: a run as OpenTelemetry spans: the run, each attempt of each node, each proposal, each vote.
+"""`TracedSpans`: a run as OpenTelemetry spans: the run, each attempt of each node, each call of a model, each
+proposal, each vote.
 
 It is an observer: it reads events and decides nothing. Times are those of the events, so a run can be traced while it
 goes on or long after. It makes spans with the tracer provider that it is given, or the process's own; where they go is
@@ -18,6 +19,8 @@ from typing import Any
 from ...core.base.errors import HexdagError
 from ...core.machine import events as ev
 from ...core.machine.events import AnyEvent
+from ...core.machine.model_calls.evolve_calls import receipt_of, source_of
+from ...core.runs.model_calls import CallReceipt, CallSource
 from ...core.runs.run import RunStatus
 from ...core.votes.proposal import TERMINAL, ProposalState
 
@@ -88,6 +91,10 @@ class TracedSpans:
                 self._run_span = self._begun(f"run {self._name} goes on", event.at, None, {"run": self._name})
             case ev.NodeStarted():
                 self._node_started(event)
+            case ev.ModelCalled():
+                self._called(event.call, event.source, event.at, is_lost=event.is_lost)
+            case ev.AgentCalled() if event.call.requests:
+                self._called(receipt_of(event), source_of(event), event.at)
             case ev.ProposalMade():
                 self._proposal_made(event)
             case ev.BallotCast():
@@ -138,6 +145,23 @@ class TracedSpans:
             span.set_status(self._api.StatusCode.ERROR, why)
             self._end(span, at, state=state, why=why)
 
+    def _called(self, call: CallReceipt, source: CallSource, at: float, *, is_lost: bool = False) -> None:
+        """A call has ended. Its span has figures and no text, because a collector is another host."""
+        parent = self._nodes.get(source.node, self._run_span)
+        span = self._tracer.start_span(
+            f"{call.operation} {call.model}",
+            None if parent is None else self._api.set_span_in_context(parent),
+            kind=self._api.SpanKind.CLIENT,
+            attributes=_gen_ai_attributes(call, source),
+            start_time=_nanoseconds(at - call.seconds),
+        )
+        if call.error:
+            span.set_status(self._api.StatusCode.ERROR, call.error)
+        item = None if source.item is None else str(source.item)
+        cost = None if call.cost is None else float(call.cost)
+        marks = {"replayed": call.replayed, "is_estimate": call.is_estimate, "is_lost": is_lost}
+        self._end(span, at, call=call.id, node=source.node, item=item, cost=cost, **marks)
+
     # -- deciding
 
     def _proposal_made(self, event: ev.ProposalMade) -> None:
@@ -176,6 +200,23 @@ class TracedSpans:
                 self._flush()
                 if time.monotonic() - begun > SLOW_FLUSH:
                     self._flush = None
+
+
+def _gen_ai_attributes(call: CallReceipt, source: CallSource) -> dict[str, Any]:
+    """Attributes by OpenTelemetry's conventions. A replayed call has no usage, or a collector would price it again."""
+    found = {
+        "gen_ai.operation.name": call.operation,
+        "gen_ai.provider.name": "" if source.agent else call.provider,  # an agent does not record it
+        "gen_ai.request.model": call.model,
+        "gen_ai.response.model": "" if call.error else call.served_model or call.model,
+        "gen_ai.response.finish_reasons": ("length",) if call.is_cut else None,
+        "gen_ai.usage.input_tokens": None if call.replayed else call.input_tokens,
+        "gen_ai.usage.output_tokens": None if call.replayed else call.output_tokens,
+        "gen_ai.agent.name": source.agent,
+        "server.address": call.host,
+        "error.type": call.error,
+    }
+    return {name: value for name, value in found.items() if value not in ("", None)}
 
 
 def _attributes(about: Mapping[str, Any]) -> dict[str, Any]:

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 
 from ...core.base.safe_text import ANSI, safe
+from ...core.base.wording import counted, dollars
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control, spread_of
 from ...core.machine.studies.ending import may_end
@@ -20,10 +21,11 @@ from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.runs.run import NodeState
 from ...core.votes.digits import rounded_score
 from ...core.votes.proposal import ProposalState
+from ...core.votes.study import StudyTerms
 from . import wording
 from .evidence import terms_data
 from .figures import best_figures, column_margin, figures
-from .study_data import ControlData, ExperimentRow, OutputData, StudyHead
+from .study_data import ControlData, ExperimentRow, OutputData, StudyHead, StudyMoney
 from .team import team_data
 from .waits import waits_for
 
@@ -72,6 +74,7 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "simplest": simplest_of(own).id if study else BASELINE,
         "most_experiments": terms.max_experiments,
         "most_seconds": terms.seconds,
+        "calls": study_money(own, terms),
         "may_change": terms.may_change if terms.plan is None else (terms.plan.changeable_on_screen,),
         "terms": terms_data(terms, ended=refused or (study is not None and not is_open)),
         "errors": [wording.clean(f"{name}: {why}", 300) for name, why in study.errors.items()] if study else [],
@@ -88,6 +91,15 @@ def head(run: RunState, own: RunState, id_: str, viewer: str = "") -> StudyHead:
         "control": _control(study) if study else None,
         "verdict": evidence.verdict if evidence else None,
     }
+
+
+def study_money(own: RunState, terms: StudyTerms) -> StudyMoney | None:
+    """Return what the experiments have spent on calls of models; None if they can make none."""
+    totals, limit = own.ledger.totals, terms.calls.limit
+    if not terms.calls.routes and not totals.calls:
+        return None
+    share = float(totals.cost / limit) if limit else 1.0
+    return {"count": counted(totals.calls, "call"), "money": totals.money, "limit": dollars(limit), "share": share}
 
 
 def _control(study: StudyState) -> ControlData:

@@ -7,18 +7,20 @@ from fractions import Fraction
 from typing import Any
 
 from ...core.base.field_types import full_repr
-from ...core.base.wording import counted, duration, first_few, first_lines, listed, natural, shortened, span
+from ...core.base.wording import counted, dollars, duration, first_few, first_lines, listed, natural, shortened, span
 from ...core.dag.cells import CELLS, has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.regions import changed_regions, files_of, regions_in
+from ...core.machine.budget.limits import counts_dollars
 from ...core.machine.explain.checklist import advice_lines, adviser_name, describe_choice, reason_of
 from ...core.machine.explain.conversation import Remark, previous, requests_in, rivals, thread
 from ...core.machine.explain.needed import describe_weightless_owner, needed_for
 from ...core.machine.explain.title import change_in_words
 from ...core.machine.explain.work import records_in
+from ...core.machine.model_calls.expected import ExpectedCalls, expected_calls
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.impact import reaches_further
 from ...core.machine.state import RunState
@@ -326,7 +328,7 @@ def _short(value: Any) -> str:
 def _effect(proposal: Proposal) -> str:
     effect = proposal.effect
     if effect is None:
-        return f"the run may use {proposal.raises} more" if proposal.raises else ""
+        return f"the run may use {proposal.increase} more" if proposal.raises else ""
     if proposal.fix is not None:
         return "the code of the file changes"
     if proposal.evidence is None or effect.restart or effect.cancel:
@@ -350,12 +352,42 @@ def _estimate(state: RunState, proposal: Proposal) -> str:
     is_guess = effect.estimate is not None and effect.estimate.untimed
     text = "work of unknown length" if is_guess else f"{effect.seconds:.1f} s of work"
     limit = None if state.budget is None else state.budget.cost
-    if not effect.cost and limit is None:
-        return text
-    text += f" · cost {float(effect.cost):g}"
-    if limit is not None:
-        text += f" of the {float(max(limit - state.spent(), Fraction(0))):g} left of {float(limit):g}"
-    return text
+    left, expected = money_left(state), expected_calls(state, proposal)
+    parts = [text]
+    if effect.cost or (limit is not None and not counts_dollars(state)):
+        of_limit = "" if limit is None or left is None else f" of the {float(left):g} left of {float(limit):g}"
+        parts.append(f"cost {float(effect.cost):g}{of_limit}")
+    elif limit is not None and left is not None and expected is None:
+        parts.append(f"{dollars(left)} left of {dollars(limit)}")
+    if expected is not None:
+        parts.append(f"calls of models: {calls_text(state, expected)}")
+    return " · ".join(parts)
+
+
+def money_left(state: RunState) -> Fraction | None:
+    """What the budget has left; None without a limit of money."""
+    if state.budget is None or state.budget.cost is None:
+        return None
+    return max(state.budget.cost - state.spent(), Fraction(0))
+
+
+def calls_text(state: RunState, expected: ExpectedCalls) -> str:
+    """Return "about $0.38 for 50 calls; $1.59 is left", and what that does not count."""
+    untried = f"{counted(expected.untried, 'node')} with code that has not run yet"
+    calls, left = counted(expected.calls, "call"), money_left(state)
+    if not expected.calls:
+        parts = [f"not known for {untried}"]
+    elif expected.is_unpriced:
+        parts = [f"about {calls}, at an unknown price"]
+    else:
+        parts = [f"about {dollars(expected.cost)} for {calls}"]
+    if expected.calls and expected.untried:
+        parts[0] += f", not counting {untried}"
+    if expected.may_replay:
+        parts.append("unchanged requests are replayed for free")
+    if left is not None and counts_dollars(state):
+        parts.append(f"{dollars(left)} is left")
+    return "; ".join(parts)
 
 
 def _outlook(effect: Effect) -> str:

@@ -14,6 +14,7 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.explain.needed import as_seen_by, needed_for
 from ...core.machine.explain.title import title_of
+from ...core.machine.model_calls.expected import expected_calls
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.state import RunState
@@ -134,11 +135,11 @@ def heading(state: RunState, proposal: Proposal) -> str:
 def facts(state: RunState, proposal: Proposal) -> list[FactData]:
     """Its cost, the delay of the run's end, and whether it can be undone. `tone`: "" or "warn"."""
     effect = proposal.effect
-    found = [_cost(state, effect)] if effect is not None else []
+    found = [_cost(state, proposal, effect), _calls(state, proposal)] if effect is not None else []
     if effect is not None and effect.estimate is not None and proposal.evidence is None:  # a study's nodes have run
         found.append(("The run ends", _ends(effect.estimate), ""))
     elif proposal.raises is not None:
-        found.append(("The run may use", f"{proposal.raises} more", "warn"))
+        found.append(("The run may use", f"{proposal.increase} more", "warn"))
     found.append(("Can be undone", _undone(state, proposal), ""))
     return [{"label": label, "text": text, "tone": tone} for label, text, tone in found if text]
 
@@ -149,8 +150,19 @@ def _ends(estimate: Estimate) -> str:
     return card_model.later(estimate.later) + ("" if estimate.known else " (a rough estimate)")
 
 
-def _cost(state: RunState, effect: Effect) -> tuple[str, str, str]:
+def _calls(state: RunState, proposal: Proposal) -> tuple[str, str, str]:
+    expected = expected_calls(state, proposal)
+    if expected is None:
+        return "Calls of models", "", ""
+    left = card_model.money_left(state)
+    is_dear = left is not None and expected.cost > left
+    return "Calls of models", card_model.calls_text(state, expected), "warn" * is_dear
+
+
+def _cost(state: RunState, proposal: Proposal, effect: Effect) -> tuple[str, str, str]:
     cost, limit = effect.cost, None if state.budget is None else state.budget.cost
+    if not cost and expected_calls(state, proposal) is not None:  # it is not "nothing"
+        return "Costs", "", ""
     if limit is None:
         return "Costs", f"{float(cost):g}" if cost else "", ""
     left = max(limit - state.spent(), Fraction(0))

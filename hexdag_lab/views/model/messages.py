@@ -9,6 +9,7 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
+from .call_data import CallPages, CallsUnderWay, CallTextData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
 from .review_data import DiffData, ReviewData
@@ -41,6 +42,7 @@ class GoMessage(TypedDict):
     group: NotRequired[list[str]]
     tab: NotRequired[str]
     items: NotRequired[tuple[str, int, int | None]]  # a map, the start of a page of its items, and the opened one
+    calls: NotRequired[tuple[str, int, str, bool]]  # the name of a list, and the fields of `CallsAsked`
     pane: NotRequired[str]
     search: NotRequired[str]
     past: NotRequired[float | None]
@@ -420,6 +422,7 @@ class LabelsMessage(TypedDict):
     t: Literal["labels"]
     labels: dict[str, str]
     stale: list[str]
+    calls: NotRequired[dict[str, tuple[str, str]]]  # the calls and the dollars of a node; empty texts if it has none
 
 
 class ShownParts(TypedDict, total=False):
@@ -436,6 +439,9 @@ class ShownParts(TypedDict, total=False):
     decisions: list[dict[str, Any]]
     node: dict[str, Any] | None
     more: dict[str, Any]
+    calls: CallPages
+    call_texts: dict[str, CallTextData]  # by the id of an opened call
+    calls_under_way: CallsUnderWay
     group: dict[str, Any] | None
     pane: dict[str, Any]
     waves: dict[str, Any]

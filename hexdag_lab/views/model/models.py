@@ -10,8 +10,10 @@ from typing import NamedTuple
 from ...core.machine.explain.why import why
 from ...core.machine.state import RunState
 from ...core.runs import estimate
+from ...core.runs.model_calls import CallTotals
 from ...core.runs.run import SETTLED, STARTED, NodeRecord, NodeState
 from ...runtime.publish.node_output import Line
+from .calls import totals_by_node
 from .items import progress_line
 
 #: states by shape: readable without colour
@@ -29,7 +31,7 @@ MARKS: dict[NodeState, str] = {
 
 
 class NodeRow(NamedTuple):
-    """A node in its wave. `new`: the latest version has added it. `progress`: that of a map."""
+    """A node in its wave. `new`: the latest version has added it. `progress`: that of a map, and its calls."""
 
     name: str
     state: NodeState
@@ -85,6 +87,7 @@ def waves(state: RunState) -> tuple[tuple[NodeRow, ...], ...]:
     """The nodes by wave, each wave sorted."""
     head = state.version
     before = state.versions[-2].dag if head > 1 else None
+    calls = totals_by_node(state.ledger)
     found = []
     for names in state.dag.waves:
         rows = []
@@ -92,9 +95,19 @@ def waves(state: RunState) -> tuple[tuple[NodeRow, ...], ...]:
             rec = state.nodes[name]
             note = " · ".join(part for part in (why(state, name) or _took(rec), *_remarks(state, name)) if part)
             is_new = before is not None and name not in before
-            rows.append(NodeRow(name, rec.state, MARKS[rec.state], note, is_new, progress_line(rec.items)))
+            rows.append(
+                NodeRow(name, rec.state, MARKS[rec.state], note, is_new, progress_with_calls(rec, calls.get(name)))
+            )
         found.append(tuple(rows))
     return tuple(found)
+
+
+def progress_with_calls(rec: NodeRecord, calls: CallTotals | None) -> str:
+    """Return "▰▰▰▰▱ 42 of 50 · $0.38" for a map, and "3 calls · $0.02" for another node."""
+    progress = progress_line(rec.items)
+    if calls is None:
+        return progress
+    return f"{progress} · {calls.money}" if progress else str(calls)
 
 
 def _took(rec: NodeRecord) -> str:

@@ -114,6 +114,7 @@ class VersionPair(TypedDict):
     """Two versions side by side, and the nodes and edges that differ."""
 
     sides: list[VersionPicture]
+    cost: str  # how the dollars of one pass change; empty if that is not known
     changes: list[str]
 
 

@@ -17,6 +17,7 @@ from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
 from ...core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
 from ...core.runs.run import SETTLED, NodeState, RunStatus
+from ...core.votes.budget import Budget
 from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.evidence import Evidence
 from ...core.votes.proposal import ProposalState
@@ -26,6 +27,7 @@ from ...runtime.publish.results_shown import Receipt, told_apart
 from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import as_json
 from . import models, outcomes, wording
+from .calls import money_line
 from .decision import heading
 from .items import progress_line
 
@@ -59,7 +61,6 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     old = outdated(state)
     chips += [{"text": f"{len(old)} stale", "search": "state:stale", "tone": "stale"}] if old else []
     chips += _holds(state)
-    used, limits = state.used(state.at), state.budget
     best = None
     objective = directed_objective(state.dag, state.nodes)
     if objective is not None and (value := objective.top(found)) is not None:
@@ -68,7 +69,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "run": state.run, "status": state.status.value, "word": _word(state, viewer), "version": state.version,
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
         "chips": chips, "best": best,
-        "spent": "" if limits is None else _spent(used, limits), "left": None if left is None else round(left),
+        "calls": state.ledger.totals.calls, "spent": _spent(state), "left": None if left is None else round(left),
         "starting": not state.slots and not state.resting and state.started, "resting": state.resting,
         "finished": state.finished, "paused": state.status is RunStatus.PAUSED, "stale": len(old),
         "failed": count[NodeState.FAILED] + count[NodeState.CANCELLED],
@@ -106,12 +107,13 @@ def _word(state: RunState, viewer: str) -> str:
     return "Finished" if state.finished else WORDS[state.status]
 
 
-def _spent(used: Any, limits: Any) -> str:
-    parts = [f"{float(used.cost or 0):g} of {float(limits.cost):g} spent"] if limits.cost is not None else []
+def _spent(state: RunState) -> str:
+    used, limits = state.used(state.at), state.budget or Budget()
+    parts = [money_line(state)]
     parts += [f"{used.nodes} of {limits.nodes} nodes started"] if limits.nodes is not None else []
     if limits.seconds is not None:
-        parts.append(f"{duration(used.seconds)} of {duration(limits.seconds)} used")
-    return " · ".join(parts)
+        parts.append(f"{duration(used.seconds or 0)} of {duration(limits.seconds)} used")
+    return " · ".join(filter(None, parts))
 
 
 def receipt(found: Receipt, evidence: Evidence | None = None) -> str:

@@ -57,6 +57,15 @@ class TeamData(TypedDict):
     candidates: Sequence[str]
 
 
+class StudyMoney(TypedDict):
+    """The calls of models by a study's experiments: "120 calls", "$0.41", "$2.00", and the used share of that limit."""
+
+    count: str
+    money: str
+    limit: str
+    share: float
+
+
 class StudyHead(TypedDict):
     """A study without its experiments. `why` says why it has ended or was not opened. Times are in unix seconds.
 
@@ -86,6 +95,7 @@ class StudyHead(TypedDict):
     simplest: str
     most_experiments: int | None
     most_seconds: float
+    calls: StudyMoney | None
     may_change: Sequence[str]
     terms: TermsData
     errors: Sequence[str]

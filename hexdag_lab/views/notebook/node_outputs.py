@@ -19,7 +19,8 @@ from ...runtime.publish.feed import Feed
 from ...runtime.publish.results_shown import missing_metric
 from ...runtime.publish.run_view import Read, RunView
 from ...worker.cell.recording import OutputItem
-from ..model.items import progress_line
+from ..model.calls import totals_by_node
+from ..model.models import progress_with_calls
 
 MOST_FAILED_ITEMS = 5  #: of a map
 PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote
@@ -43,8 +44,8 @@ def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
     """Return a mark, and the words that follow a node's name. `since` is when its cell ran."""
     mark, words = _state_of(view, name, since)
     rec = view.state.nodes.get(name)
-    if rec is not None and (progress := progress_line(rec.items)):
-        return mark, f"{words} {progress}"
+    if rec is not None and (progress := progress_with_calls(rec, totals_by_node(view.state.ledger).get(name))):
+        return mark, f"{words} {progress}" if rec.items.total is not None else f"{words} · {progress}"
     return mark, words
 
 

@@ -29,6 +29,7 @@ MOST_NAMES = 30  #: names in one row of a table
 MOST_LINES = 100  #: rows of a table
 MOST_COMPARED = 5000  #: nodes; for larger graphs the nodes that would run are not computed
 CARD_WAVES, CARD_ROWS = 5, 4  #: the size of a graph that can be read on a card
+NO_MATH = "tex2jax_ignore mathjax_ignore"  #: else a notebook takes the text between two dollar signs for a formula
 UNCHANGED = "#9aa0a6"
 INKS = {**FRAMES, CHANGED: "#b26a00"}  #: dark enough for text
 WORDS = {ADDED: "added", REMOVED: "removed", CHANGED: "changed"}
@@ -121,7 +122,8 @@ def _title(diff: Diff) -> str:
     edges = [(diff.edges_added, ADDED), (diff.edges_removed, REMOVED)]
     told += [f"{SIGNS[mark]}{counted(len(names), 'edge')}" for names, mark in edges if names]
     versions = f"v{diff.graphs[0].version} → v{diff.graphs[1].version}: " if diff.graphs else ""
-    return f"<b>{versions}{', '.join(told) or 'no difference'}</b>"
+    cost = "" if diff.cost is None else f' · <span class="{NO_MATH}">{escape(str(diff.cost))}</span>'
+    return f"<b>{versions}{', '.join(told) or 'no difference'}</b>{cost}"
 
 
 def _diff_svg(diff: Diff) -> str:

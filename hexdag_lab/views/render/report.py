@@ -29,6 +29,7 @@ from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.run_view import RunView
 from ...worker.results.preview import Preview, fitted, size_of
 from ..model import models, run_panel, tables, wording
+from ..model.calls import box_labels, money_line
 from ..model.decision import decision
 from ..model.graph import Stream
 from ..model.items import ItemsAsked, item_page, whole_failure
@@ -82,7 +83,7 @@ def report(
     data = {
         "run": state.run,
         "history": b64encode(gzip.compress(history.encode(), 6, mtime=0)).decode(),
-        "labels": LabelsMessage(t="labels", labels=dict(labels), stale=list(outdated(state))),
+        "labels": LabelsMessage(t="labels", labels=dict(labels), stale=list(outdated(state)), calls=box_labels(state)),
         "events": [
             [event.seq, wording.clean(text, 300), event.node]
             for event in (seen_by(event, viewer, state) for event in events)
@@ -177,6 +178,8 @@ def _frames(
             continue
         messages = stream.update(state) if frames else stream.hello(state)
         head = models.header(state)._asdict() | {"word": run_panel.WORDS[state.status]}
+        if state.ledger.totals.calls:
+            head["spent"] = money_line(state)
         frame: dict[str, Any] = {"seq": event.seq, "at": event.at, "graph": messages, "head": head}
         if (now := cards.of(state)) != shown:
             frame["cards"] = shown = now

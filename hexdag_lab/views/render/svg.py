@@ -8,11 +8,11 @@ from html import escape
 from ...core.base.wording import counted, shortened
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
-from ...core.runs.items import ItemRecord
-from ...core.runs.run import NodeState
+from ...core.runs.model_calls import CallTotals
+from ...core.runs.run import NodeRecord, NodeState
+from ..model.calls import totals_by_node
 from ..model.graph import ADDED, CHANGED, EDITED, PROPOSED, REMOVED, STATES, Drawn, Places, layout
-from ..model.items import progress_line
-from ..model.models import MARKS
+from ..model.models import MARKS, progress_with_calls
 
 #: Okabe-Ito, safe for colour-blind eyes; the same in static/graph/theme.js
 COLOURS: dict[NodeState, str] = {
@@ -37,7 +37,9 @@ def run_svg(state: RunState) -> str:
     drawn = Drawn(state)
     nodes = [(name, STATES[code], mark) for name, code, mark in zip(drawn.names, drawn.codes, drawn.marks, strict=True)]
     edges = [(drawn.names[up], drawn.names[down]) for up, down in drawn.edges]
-    bars = [_progress(state.nodes[name].items, drawn.places[name]) for name in drawn.maps.values()]
+    calls = totals_by_node(state.ledger)
+    with_progress = sorted({*drawn.maps.values(), *(name for name in calls if name in state.dag)})
+    bars = [_progress(state.nodes[name], calls.get(name), drawn.places[name]) for name in with_progress]
     return _svg(drawn.places, nodes, edges, f"run {state.run}: {state.status}, v{state.version}", bars)
 
 
@@ -61,13 +63,13 @@ def _svg(
     return sheet(places, title, [*labels, *curves, *boxes, *above])
 
 
-def _progress(items: ItemRecord, place: tuple[int, int]) -> str:
-    """The progress of a map, in the gap below its box."""
-    line = progress_line(items)
+def _progress(rec: NodeRecord, calls: CallTotals | None, place: tuple[int, int]) -> str:
+    """The progress of a map and the calls of a node, in the gap below its box."""
+    line = progress_with_calls(rec, calls)
     if not line:
         return ""
     x, y = MARGIN + place[0] * COLUMN, MARGIN + place[1] * ROW + HEIGHT + 9
-    colour = COLOURS[NodeState.FAILED] if items.failed else "currentColor"
+    colour = COLOURS[NodeState.FAILED] if rec.items.failed else "currentColor"
     return f'<text x="{x + 8}" y="{y}" fill="{colour}" font-size="9">{escape(line)}</text>'
 
 

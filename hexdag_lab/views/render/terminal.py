@@ -31,6 +31,7 @@ from ...core.votes.proposal import Proposal
 from ...core.votes.study import UNCONFINED
 from ...runtime.publish.receipts import VersionScore
 from ..model import card_model, models, outcomes, wording
+from ..model.calls import money_line
 from ..model.questions import question_card
 from ..model.review_data import CheckData
 from ..model.shown_diff import review
@@ -172,6 +173,7 @@ def header(state: RunState) -> Text:
     at, waves = models.wave(state)
     left = models.seconds_left(state)
     parts = [f"v{h.version}", f"wave {at} of {waves}", f"{h.done}/{h.nodes} nodes"]
+    parts += [money] if state.ledger.totals.calls and (money := money_line(state)) else []
     parts += [f"{h.running} running"] if h.running else []
     parts += [f"{h.open} to decide"] if h.open else []
     parts += [f"about {duration(left)} left"] if left is not None and left >= 1 else []

@@ -22,6 +22,7 @@ from ...core.votes.finding import checklist
 from ...core.votes.study import better
 from ...lab import Experiment, Study
 from ..model import wording
+from ..model.board import study_money
 from ..model.figures import best_figures, figures, gain_of, score_column
 from ..model.study_data import ExperimentFigures, MetricFigure
 from .terminal import diff
@@ -199,6 +200,8 @@ def summary(study: Study, status: str) -> Group:
     state, proposal = study.state, study.proposal
     count = study.terms.describe_use(0 if state is None else state.used)
     lines = [f"study {study.id}: {status}", f"{count}, {scores(study)}"]
+    if (calls := study_money(study.feed.state, study.terms)) is not None:
+        lines.append(f"{calls['count']} of models · {calls['money']} of {calls['limit']}")
     lines += [f"{agent} has failed: {wording.clean(why, LONGEST)}" for agent, why in study.errors.items()]
     lines += [f"note of {note.byline(study.id)}: {note.text}" for note in latest_notes(study.notes)]
     if study.idle:

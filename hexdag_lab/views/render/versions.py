@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...core.base.wording import first_lines
 from ...core.dag.diff import diff
+from ...core.machine.explain.pass_cost import versions_cost
 from ...core.machine.state import RunState
 from ..model import outcomes
 from ..model.page_data import VersionPair, VersionPicture
@@ -20,4 +21,5 @@ def side_by_side(state: RunState, old: int, new: int) -> VersionPair:
     for row, svg in zip((rows[old - 1], rows[new - 1]), pictures.side_by_side(found), strict=True):
         about = " · ".join(filter(None, (row.by, row.change, row.reason, row.votes)))
         sides.append(VersionPicture(number=row.number, about=about, svg=svg))
-    return {"sides": sides, "changes": first_lines(str(found).splitlines(), MOST_CHANGES)}
+    changes = first_lines(str(found).splitlines(), MOST_CHANGES)
+    return {"sides": sides, "changes": changes, "cost": str(versions_cost(state, old, new) or "")}

@@ -117,8 +117,8 @@ class LabPages:
             "metrics": [change.as_data() for change in found.metrics],
             "previews": [{"node": name, "shown": [shown_as_data(each) for each in pair]}
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
-            "graph": str(found.graph).splitlines()[:MOST_COMPARED * 5] if found.graph else [],
-            "picture": picture, "diff": diff,
+            "graph": found.as_data()["graph"][:MOST_COMPARED * 5] if found.graph else [],
+            "picture": picture and {**picture, "cost": ""}, "diff": diff, "cost": str(found.cost or ""),
             "is_of_file": all(map(is_of_file, sides if isinstance(new, Run) else [run])),
         }  # fmt: skip
 

@@ -63,6 +63,8 @@ class RunPart(ABC):
                 self._greet()
             case "go":
                 self._asked.update(message)
+                if "calls" in message and self._screen is not None:
+                    self._screen.calls.ask(message["calls"])
             case "do":
                 self._act(message)
             case "bye":
@@ -124,10 +126,19 @@ class NodeResultPart(RunPart):
         screen.items = ItemsAsked.of(self._asked.get("items", ItemsAsked()))
         state = screen.run.feed.state
         if screen.node and screen.node not in state.nodes:
-            names = ", ".join(sorted(state.nodes)[:8]) + (", …" if len(state.nodes) > 8 else "")
-            notice = f"Run {state.run} has no node {screen.node!r}. It has {names}."
-            return {"node": None, "notice": notice, "result_id": ""}
+            return {"node": None, "notice": _no_such_node(state, screen.node), "result_id": ""}
         return {**screen.node_parts(), "result_id": _result_id(state, screen.node)}
+
+
+class CallsPart(RunPart):
+    """The calls of a node, or without one those of the whole run."""
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        screen.node, state = self._asked.get("node", ""), screen.run.feed.state
+        parts: ShownParts = {**screen.call_parts(), "place": {"node": screen.node}}
+        if screen.node and screen.node not in state.nodes:
+            parts["notice"] = _no_such_node(state, screen.node)
+        return parts
 
 
 class DiffPart(RunPart):
@@ -139,6 +150,11 @@ class DiffPart(RunPart):
             **screen.parts(whole=False),
             "compare": LabPages(UserSession(self._lab, None)).compare(screen.run, old, new),
         }
+
+
+def _no_such_node(state: RunState, node: str) -> str:
+    names = ", ".join(sorted(state.nodes)[:8]) + (", …" if len(state.nodes) > 8 else "")
+    return f"Run {state.run} has no node {node!r}. It has {names}."
 
 
 def _result_id(state: RunState, node: str) -> str:

@@ -13,6 +13,7 @@ from ...core.base.persistent.overlay import Overlay
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import story
 from ...core.machine.state import RunState
+from ...core.runs.items import ItemRow
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.votes.evidence_text import verdict_line
 from ...core.votes.proposal import Proposal, ProposalState
@@ -21,6 +22,7 @@ from ...runtime.publish.item_list import ItemReader
 from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.run_view import RunView, items_in
 from ..model import models, run_panel
+from ..model.calls import box_labels
 from ..model.decision import decided, decision, expired
 from ..model.graph import Stream
 from ..model.items import ItemsAsked, item_page
@@ -32,6 +34,7 @@ from ..model.run_panel import wave_progress
 from ..model.shown_diff import between
 from ..model.spans import Span, Spans
 from ..render import versions
+from .call_lists import CallLists
 from .expired import Renewals
 
 MOST_DECIDED = 20  #: decided proposals beside the open ones
@@ -55,6 +58,7 @@ class RunScreen:
         self._estimate: float | None = None
         self._estimate_due = time.monotonic() + FIRST_ESTIMATE if self.is_large else 0.0
         self._labels: dict[str, str] = {}
+        self._call_labels: dict[str, tuple[str, str]] = {}
         self._decided: dict[str, tuple[tuple[Any, Any], dict[str, Any]]] = {}  # cards, and what they are made of
         self._stale: list[str] = []
         self._renewals = Renewals()
@@ -63,6 +67,7 @@ class RunScreen:
         self.pane, self.search = PANES[0], ""
         self.compared = (0, 0)
         self.items, self._item_reader = ItemsAsked(), ItemReader()
+        self.calls = CallLists()
 
     @property
     def is_large(self) -> bool:
@@ -77,7 +82,7 @@ class RunScreen:
 
     def greet(self) -> None:
         """Send the whole graph, to a view that is new or has missed a message."""
-        self._labels, self._stale = {}, []
+        self._labels, self._call_labels, self._stale = {}, {}, []
         for message in self._stream.hello(self._moment().state):
             self._send(message)
 
@@ -88,7 +93,8 @@ class RunScreen:
                 self._send(message)
                 if message["t"] == "graph":  # it has no labels, and the text may have been told already
                     labels, self._labels, old, self._stale = self._labels, {}, self._stale, []
-                    self._label(labels, old)
+                    self._call_labels = {}
+                    self._label(labels, old, box_labels(state))
 
     # -- the rest
 
@@ -106,9 +112,11 @@ class RunScreen:
             view = view.in_state(state)
             for message in self._stream.update(state):
                 self._send(message)
+                if message["t"] == "graph":
+                    self._call_labels = {}
         found = self._metrics(view, state)
         if whole:
-            self._label(run_panel.labels(state, found), list(outdated(state)))
+            self._label(run_panel.labels(state, found), list(outdated(state)), box_labels(state))
         if self.node not in state.nodes:
             self.node = ""
         head = run_panel.header(state, found, self._viewer, self._seconds_left(moment))
@@ -123,13 +131,13 @@ class RunScreen:
             "decisions": self._decisions(moment),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
-            "pane": self._pane(moment, view, found),
+            "pane": self._pane(moment, view, found), **self._calls(moment, view),
         }  # fmt: skip
 
     def wave_parts(self) -> ShownParts:
         """The header and the waves. It also sends the labels of the graph."""
         parts, state = self.parts(whole=False), self.run.feed.state
-        self._label(run_panel.labels(state, self._found), list(outdated(state)))
+        self._label(run_panel.labels(state, self._found), list(outdated(state)), box_labels(state))
         return {**parts, "waves": wave_progress(state)}
 
     def node_parts(self) -> ShownParts:
@@ -138,7 +146,24 @@ class RunScreen:
         if self.node not in moment.state.nodes:
             return {"node": None}
         panel = node_panel(view, self.node, self._metrics(view, moment.state), moment.lines_of(self.node))
-        return {"node": panel, "more": self._more(moment, view)}
+        return {"node": panel, "more": self._more(moment, view), **self._calls(moment, view)}
+
+    def call_parts(self) -> ShownParts:
+        """The lists of calls alone."""
+        return self._calls(self._moment(), self.run.view)
+
+    def _calls(self, moment: Moment, view: RunView) -> ShownParts:
+        node = self.node if self.node in moment.state.nodes else ""
+        view = view.in_state(moment.state).seen_by(self._viewer)
+        return self.calls.parts(view, node, self._opened_item(view), self.run.feed.log if moment.live else None)
+
+    def _opened_item(self, view: RunView) -> ItemRow | None:
+        if self.items.opened is None or self.items.node != self.node or not self._is_map(view):
+            return None
+        return items_in(view, self.node, self._item_reader).at(self.items.opened)
+
+    def _is_map(self, view: RunView) -> bool:
+        return self.node in view.dag and view.dag.nodes[self.node].each is not None
 
     def _seconds_left(self, moment: Moment) -> float | None:
         """The estimated remaining time. A slow estimate is reused for a while."""
@@ -162,12 +187,16 @@ class RunScreen:
         self._read = state.nodes  # only now: if a read fails, it is repeated next time
         return dict(self._found)
 
-    def _label(self, labels: Mapping[str, str], old: list[str]) -> None:
+    def _label(self, labels: Mapping[str, str], old: list[str], calls: dict[str, tuple[str, str]]) -> None:
         changed = {name: text for name, text in labels.items() if self._labels.get(name) != text}
         changed |= dict.fromkeys(self._labels.keys() - labels.keys(), "")
-        if changed or old != self._stale:
-            self._labels, self._stale = dict(labels), old
-            self._send(LabelsMessage(t="labels", labels=changed, stale=old))
+        message = LabelsMessage(t="labels", labels=changed, stale=old)
+        if calls != self._call_labels:
+            new = {name: texts for name, texts in calls.items() if self._call_labels.get(name) != texts}
+            message["calls"] = new | dict.fromkeys(self._call_labels.keys() - calls.keys(), ("", ""))
+        if changed or old != self._stale or "calls" in message:
+            self._labels, self._stale, self._call_labels = dict(labels), old, calls
+            self._send(message)
 
     def _decisions(self, moment: Moment) -> list[dict[str, Any]]:
         """The open proposals, and the latest decided ones."""
@@ -193,7 +222,7 @@ class RunScreen:
 
     def _more(self, moment: Moment, view: RunView) -> dict[str, Any]:
         """The items, the code or the story of the selected node, while its tab is open."""
-        if self.tab == "Result" and self.node in view.dag and view.dag.nodes[self.node].each is not None:
+        if self.tab in ("Result", "Calls") and self._is_map(view):  # a node without calls shows its result instead
             return {"items": item_page(items_in(view, self.node, self._item_reader), self.items)}
         if not self.node or self.tab not in ("Code", "Story"):
             return {}

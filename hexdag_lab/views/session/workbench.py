@@ -243,6 +243,8 @@ class Workbench:
             for key in ("node", "group", "tab", "items", "pane", "search", "past", "compared"):
                 if key in message:
                     setattr(self._run, key, _checked(key, message[key]))
+            if "calls" in message:
+                self._run.calls.ask(message["calls"])
             self._place = self._place._replace(node=self._run.node)
             if message.get("past", self) is None:
                 self._run.draw(self._run.run.feed.state)

@@ -69,6 +69,11 @@ export interface GoMessage {
    * @maxItems 3
    */
   items?: [string, number, number | null];
+  /**
+   * @minItems 4
+   * @maxItems 4
+   */
+  calls?: [string, number, string, boolean];
   pane?: string;
   search?: string;
   past?: number | null;
@@ -465,6 +470,13 @@ export interface LabelsMessage {
     [k: string]: string;
   };
   stale: string[];
+  calls?: {
+    /**
+     * @minItems 2
+     * @maxItems 2
+     */
+    [k: string]: [string, string];
+  };
 }
 /**
  * The parts of the screen that have changed.
@@ -503,6 +515,11 @@ export interface ShownParts {
   more?: {
     [k: string]: unknown;
   };
+  calls?: CallPages;
+  call_texts?: {
+    [k: string]: CallTextData;
+  };
+  calls_under_way?: CallsUnderWay;
   group?: {
     [k: string]: unknown;
   } | null;
@@ -530,6 +547,77 @@ export interface ShownParts {
   file_history?: FileHistoryData;
   file_waves?: FileWavesData;
   file_page?: FilePageData;
+}
+/**
+ * The lists on a screen: those of the whole run, of the selected node, and of its opened item.
+ */
+export interface CallPages {
+  run?: CallPage;
+  node?: CallPage;
+  item?: CallPage;
+}
+/**
+ * A page of a list of calls. `advice` sets an unknown price, and `opened` is the id of a call, or empty.
+ */
+export interface CallPage {
+  name: string;
+  summary: string;
+  advice: string;
+  failed: number;
+  only_failed: boolean;
+  first: number;
+  size: number;
+  total: number;
+  opened: string;
+  rows: CallRow[];
+}
+/**
+ * The figures of a call. `fault` says why it has no answer, and `excerpt` is the beginning of one.
+ */
+export interface CallRow {
+  id: string;
+  caller: string;
+  model: string;
+  version: number;
+  tokens: string;
+  money: string;
+  seconds: number;
+  fault: string;
+  is_cut: boolean;
+  excerpt: string;
+}
+/**
+ * What an opened call has asked and got. `why_none` says why that is not shown.
+ */
+export interface CallTextData {
+  why_none: string;
+  messages: MessageData[];
+  answer: string;
+  tools: MessageData[];
+  more_tools: number;
+  error: string;
+}
+/**
+ * A message with its role, or the arguments of a tool with its name.
+ */
+export interface MessageData {
+  role: string;
+  text: string;
+}
+/**
+ * How many calls have been sent and have not ended, and what some of them have streamed.
+ */
+export interface CallsUnderWay {
+  count: number;
+  answers: StreamedAnswer[];
+}
+/**
+ * The end of an answer that is still coming.
+ */
+export interface StreamedAnswer {
+  id: string;
+  caller: string;
+  text: string;
 }
 /**
  * All files, and the runs that belong to none, the latest first.
@@ -1313,6 +1401,7 @@ export interface StudyHead {
   simplest: string;
   most_experiments: number | null;
   most_seconds: number;
+  calls: StudyMoney | null;
   may_change: string[];
   terms: TermsData;
   errors: string[];
@@ -1328,6 +1417,15 @@ export interface StudyHead {
   figures: BestFigures | null;
   control: ControlData | null;
   verdict: ("better" | "worse" | "unclear" | "unchecked") | null;
+}
+/**
+ * The calls of models by a study's experiments: "120 calls", "$0.41", "$2.00", and the used share of that limit.
+ */
+export interface StudyMoney {
+  count: string;
+  money: string;
+  limit: string;
+  share: number;
 }
 /**
  * The members of a study. `candidates` are those whom the viewer can invite.

@@ -11,7 +11,6 @@ from functools import partial
 from typing import Any
 
 from ...core.base.errors import UnboundParameter
-from ...core.base.field_types import brief
 from ...core.base.wording import listed
 from ...core.dag.wiring import no_item_parameter
 from ...core.runs.items import Each
@@ -25,7 +24,7 @@ from ..failures import failure_of
 from ..files.audit_hook import Accesses
 from ..process.timeout import RunningCall, call_with_timeout
 from ..services import Services
-from .outcomes import ItemOutcome, MapItem
+from .outcomes import ItemOutcome, MapItem, key_text
 from .threads import Threads
 
 
@@ -111,7 +110,7 @@ class ItemCaller:
         is_rescue: bool = False,
     ) -> ItemOutcome | None:
         of_node = current_recorder()
-        label = item.key if type(item.key) in (int, str) else brief(item.key)
+        label = item.key if type(item.key) in (int, str) else key_text(item.key)
         # In a sandbox, items have no ids.
         recorder = of_node and of_node.of_item(label, item.id or str(item.position), failures + is_rescue)
         with recording(recorder):

@@ -106,9 +106,14 @@ def _plain_key(key: Any) -> Any:
     return encodable(str(key))
 
 
+def key_text(key: Any) -> str:
+    """Return a key as screens show it. They find the calls of an item by this text."""
+    return _shown(_plain_key(key), MAX_LABEL)
+
+
 def row_of(item: MapItem, outcome: ItemOutcome, *, shows_values: bool) -> ItemRow:
     """Return what screens show of an item."""
-    row = ItemRow(item.position, _shown(_plain_key(item.key), MAX_LABEL), outcome.state)
+    row = ItemRow(item.position, key_text(item.key), outcome.state)
     if outcome.failure is not None:
         row = row._replace(error=str(outcome.failure), trace=outcome.failure.trace)
     if not shows_values:

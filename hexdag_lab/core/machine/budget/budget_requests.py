@@ -24,7 +24,7 @@ from ..proposals.apply_proposal import MOVED, relieve
 from ..proposals.proposals import open_vote
 from ..state import RunState
 from ..step import Step
-from .limits import wanted
+from .limits import counts_dollars, describe_amount, wanted
 
 ASKER = MOVED  #: the proposer of such requests: the run itself
 
@@ -48,7 +48,7 @@ def watch(step: Step) -> None:
         return
     pause(step, ASKER, lacks)
     if not any(state.proposals[id_].raises is not None for id_ in state.open):
-        _ask(step, lacks)
+        _ask(step, state.budget, lacks)
 
 
 def _fits(state: RunState, limits: Budget, at: float) -> bool:
@@ -71,29 +71,32 @@ def _lacks(state: RunState, limits: Budget, at: float, short: bool) -> Budget:
     return Budget(seconds, lacks.cost, lacks.nodes)
 
 
-def _ask(step: Step, lacks: Budget) -> None:
+def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
     state = step.state
     number = 1 + sum(p.raises is not None and p.by == ASKER for p in state.proposals.values())
     while f"{state.run}/budget-{number}" in state.proposals:
         number += 1
-    reason = f"the budget of {state.budget} leaves no room for what is left: raise it by {lacks}?"
+    budget, more = describe_amount(state, limits), describe_amount(state, lacks)
+    reason = f"the budget of {budget} leaves no room for what is left: raise it by {more}?"
     proposal = Proposal(
         f"{state.run}/budget-{number}", ASKER, Changeset(state.dag.digest), state.version, reason, 100, "now", step.at,
         ProposalState.CHECKING, raises=lacks, checked=state.version, notebook="", node="",
+        in_dollars=counts_dollars(state),
     )  # fmt: skip
     open_vote(step, proposal)
 
 
 def paused(state: RunState, fixes: Mapping[str, str] = FrozenDict()) -> str:
     """Why a run is paused, in one sentence. `fixes`: advice by rule, for a reader who cannot call Python."""
-    if state.short is None:
+    if state.short is None or state.budget is None:
         return "the run is paused"
     asked = [p for p in state.proposals.values() if p.raises is not None]
-    text = f"the run is paused: its budget of {state.budget} lacks {state.short}"
+    budget, short = describe_amount(state, state.budget), describe_amount(state, state.short)
+    text = f"the run is paused: its budget of {budget} lacks {short}"
     if not asked:
         return text
     last = max(asked, key=lambda p: (p.at, p.id))
     if not last.terminal:
-        return f"{text}; {last.id} asks for {last.raises}"
+        return f"{text}; {last.id} asks for {last.increase}"
     fix = fixes.get("budget-refused", "run.raise_budget(…) asks again")
     return f"{text}; {last.id} is {last.state} ({last.why}): {fix}"

@@ -8,6 +8,8 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
+from ...base.speedups import last_answer
+from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.run import SETTLED, NodeRecord, NodeState
 from ...votes.budget import Budget
@@ -20,6 +22,23 @@ def clocked(state: RunState, stopped: float, since: float | None) -> RunState:
     """With the time that the run has been running until `stopped` written down, and running on since `since`."""
     ran = state.ran if state.since is None else state.ran + max(0.0, stopped - state.since)
     return state._replace(ran=ran, since=since)
+
+
+def counts_dollars(state: RunState) -> bool:
+    """Whether the run's money is known to be dollars. A node's `cost=` may be in units of the user's own."""
+    ledger = state.ledger
+    of_calls = ledger.totals.cost + sum(paid for paid, _ in ledger.studies.values())
+    return state.paid <= of_calls and not _declares_cost(state.dag)
+
+
+@last_answer
+def _declares_cost(dag: Dag) -> bool:
+    return any(entry.spec.cost for entry in dag.entries.values())
+
+
+def describe_amount(state: RunState, amount: Budget) -> str:
+    """Return a budget, or a part of one, in the units of a run."""
+    return amount.describe(in_dollars=counts_dollars(state))
 
 
 def charge(state: RunState, name: str, rec: NodeRecord) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from ...votes.steer import End, Move
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
+from ..budget.limits import counts_dollars
 from ..state import RunState
 from ..step import Step
 from .attempt_failures import lost
@@ -79,7 +80,7 @@ def move_now(step: Step, node: str, to: str, why: str, afresh: bool = False) -> 
 
 def pause(step: Step, by: str, short: Budget | None = None) -> None:
     """No more attempts start; running ones finish. `short`: the missing part of the budget, if that is the reason."""
-    step.emit(ev.RunPaused, by=by, short=short)
+    step.emit(ev.RunPaused, by=by, short=short, in_dollars=short is not None and counts_dollars(step.state))
     if short is None or short.seconds is not None:  # otherwise the submitted attempts are within the budget
         step.hold()
 

@@ -68,6 +68,9 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return safe_line(_about_lost_call(event)) if event.is_lost else ""
     if isinstance(event, ev.CallRefused):
         return safe_line(f"{event.node} lacks the money for a call that may cost {dollars(event.amount)}")
+    if isinstance(event, ev.BudgetRaised):
+        in_dollars = event.proposal in proposals and proposals[event.proposal].in_dollars
+        return f"the budget is {event.budget.describe(in_dollars=in_dollars)} from now on"
     if isinstance(event, ev.VersionCommitted):
         event = replace(event, by=made_by(event.by, proposals.get(event.proposal)))
     if event.node is not None:
@@ -120,7 +123,9 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             lost = "; its result was not kept" if node in event.again else ""
             return f"another controller resumes the run{lost}"
         case ev.RunPaused():
-            return f"paused by {event.by}" + (f": its budget lacks {event.short}" if event.short is not None else "")
+            if event.short is None:
+                return f"paused by {event.by}"
+            return f"paused by {event.by}: its budget lacks {event.short.describe(in_dollars=event.in_dollars)}"
         case ev.RunResumed():
             return f"{event.by} resumed the run"
         case ev.RunFinished():
@@ -313,8 +318,6 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return f"{proposal.proposer} proposes {proposal.id}: {proposal.summary}"
         case ev.TrialStarted():
             return f"{event.by} tries {event.proposal} out: {_names(event.nodes)}"
-        case ev.BudgetRaised():
-            return f"the budget is {event.budget} from now on"
         case ev.ProposalApproved() if event.waits:
             return f"{event.proposal} approved: {event.why}; it waits for {_names(event.waits)}"
         case ev.BallotCast():

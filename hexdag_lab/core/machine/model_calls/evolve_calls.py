@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
@@ -10,7 +11,7 @@ from ...base.frozen import FrozenDict
 from ...dag.changeset import FROM_SCRATCH
 from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
 from ...runs.run import NodeState
-from ...votes.calls import Call, CallOutcome
+from ...votes.calls import CallOutcome
 from .. import events as ev
 from ..state import RunState
 from .ledger import CallAccount, CallEntry, RecordedAnswer
@@ -103,19 +104,25 @@ def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> R
 
 def book_agent_call(state: RunState, e: ev.AgentCalled) -> RunState:
     """Charge the call of an agent, and list it with the others."""
-    node = e.call.about if e.call.purpose == "run" else ""
-    fence = state.nodes[node].fence if node in state.nodes else 0
-    source = CallSource(node, fence, item=e.call.item, agent=e.agent)
-    receipt = _receipt_of(e.call, e.call.reservation or f"agent-{e.seq}")
+    source, receipt = source_of(e), receipt_of(e)
+    if source.node in state.nodes:
+        source = replace(source, fence=state.nodes[source.node].fence)
     if not e.call.requests and not e.call.cost:  # its own limits have stopped it
         return _forget(state, receipt.id)
     state = _book(state, CallEntry(e.seq, e.at, state.version, source, receipt))
     return _add_to_pass(state, source, receipt)
 
 
-def _receipt_of(call: Call, id_: str) -> CallReceipt:
+def source_of(e: ev.AgentCalled) -> CallSource:
+    """Return who has made the call of an agent."""
+    return CallSource(e.call.about if e.call.purpose == "run" else "", item=e.call.item, agent=e.agent)
+
+
+def receipt_of(e: ev.AgentCalled) -> CallReceipt:
+    """Return the call of an agent in the form of any other."""
+    call = e.call
     return CallReceipt(
-        id=id_,
+        id=call.reservation or f"agent-{e.seq}",
         model=call.model,
         host=call.endpoint,
         input_tokens=call.tokens[0],

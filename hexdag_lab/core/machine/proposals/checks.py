@@ -17,7 +17,7 @@ from ...runs.run import SETTLED
 from ...votes.agent import EXECUTOR, Seat
 from ...votes.budget import Budget
 from ...votes.proposal import Check, Effect, Proposal, ProposalState
-from ..budget.limits import changed, wanted
+from ..budget.limits import changed, counts_dollars, wanted
 from ..execution.attempts import capable, cut_off
 from ..state import RunState
 from .impact import effect_now, effect_of, gains
@@ -174,11 +174,13 @@ def _budget(state: RunState, rebased: Changeset, made: Plan, effect: Effect, at:
     lacks = changed(wanted(state), more, nodes).beyond(limits)
     late = _too_late(state, limits, effect, at) if new else None
     lacks = Budget(late, lacks.cost if more > 0 else None, lacks.nodes if nodes > 0 else None)
+    in_dollars = counts_dollars(state) and not any(spec.cost for spec in gained)
+    budget = limits.describe(in_dollars=in_dollars)
     if lacks.empty:
-        return [Check("budget", True, f"within the budget of {limits}")]
+        return [Check("budget", True, f"within the budget of {budget}")]
     node = max(gained, key=lambda spec: (spec.cost, spec.name)).name if gained else ""
     asked = ", ".join(f"{f.name}={float(n):g}" for f in fields(lacks) if (n := getattr(lacks, f.name)) is not None)
-    text = f"it needs {lacks} more than the budget of {limits}"
+    text = f"it needs {lacks} more than the budget of {budget}"
     return [Check("budget", False, text, node, f"run.raise_budget({asked}) first")]
 
 

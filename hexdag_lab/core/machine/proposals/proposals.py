@@ -21,6 +21,7 @@ from ...votes.steer import End, Move
 from ...votes.study import StudyExtension, StudyTerms
 from .. import events as ev
 from .. import messages as ms
+from ..budget.limits import counts_dollars
 from ..state import RunState
 from ..step import Step
 from ..studies.opening import opened as opened_studies
@@ -81,7 +82,7 @@ def propose(step: Step, m: ms.Propose) -> None:
         m.id, m.by, m.changeset, version.number, m.reason, priority, m.apply_from, step.at, ProposalState.CHECKING,
         raises=m.raises, in_reply_to=m.in_reply_to, depth=_depth(state, m), checked=state.version,
         proof=m.proof, steers=m.steers, idle_at=state.version if idle else 0, notebook=m.notebook, node=m.node,
-        fix=m.fix, portable=m.portable,
+        fix=m.fix, portable=m.portable, in_dollars=m.raises is not None and counts_dollars(state),
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)

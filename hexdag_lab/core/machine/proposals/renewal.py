@@ -105,6 +105,7 @@ def _copy(state: RunState, old: Proposal, now: float) -> Proposal:
         apply_from=old.apply_from,
         at=now,
         raises=old.raises,
+        in_dollars=old.in_dollars,
         depth=old.depth,
         checked=state.version,
         steers=old.steers,

@@ -102,7 +102,7 @@ export class Controls {
       const link = element("button", first, { type: "button", textContent: g.names[n] }, BUTTON + ";border:none;padding:1px 0;text-decoration:underline");
       link.dataset.node = n;
       link.addEventListener("click", () => this.acts.select(n));
-      const words = [[STATES[g.codes[n]].word, ...scene.progressWords(n)].join(", "), g.columns[n] + 1, MARKS[g.marks[n]]?.word ?? "", g.seconds[n] ? g.seconds[n].toFixed(2) : "", scene.near(n, false).map((m) => g.names[m]).slice(0, 5).join(", ")];
+      const words = [[STATES[g.codes[n]].word, ...scene.progressWords(n), ...scene.callWords(n)].join(", "), g.columns[n] + 1, MARKS[g.marks[n]]?.word ?? "", g.seconds[n] ? g.seconds[n].toFixed(2) : "", scene.near(n, false).map((m) => g.names[m]).slice(0, 5).join(", ")];
       for (const word of words) Object.assign(row.insertCell(), { textContent: word }).style.padding = "1px 14px 1px 0";
     }
     const more = all.length - MOST_ROWS;

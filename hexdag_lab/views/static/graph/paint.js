@@ -118,10 +118,23 @@ function paintNode(c, scene, item, colours, small, chosen) {
     c.fillText(label, item.x + item.w - 7 - c.measureText(label).width, item.y + 18);
   }
   text(c, (mark ? mark.sign + " " : "") + g.names[n], { ...item, w: item.w - wide }, colours);
-  const below = (g.codes[n] === FAILED && told) || (scene.stale.has(n) && STALE) || g.notes?.[n] || (g.seconds[n] ? `${g.seconds[n] < 10 ? g.seconds[n].toFixed(1) : Math.round(g.seconds[n])} s` : state.word);
+  const [calls, money] = scene.callWords(n), nameEnd = 26 + (calls ? c.measureText(`${mark ? mark.sign + " " : ""}${g.names[n]}`).width : 0);
+  const isCounted = calls && !label && rightAligned(c, calls, item, 18, colours.dim, item.w - nameEnd - 11) > 0;
+  const moneyWidth = money ? rightAligned(c, money, item, 32, colours.ink, item.w) : 0;
+  const below = (g.codes[n] === FAILED && told) || (scene.stale.has(n) && STALE) || g.notes?.[n] || (!isCounted && calls) || (g.seconds[n] ? `${g.seconds[n] < 10 ? g.seconds[n].toFixed(1) : Math.round(g.seconds[n])} s` : state.word);
   const saysMore = scene.stale.has(n) || (g.codes[n] === FAILED && told && !failures);
-  secondLine(c, items && !saysMore ? progress : below, item, colours);
+  secondLine(c, items && !saysMore ? progress : below, { ...item, w: item.w - moneyWidth }, colours);
   if (items) progressBar(c, items, item);
+}
+
+// Draws small words at the right end of a line, if they fit into `room`. Returns the width that they take.
+function rightAligned(c, words, item, down, colour, room) {
+  c.font = `11px ${FONT}`;
+  const wide = c.measureText(words).width;
+  if (wide > room) return 0;
+  c.fillStyle = colour;
+  c.fillText(words, item.x + item.w - 7 - wide, item.y + down);
+  return wide + 5;
 }
 
 const DONE = STATES.find((state) => state.word === "succeeded");

@@ -41,6 +41,7 @@ export class Scene {
       this.labels = new Map(); // node -> the metric that stands on it, or its error
       this.stale = new Set(); // nodes whose results are older than their code or inputs
       this.progress = new Map(); // node -> the counts of its items, for a map that has started
+      this.calls = new Map(); // node -> its calls of models and their dollars, in words
       this.count(message);
       this.seq = message.seq;
       this.number = new Map(message.names.map((name, n) => [name, n]));
@@ -73,7 +74,7 @@ export class Scene {
     return [`${count(items.done)} of ${count(items.total)}`, ...(items.failed ? [`${count(items.failed)} failed`] : [])];
   }
 
-  label({ labels, stale = [] }) {
+  label({ labels, stale = [], calls = {} }) {
     const before = this.stale, known = (names) => names.map((name) => this.number?.get(name)).filter((n) => n !== undefined);
     this.stale = new Set(known(stale));
     const changed = [...this.stale].filter((n) => !before.has(n)).concat([...before].filter((n) => !this.stale.has(n)));
@@ -83,8 +84,17 @@ export class Scene {
       this.labels.set(n, text);
       changed.push(n);
     }
+    for (const [name, words] of Object.entries(calls)) {
+      const n = this.number?.get(name);
+      if (n === undefined) continue;
+      this.calls.set(n, words.filter(Boolean));
+      changed.push(n);
+    }
     return changed;
   }
+
+  // The calls of a node in words: ["54 calls", "$0.38"]. Empty if it has made none.
+  callWords(n) { return this.calls.get(n) ?? []; }
 
   groupOf(n) { const g = this.graph.member[n]; return g < 0 ? null : this.graph.groups[g]; }
 
@@ -276,7 +286,7 @@ export class Scene {
 
   words(n) {
     const g = this.graph, mark = MARK_WORDS[g.marks[n]];
-    return `${g.names[n]}: ${[STATES[g.codes[n]].word, ...this.progressWords(n)].join(", ")}${mark ? ", " + mark : ""}${this.stale.has(n) ? ", stale" : ""}, wave ${g.columns[n] + 1}`;
+    return `${g.names[n]}: ${[STATES[g.codes[n]].word, ...this.progressWords(n), ...this.callWords(n)].join(", ")}${mark ? ", " + mark : ""}${this.stale.has(n) ? ", stale" : ""}, wave ${g.columns[n] + 1}`;
   }
 }
 

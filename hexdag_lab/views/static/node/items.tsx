@@ -1,14 +1,15 @@
 // The items of a map, one page at a time. The server orders them, failed ones first.
 
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Failure } from "../workbench/parts.js";
 import type { ItemData, ItemPage, MapProgress } from "./data.d.ts";
+import { count, Pager } from "./pager.tsx";
 
 /** Asks for the page that starts at `first`, with the item at position `opened`. */
 type Turn = (first: number, opened: number | null) => void;
 
 const SIGNS = { waiting: "○", running: "▶", done: "✓", rescued: "↩", failed: "✕" };
-const count = (value: number) => value.toLocaleString("en");
 
 export function Progress({ of: { total, done, failed, summary } }: { of: MapProgress }) {
   if (total === null) return null;
@@ -24,14 +25,17 @@ export function Progress({ of: { total, done, failed, summary } }: { of: MapProg
   );
 }
 
-export function Items({ page, turn }: { page: ItemPage; turn: Turn }) {
+/** The `children` stand in the opened item. */
+export function Items({ page, turn, children }: { page: ItemPage; turn: Turn; children?: ComponentChildren }) {
   return (
     <>
       {page.unreadable && <p class="warn">{page.unreadable}</p>}
-      {page.total > page.size && <Pager page={page} turn={turn} />}
+      <Pager page={page} of="items" turn={(first) => turn(first, null)} />
       <ol class="items" aria-label={`Items of ${page.node}`}>
         {page.rows.map((row) => (
-          <Item key={row.position} row={row} toggle={() => turn(page.first, row.is_opened ? null : row.position)} />
+          <Item key={row.position} row={row} toggle={() => turn(page.first, row.is_opened ? null : row.position)}>
+            {row.is_opened && children}
+          </Item>
         ))}
       </ol>
     </>
@@ -58,33 +62,7 @@ export function SavedItems({ page }: { page: ItemPage }) {
   );
 }
 
-function Pager({ page: { first, size, total, rows }, turn }: { page: ItemPage; turn: Turn }) {
-  const last = Math.floor((total - 1) / size) * size;
-  const button = (label: string, sign: string, to: number) => (
-    <button
-      type="button"
-      aria-label={label}
-      title={label}
-      disabled={to === first || to < 0 || to > last}
-      onClick={() => turn(to, null)}
-    >
-      {sign}
-    </button>
-  );
-  return (
-    <div class="item-pager" role="group" aria-label="Pages of items">
-      <span class="dim">
-        {count(first + 1)} to {count(first + rows.length)} of {count(total)}
-      </span>
-      {button("First page", "«", 0)}
-      {button("Previous page", "‹", first - size)}
-      {button("Next page", "›", first + size)}
-      {button("Last page", "»", last)}
-    </div>
-  );
-}
-
-function Item({ row, toggle }: { row: ItemData; toggle: () => void }) {
+function Item({ row, toggle, children }: { row: ItemData; toggle: () => void; children: ComponentChildren }) {
   return (
     <li class={row.state}>
       <button type="button" aria-expanded={row.is_opened} onClick={toggle}>
@@ -97,6 +75,7 @@ function Item({ row, toggle }: { row: ItemData; toggle: () => void }) {
         {row.error && !row.failure && <span class="outcome bad">{row.error}</span>}
       </button>
       {row.failure && <Failure {...row.failure} />}
+      {children}
     </li>
   );
 }

@@ -6,21 +6,24 @@ import { Pairs } from "../table/table.tsx";
 import { duration, now } from "../workbench/format.js";
 import { Empty, Failure, Lines, STATE_WORDS, StateChip, Tabs, useClock } from "../workbench/parts.js";
 import { Actions } from "./actions.tsx";
+import { type CallParts, Calls, UnderWay } from "./calls.tsx";
 import { Bars } from "./charts.tsx";
 import type { NodeData, NodeDetails } from "./data.d.ts";
 import { Items, Progress } from "./items.tsx";
 import { Preview, Text } from "./preview.tsx";
 
-type TabProps = { node: NodeData; more: NodeDetails; go: Go };
+type TabProps = { node: NodeData; more: NodeDetails; parts: CallParts; go: Go };
 /** Without `acts`, the panel only shows. */
 type Props = TabProps & { tab: string; acts?: Acts };
 
-const TABS = { Result, Log, Code, Inputs, Story };
+const TABS = { Result, Calls: CallsOfNode, Log, Code, Inputs, Story };
 
-export function NodePanel({ node, more, tab, go, acts }: Props) {
+export function NodePanel({ node, more, parts, tab, go, acts }: Props) {
   useClock(node.began !== null);
-  const names = Object.keys(TABS).map((name) => [name, name === "Log" ? `Log ${node.log.length || ""}` : name]);
-  const Tab = TABS[tab as keyof typeof TABS] ?? Result;
+  const shown = Object.keys(TABS).filter((name) => name !== "Calls" || parts.calls?.node);
+  const names = shown.map((name) => [name, name === "Log" ? `Log ${node.log.length || ""}` : name]);
+  const open = shown.includes(tab) ? tab : "Result";
+  const Tab = TABS[open as keyof typeof TABS];
   return (
     <section class="node" aria-label={`Node ${node.node}`}>
       <header>
@@ -30,9 +33,9 @@ export function NodePanel({ node, more, tab, go, acts }: Props) {
       {node.why && node.state !== "FAILED" && <p class="dim">{node.why}</p>}
       {node.stale && <p class="warn">Stale: {node.stale}</p>}
       {node.set_by && <p class="warn">Set by {node.set_by}, not by the function</p>}
-      <Tabs names={names} open={tab} pick={(name: string) => go({ tab: name })} label="Node" />
+      <Tabs names={names} open={open} pick={(name: string) => go({ tab: name })} label="Node" />
       <div class="body">
-        <Tab node={node} more={more} go={go} />
+        <Tab node={node} more={more} parts={parts} go={go} />
       </div>
       {acts && <Actions key={node.node} node={node} acts={acts} />}
     </section>
@@ -46,18 +49,40 @@ function about({ began, seconds, worker, attempt, version, map }: NodeData): str
   return [each, where, attempt > 1 && `attempt ${attempt}`, `code of v${version}`].filter(Boolean).join(" · ");
 }
 
-function Result({ node: { node, state, result, peers, failure, map }, more, go }: TabProps) {
+function Result({ node: { node, state, result, peers, failure, map }, more, parts, go }: TabProps) {
+  const { node: calls, item: callsOfItem } = parts.calls ?? {};
   const items = more.items?.node === node && more.items.total > 0 ? more.items : null;
   const isEmpty = result.kind === "none" && !result.text && !failure && Object.keys(result.metrics ?? {}).length === 0;
   return (
     <>
       {failure && <Failure error={failure.error} trace={map?.failed ? "" : failure.trace} />}
+      <UnderWay of={parts.calls_under_way} />
       <Preview shown={result} peers={peers}>
         {peers && <Bars peers={peers} chosen={node} pick={(name) => go({ node: name })} />}
       </Preview>
-      {items && <Items page={items} turn={(first, opened) => go({ items: [node, first, opened] })} />}
+      {items && (
+        <Items page={items} turn={(first, opened) => go({ items: [node, first, opened] })}>
+          {callsOfItem && <Calls page={callsOfItem} label="Calls of this item" parts={parts} go={go} />}
+        </Items>
+      )}
       {isEmpty && !items && (
         <Empty>{state === "SUCCEEDED" ? "Nothing of this result is shown." : "There is no result yet."}</Empty>
+      )}
+      {calls && <Calls page={calls} label={`Calls of ${node}`} parts={parts} go={go} />}
+    </>
+  );
+}
+
+/** The calls alone. Below the items of a map, they are far down. */
+export function CallsOfNode({ node, parts, go }: { node: { node: string }; parts: CallParts; go: Go }) {
+  const page = parts.calls?.node;
+  return (
+    <>
+      <UnderWay of={parts.calls_under_way} />
+      {page ? (
+        <Calls page={page} label={`Calls of ${node.node}`} parts={parts} go={go} />
+      ) : (
+        <Empty>No call of {node.node} has ended yet.</Empty>
       )}
     </>
   );

@@ -8,7 +8,7 @@ import { short } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 import { Diff } from "../review/diff.tsx";
 import { Sheet } from "../table/sheet.tsx";
-import { SideBySide } from "./versions.js";
+import { PassCost, SideBySide } from "./versions.js";
 
 /** @import { VersionPair } from "./versions.js" */
 /** @import { Go } from "./actions" */
@@ -21,6 +21,7 @@ import { SideBySide } from "./versions.js";
  * @property {Change[]} params
  * @property {{ node: string, shown: Result[] }[]} previews
  * @property {string[]} graph
+ * @property {string} cost
  * @property {boolean} is_of_file Whether the nodes are ours, and only the diff is of her code.
  * @property {VersionPair | null} picture
  * @property {{ source: string[] | null, unseen: string[] } | null} diff
@@ -72,13 +73,14 @@ function Results({ node, shown, names }) {
 }
 
 /** @param {{ data: ComparePage }} props */
-function Found({ data: { one, two, names, metrics, params, previews, graph, picture, diff, is_of_file } }) {
+function Found({ data: { one, two, names, metrics, params, previews, graph, picture, diff, cost, is_of_file } }) {
   const hasDiff = Boolean(diff?.source?.length || diff?.unseen.length);
-  if (!hasDiff && [metrics, params, graph, previews].every((found) => found.length === 0)) {
+  if (!hasDiff && !cost && [metrics, params, graph, previews].every((found) => found.length === 0)) {
     return html`<${Empty}>${one === two ? "Choose two versions or runs." : "They do not differ."}<//>`;
   }
   const results = previews.filter((each) => each.shown.some(isVisible));
   const values = [
+    html`<${PassCost} text=${cost} />`,
     html`<${Values} title="Metrics" head="metric" names=${names} changes=${metrics} />`,
     html`<${Values} title="Parameters" head="parameter" names=${names} changes=${params} />`,
   ];

@@ -4,7 +4,7 @@ import { html } from "htm/preact";
 import { Changes } from "../review/facts.tsx";
 
 /** @typedef {{ number: number, about: string, svg: string }} VersionPicture */
-/** @typedef {{ sides: VersionPicture[], changes: string[] }} VersionPair */
+/** @typedef {{ sides: VersionPicture[], changes: string[], cost: string }} VersionPair */
 
 /** @param {{ svg: string, label: string }} props */
 export function GraphPicture({ svg, label }) {
@@ -27,8 +27,14 @@ function drawn({ number, about, svg }) {
   </div>`;
 }
 
+/** @param {{ text: string }} props */
+export function PassCost({ text }) {
+  return text ? html`<p><b>Calls of models:</b> ${text.replace("->", "→")}</p>` : null;
+}
+
 /** @param {{ pair: VersionPair }} props */
 export function SideBySide({ pair }) {
   return html`<div class="sides versions">${pair.sides.map(drawn)}</div>
+    <${PassCost} text=${pair.cost} />
     <${Changes} lines=${pair.changes} />`;
 }

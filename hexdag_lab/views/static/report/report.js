@@ -115,6 +115,7 @@ function Run({ history }) {
       <span class="dim">v${head.version}</span>
       <${Status} ...${head} />
       <span>${head.done} of ${head.nodes} done${head.running > 0 && ` · ${head.running} running`}</span>
+      ${head.spent && html`<span>${head.spent}</span>`}
     </header>
     <${Slider} frame=${frame} number=${number} last=${last} show=${show} />
     <div class="columns">

@@ -284,6 +284,11 @@ function Limits({
         <Gauge label="Time" share={seconds / head.most_seconds} used={duration(seconds)}>
           {`of ${duration(head.most_seconds)}`}
         </Gauge>
+        {head.calls && (
+          <Gauge label="Calls of models" share={head.calls.share} used={head.calls.money}>
+            {`of ${head.calls.limit} · ${head.calls.count}`}
+          </Gauge>
+        )}
       </div>
       {head.control && <Control of={head.control} details={control} />}
       <Findings of={warnings} />

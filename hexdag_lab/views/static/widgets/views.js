@@ -10,7 +10,8 @@ import { Review } from "../review/review.tsx";
 import { WaveList } from "../run/waves.js";
 import { Board } from "../study/board.tsx";
 import { StudyCell } from "../study/cell.tsx";
-import { NodePanel } from "../node/panel.tsx";
+import { RunCalls } from "../node/calls.tsx";
+import { CallsOfNode, NodePanel } from "../node/panel.tsx";
 import { Empty } from "../workbench/parts.js";
 import { Graph, Header } from "../workbench/workbench.js";
 
@@ -52,7 +53,20 @@ function NodeResult({ bench, parts }) {
     if (change.tab) setTab(change.tab);
     bench.go(change);
   };
-  return html`<${NodePanel} node=${parts.node} more=${parts.more ?? {}} tab=${tab} go=${go} />`;
+  return html`<${NodePanel} node=${parts.node} more=${parts.more ?? {}} parts=${parts} tab=${tab} go=${go} />`;
+}
+
+/** @param {Props} props */
+function Calls({ bench, parts }) {
+  const [node, go] = [parts.place?.node, bench.go.bind(bench)];
+  if (parts.notice) return null;
+  const list = node
+    ? html`<${CallsOfNode} node=${{ node }} parts=${parts} go=${go} />`
+    : html`<${RunCalls} parts=${parts} go=${go} />`;
+  return html`<section>
+    <h3>Calls of ${node || "models"}</h3>
+    ${list}
+  </section>`;
 }
 
 /** @param {Props} props */
@@ -94,4 +108,4 @@ function History({ bench, parts }) {
 const CellWaves = ({ parts }) => (parts.file_waves ? html`<${FileWaves} of=${parts.file_waves} hasName />` : null);
 
 /** @type {Record<string, (props: Props) => unknown>} */
-export const VIEWS = { Waves, NodeResult, VersionDiff, StudyBoard, StudyCell, ProposalCard, History, CellWaves };
+export const VIEWS = { Waves, NodeResult, Calls, VersionDiff, StudyBoard, StudyCell, ProposalCard, History, CellWaves };

@@ -6,6 +6,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { CompareFile } from "../file/compare.tsx";
 import { FilePage } from "../file/page.tsx";
 import { render as graphWidget } from "../graph/graph.js";
+import { RunCalls } from "../node/calls.tsx";
 import { GroupPanel } from "../node/group.tsx";
 import { NodePanel } from "../node/panel.tsx";
 import { Compare } from "../pages/compare.js";
@@ -141,12 +142,12 @@ function Run({ bench, parts, Frame = "main" }) {
   if (!run) return html`<main class="page">${parts.nav?.runs.length ? html`<${Empty}>Loading …<//>` : html`<h2>Run</h2><${NoRuns} />`}</main>`;
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
   const waiting = questions.length + decisions.filter(isOpen).length;
-  const names = [["decisions", waiting === 0 ? "Decisions" : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(selected ? [["node", selected]] : [])];
-  const open = side === "node" && selected ? "node" : "decisions";
+  const names = [["decisions", waiting === 0 ? "Decisions" : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
+  const open = names.some(([name]) => name === side) ? side : "decisions";
   return html`<${Frame} class="run"><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
     <section class="picture" aria-label="Graph"><${Graph} bench=${bench} node=${node?.node ?? ""} /></section>
     <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
-      <div class="side">${open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
+      <div class="side">${open === "calls" ? html`<${RunCalls} parts=${parts} go=${go} />` : open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} parts=${parts} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
         : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}<${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} review=${me.cell ? undefined : (proposal) => go({ page: "Review", proposal })} />
           ${waiting === 0 && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}

@@ -1,0 +1,144 @@
+"""The command `calls`: lists the calls of language models in a run or a study, shows one, or exports them."""
+
+from __future__ import annotations
+
+import argparse
+import csv
+import json
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from ...core.base.safe_text import quoted, safe_line
+from ...core.base.wording import counted
+from ...core.votes.study import is_study, parent_of
+from ...lab import Lab
+from ...runtime.publish.call_list import FIGURES, CallList, ModelCall
+from ..parser import Commands, screen, watched
+from .studies import chosen_study
+
+TEXTS = ("error", "messages", "answer", "tool_calls", "why_no_text")
+EXPORTED = ("number", *FIGURES, *TEXTS)
+
+
+def add(commands: Commands) -> None:
+    """Add it to the parser."""
+    calls = commands.add("calls", _calls, "list the calls of language models with their prices; show or export them")
+    calls.add_argument("run", help="the id of a run or a study, such as run-1 or run-1~s1")
+    calls.add_argument(
+        "--show", dest="number", metavar="NUMBER", type=int, help="show this call, with its prompt and its answer"
+    )
+    calls.add_argument("--node", help="only the calls of this node or agent")
+    calls.add_argument("--item", help="only those of this item of a map: its position, or its key")
+    calls.add_argument("--failed", action="store_true", help="only those without an answer")
+    output = calls.add_mutually_exclusive_group()
+    output.add_argument("--json", action="store_true", help="print the figures as JSON, without any text")
+    output.add_argument("--export", metavar="FILE", help="write them with their text to a new .jsonl or .csv file")
+
+
+def _calls(options: argparse.Namespace) -> None:
+    with watched(options.store) as lab:
+        calls = _calls_of(lab, options)
+        numbers = [number for number, call in enumerate(calls) if _is_wanted(call, options)]
+        if options.number is not None:
+            numbers = [_checked_number(calls, options)]
+        if options.export is not None:
+            _export(calls, numbers, Path(options.export))
+        elif options.json:
+            print(json.dumps([{"number": number, **calls[number].figures()} for number in numbers], default=repr))
+        elif options.number is not None:
+            _print_call(calls[options.number])
+        else:
+            _print_list(calls, numbers, options.run)
+
+
+def _calls_of(lab: Lab, options: argparse.Namespace) -> CallList:
+    run = lab.open_run(parent_of(options.run) if is_study(options.run) else options.run)
+    calls = chosen_study(run, options.run).calls if is_study(options.run) else run.calls
+    if options.node is None or any(options.node in (call.node, call.agent) for call in calls):
+        return calls
+    if options.node not in run.agents:
+        run.node(options.node)  # refuses a mistyped name
+    return calls
+
+
+def _is_wanted(call: ModelCall, options: argparse.Namespace) -> bool:
+    if options.node is not None and options.node not in (call.node, call.agent):
+        return False
+    if options.item is not None and (call.item is None or str(call.item) != options.item):
+        return False
+    return bool(call.fault) or not options.failed
+
+
+def _checked_number(calls: CallList, options: argparse.Namespace) -> int:
+    number: int = options.number
+    if not 0 <= number < len(calls):
+        has = f"{options.run} has {counted(len(calls), 'call')}"
+        raise ValueError(f"{has}, and none with the number {number}; `hexdag-lab calls {options.run}` lists them")
+    return number
+
+
+def _print_list(calls: CallList, numbers: list[int], run: str) -> None:
+    from ...views.model.calls import remarks_on
+    from ...views.render import terminal
+    from ...views.render.calls import HEADS, cells_of
+
+    if not numbers:
+        print(f"none of the {counted(len(calls), 'call')} matches" if calls else f"{run} has made no calls of models")
+        return
+    rows = [HEADS, *(cells_of(number, calls[number]) for number in numbers)]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for row in rows:
+        print("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
+    ids = {calls[number].id for number in numbers}
+    listed = calls.where(lambda entry: entry.receipt.id in ids)
+    console = screen()
+    terminal.say(console, " · ".join([str(listed.totals), *remarks_on(listed.totals)]))
+    if listed.price_advice:
+        terminal.say(console, safe_line(listed.price_advice))
+    terminal.say(console, f"`hexdag-lab calls {run} --show {numbers[-1]}` shows a prompt and its answer")
+
+
+def _print_call(call: ModelCall) -> None:
+    from ...views.model.calls import arguments_of
+
+    print(repr(call).removeprefix("<ModelCall ").removesuffix(">"))
+    if call.why_no_text:
+        print(f"Its text is not shown: {call.why_no_text}")
+        return
+    sections = [(message["role"], message["content"]) for message in call.messages or ()]
+    sections.append(("answer, cut off at its token limit" if call.is_cut else "answer", call.answer or ""))
+    sections += [(f"calls the tool {tool['name']}", arguments_of(tool)) for tool in call.tool_calls]
+    sections.append(("error", call.error or ""))
+    for title, text in sections:
+        if text:
+            print(f"\n{safe_line(title)}\n{quoted(text)}")
+
+
+def _export(calls: CallList, numbers: list[int], path: Path) -> None:
+    if path.suffix not in (".jsonl", ".csv"):
+        raise ValueError(f"--export writes .jsonl or .csv, not {path.name}; for example, use --export calls.jsonl")
+    if path.exists():
+        raise ValueError(f"{path} exists already; delete it, or choose another name")
+    records = (_record(number, calls[number]) for number in numbers)
+    # A prompt may have half of a character, which becomes the escape that JSON has for it.
+    with path.open("x", encoding="utf-8", errors="backslashreplace", newline="") as file:
+        if path.suffix == ".csv":
+            csv.writer(file).writerows(_csv_rows(records))
+        else:
+            file.writelines(f"{_as_json(record)}\n" for record in records)
+    print(f"wrote {counted(len(numbers), 'call')} to {path}, with prompts and answers")
+
+
+def _record(number: int, call: ModelCall) -> dict[str, Any]:
+    return {"number": number} | {name: getattr(call, name) for name in (*FIGURES, *TEXTS)}
+
+
+def _csv_rows(records: Iterable[dict[str, Any]]) -> Iterable[Iterable[Any]]:
+    yield EXPORTED
+    for record in records:
+        yield [_as_json(value) if isinstance(value, list) else value for value in record.values()]
+
+
+def _as_json(value: Any) -> str:
+    return json.dumps(value, ensure_ascii=False, default=repr)

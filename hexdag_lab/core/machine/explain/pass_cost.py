@@ -1,0 +1,70 @@
+"""How the dollars for one pass of a graph change between two versions or runs. Nothing is guessed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from fractions import Fraction
+from typing import NamedTuple
+
+from ...dag.dag import Dag
+from ...dag.diff import PassCost
+from ...runs.model_calls import FREE
+from ...runs.run import NodeRecord, NodeState
+from ..state import RunState
+from .work import ended_in
+
+
+class GraphPass(NamedTuple):
+    """A graph, and how its nodes have run. A node that was replaced before it ended has no record."""
+
+    dag: Dag
+    records: Mapping[str, NodeRecord]
+
+    def measured(self, name: str) -> NodeRecord | None:
+        """Return the record of a node if its present code has run to its end here."""
+        rec = self.records.get(name)
+        if rec is None or rec.state is not NodeState.SUCCEEDED or rec.stale or rec.set_by:
+            return None
+        return None if rec.reuse.origin and not rec.calls.calls else rec
+
+
+def versions_cost(state: RunState, old: int, new: int) -> PassCost | None:
+    """Return the change between two versions of a run, if both are known."""
+    if not state.ledger.totals.calls:
+        return None
+    dags = ((number, state.versions[number - 1].dag) for number in (old, new))
+    return pass_cost(*(GraphPass(dag, ended_in(state, number, dag.nodes).records) for number, dag in dags))
+
+
+def pass_cost(old: GraphPass, new: GraphPass) -> PassCost | None:
+    """Return the dollars of both passes; None if one is not known, or if neither calls a model."""
+    if not any(rec.calls.calls for side in (old, new) for rec in side.records.values()):
+        return None
+    before, after = _cost_of(old, new), _cost_of(new, old)
+    if before is None or after is None:
+        return None
+    return PassCost(float(before), float(after))
+
+
+def _cost_of(side: GraphPass, other: GraphPass) -> Fraction | None:
+    total = FREE
+    for name in side.dag.nodes:
+        rec = side.measured(name)
+        if rec is None and _is_free(name, side, other):
+            continue
+        if rec is None or rec.calls.unpriced:
+            return None
+        total += rec.calls.cost
+    return total
+
+
+def _is_free(name: str, side: GraphPass, other: GraphPass) -> bool:
+    """Whether a node that has not run on one side is known to add nothing to its bill."""
+    rec, twin = side.records.get(name), other.records.get(name)
+    if rec is not None and rec.state is NodeState.SKIPPED:
+        return True
+    if name not in other.dag or other.dag.nodes[name].code.digest != side.dag.nodes[name].code.digest:
+        return False
+    if (measured := other.measured(name)) is not None:
+        return not measured.calls.calls
+    return all(each is not None and each.reuse.origin for each in (rec, twin))  # both passes take it from the cache

@@ -1,0 +1,193 @@
+"""Calls of language models as plain data: their sums in words, one page of a list, and the text of one call."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from ...core.base.safe_text import safe
+from ...core.base.wording import counted, dollars
+from ...core.machine.budget.limits import counts_dollars
+from ...core.machine.model_calls.ledger import CallLedger
+from ...core.machine.state import RunState
+from ...core.runs.model_calls import NO_CALLS, CallTotals
+from ...model_calls.formats.format import ChatMessage
+from ...runtime.publish.call_list import CallList, ModelCall
+from . import wording
+from .call_data import CallPage, CallRow, CallTextData, MessageData
+
+PAGE = 20  #: calls
+MAX_NAME, MAX_EXCERPT, MAX_NOTE = 60, 160, 400  #: characters
+MAX_MESSAGES, MAX_TOOLS = 40, 20  #: of one call
+MAX_PROMPT, MAX_ANSWER = 60_000, 30_000  #: characters of all messages, and of an answer or of all its tool calls
+
+
+class CallsAsked(NamedTuple):
+    """What a user looks at in a list: the page from `first` on, and the id of the opened call."""
+
+    first: int = 0
+    opened: str = ""
+    only_failed: bool = False
+
+    @classmethod
+    def of(cls, sent: Any) -> CallsAsked:
+        """Return what a page has asked for, with the right types."""
+        first, opened, only_failed = sent
+        return cls(int(first), str(opened), bool(only_failed))
+
+
+# -- sums
+
+
+def totals_by_node(ledger: CallLedger) -> dict[str, CallTotals]:
+    """Return the sums of each node that has made calls, in all its attempts."""
+    if not ledger.totals.calls:
+        return {}
+    found = {name: account.totals for name, account in ledger.accounts.items() if account.totals.calls}
+    if found.pop("", None) is None:
+        return found
+    # Agents share an account, also for the nodes that they run.
+    for entry in ledger.entries.values():
+        if entry.source.agent and (node := entry.source.node):
+            found[node] = found.get(node, NO_CALLS).plus(entry.receipt)
+    return found
+
+
+def box_labels(state: RunState) -> dict[str, tuple[str, str]]:
+    """Return what the boxes of a graph say about calls, in little room: ("54 calls", "$0.38")."""
+    found = totals_by_node(state.ledger).items()
+    return {name: (counted(totals.calls, "call"), _short_money(totals)) for name, totals in found if name in state.dag}
+
+
+def _short_money(totals: CallTotals) -> str:
+    if totals.unpriced:
+        return f"{dollars(totals.cost)} + ?" if totals.cost else "$ ?"
+    return f"≤ {dollars(totals.cost)}" if totals.estimated else dollars(totals.cost)
+
+
+def money_line(state: RunState) -> str:
+    """Return "54 calls · $0.41 of $2.00". It is empty for a run that has neither calls nor a limit of money."""
+    totals, limit = state.ledger.totals, None if state.budget is None else state.budget.cost
+    in_studies = sum(paid for paid, _ in state.ledger.studies.values())
+    totals = totals._replace(cost=totals.cost + in_studies)
+    parts = [counted(totals.calls, "call")] if totals.calls else []
+    note = f" ({dollars(in_studies)} in studies)" if in_studies else ""
+    if limit is not None and counts_dollars(state):
+        return " · ".join([*parts, _money_within(totals, dollars(limit)) + note])
+    if totals.calls or in_studies:
+        parts.append(totals.money + note)
+    if limit is not None:
+        parts.append(f"{float(state.spent()):g} of {float(limit):g} spent")
+    return " · ".join(parts)
+
+
+def _money_within(totals: CallTotals, limit: str) -> str:
+    if totals.unpriced and not totals.cost:
+        return f"{totals.money}, limit {limit}"
+    return f"{totals.money} of {limit}"
+
+
+def remarks_on(totals: CallTotals) -> list[str]:
+    """Return what the sum of some calls does not say by itself."""
+    counts = {"replayed for free": totals.replayed, "charged at their upper bound": totals.estimated}
+    return [f"{count:,} {words}" for words, count in counts.items() if count]
+
+
+# -- a list
+
+
+def call_page(name: str, calls: CallList, asked: CallsAsked, excerpt: Callable[[ModelCall], str]) -> CallPage:
+    """Return one page of a list. `name` is that under which a screen asks for another."""
+    totals = calls.totals
+    only_failed = asked.only_failed and totals.failed > 0
+    listed = calls.where(lambda entry: bool(entry.receipt.error)) if only_failed else calls
+    first = max(0, min(asked.first, len(listed) - 1)) // PAGE * PAGE
+    return {
+        "name": name,
+        "summary": " · ".join([str(totals), *remarks_on(totals)]),
+        "advice": wording.clean(calls.price_advice, MAX_NOTE) if totals.unpriced else "",
+        "failed": totals.failed,
+        "only_failed": only_failed,
+        "first": first,
+        "size": PAGE,
+        "total": len(listed),
+        "opened": asked.opened,
+        "rows": [call_row(call, excerpt(call)) for call in listed[first : first + PAGE]],
+    }
+
+
+def call_row(call: ModelCall, excerpt: str = "") -> CallRow:
+    """Return the figures of a call."""
+    return {
+        "id": call.id,
+        "caller": wording.clean(call.caller, MAX_NAME),
+        "model": wording.clean(call.model, MAX_NAME),
+        "version": call.version,
+        "tokens": "" if call.input_tokens is None else f"{call.input_tokens:,} in, {call.output_tokens or 0:,} out",
+        "money": call.money,
+        "seconds": round(call.seconds, 3),
+        "fault": wording.clean(call.fault, MAX_EXCERPT),
+        "is_cut": call.is_cut,
+        "excerpt": excerpt,
+    }
+
+
+def excerpt_of(call: ModelCall) -> str:
+    """Return the beginning of what came back. The prompts of one node mostly begin alike."""
+    tools = ", ".join(f"{tool['name']}(…)" for tool in call.tool_calls)
+    return wording.clean(call.answer or tools, MAX_EXCERPT)
+
+
+# -- one call
+
+
+def call_text(call: ModelCall) -> CallTextData:
+    """Return the prompt and the answer of a call, in a size that a page can take."""
+    messages, tools = _first_and_last(call.messages or []), call.tool_calls
+    room = _room_for_each([len(message["content"]) for message in messages], MAX_PROMPT)
+    shown_tools = tools[:MAX_TOOLS]
+    return {
+        "why_none": wording.clean(call.why_no_text, MAX_NOTE),
+        "messages": [_message(each["role"], each["content"], room) for each in messages],
+        "answer": _within(call.answer or "", MAX_ANSWER),
+        "tools": [_message(each["name"], arguments_of(each), MAX_ANSWER // len(shown_tools)) for each in shown_tools],
+        "more_tools": len(tools) - len(shown_tools),
+        "error": safe(call.error or ""),
+    }
+
+
+def arguments_of(tool: dict[str, Any]) -> str:
+    """Return the arguments of a tool call as text."""
+    arguments = tool["arguments"]
+    return arguments if isinstance(arguments, str) else json.dumps(arguments, indent=2, ensure_ascii=False)
+
+
+def _first_and_last(messages: list[ChatMessage]) -> list[ChatMessage]:
+    """A long conversation begins with its task, and ends with what this call answers."""
+    omitted = len(messages) - MAX_MESSAGES
+    if omitted <= 0:
+        return messages
+    gap = {"role": "…", "content": f"{counted(omitted, 'message')} omitted; call.messages has all"}
+    return [*messages[:2], gap, *messages[2 + omitted :]]
+
+
+def _room_for_each(lengths: Sequence[int], room: int) -> int:
+    """Return the length to which texts are cut so that all fit. Short ones leave their room to the others."""
+    for done, length in enumerate(sorted(lengths)):
+        share = room // (len(lengths) - done)
+        if length > share:
+            return share
+        room -= length
+    return max(lengths, default=0)
+
+
+def _message(role: str, text: str, most: int) -> MessageData:
+    return {"role": wording.clean(role, MAX_NAME), "text": _within(text, most)}
+
+
+def _within(text: str, most: int) -> str:
+    if len(text) <= most:
+        return safe(text)
+    half = most // 2
+    return safe(f"{text[:half]}\n… {len(text) - 2 * half:,} characters omitted; run.calls has all …\n{text[-half:]}")

@@ -1,0 +1,115 @@
+"""`CallLists`: the lists of calls on one screen, with the page and the call that its user has opened in each."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ...core.base.safe_text import safe
+from ...core.machine.model_calls.ledger import CallEntry
+from ...core.runs.items import ItemRow
+from ...core.runs.model_calls import CallReceipt, CallReservation
+from ...core.runs.run import NodeState
+from ...runtime.publish.call_list import CallList, ModelCall, caller_of
+from ...runtime.publish.node_output import ANSWER, Log
+from ...runtime.publish.run_view import RunView, why_no_text
+from ..model import wording
+from ..model.call_data import CallPage, CallPages, CallsUnderWay, CallTextData, StreamedAnswer
+from ..model.calls import MAX_NAME, CallsAsked, call_page, call_text, excerpt_of
+from ..model.messages import ShownParts
+
+RUN = "run"  #: the name of the list of all calls; the others are "node NAME" and "item NAME POSITION"
+MAX_STREAMED = 3  #: answers that are shown while they come
+
+
+class _TextCache:
+    """Keeps what was made of the texts on the screen. A screen is updated often, and a text may have megabytes."""
+
+    def __init__(self, make: Callable[[ModelCall], Any]) -> None:
+        self._make = make
+        self._earlier: dict[ModelCall, Any] = {}
+        self._used: dict[ModelCall, Any] = {}
+
+    def __call__(self, call: ModelCall) -> Any:
+        if call.is_withheld:
+            return self._make(call)
+        if call in self._earlier:
+            self._used[call] = self._earlier[call]
+            return self._used[call]
+        made = self._make(call)
+        if not call.why_no_text:  # else the store may be back next time
+            self._used[call] = made
+        return made
+
+    def forget_unused(self) -> None:
+        self._earlier, self._used = self._used, {}
+
+
+class CallLists:
+    """The list of the whole run is sent once the page has asked for it."""
+
+    def __init__(self) -> None:
+        self._asked: dict[str, tuple[str, CallsAsked]] = {}  # by the kind of list, with its name
+        self._excerpts, self._texts = _TextCache(excerpt_of), _TextCache(call_text)
+
+    def ask(self, sent: Any) -> None:
+        """Take the field `calls` of a message."""
+        name, *asked = sent
+        kind = str(name).partition(" ")[0]
+        if kind in CallPages.__annotations__:
+            self._asked[kind] = str(name), CallsAsked.of(asked)
+
+    def parts(self, view: RunView, node: str, item: ItemRow | None, log: Log | None) -> ShownParts:
+        """Return the lists for a selected node and its opened item. A moment in the past has no `log`."""
+        pages: CallPages = {}
+        texts: dict[str, CallTextData] = {}
+        if RUN in self._asked:
+            pages["run"] = self._page(RUN, view.calls, texts)
+        if node and (of_node := view.calls.where(lambda entry: entry.source.node == node)):
+            pages["node"] = self._page(f"node {node}", of_node, texts)
+            if item is not None and (of_item := of_node.where(lambda entry: _is_of_item(entry, item))):
+                # Its last answer is the one that has led to its result or its error.
+                last = CallsAsked(len(of_item) - 1, of_item[-1].id)
+                pages["item"] = self._page(f"item {node} {item.position}", of_item, texts, last)
+        self._excerpts.forget_unused()
+        self._texts.forget_unused()
+        return {"calls": pages, "call_texts": texts, "calls_under_way": self._under_way(view, node, log)}
+
+    def _page(
+        self, name: str, calls: CallList, texts: dict[str, CallTextData], at_first: CallsAsked | None = None
+    ) -> CallPage:
+        """Return a page, and add the text of its opened call to `texts`."""
+        asked_of, asked = self._asked.get(name.partition(" ")[0], ("", CallsAsked()))
+        if asked_of != name:
+            asked = at_first or CallsAsked()
+        if asked.opened:
+            for call in calls.where(lambda entry: entry.receipt.id == asked.opened):
+                texts[call.id] = self._texts(call)
+        return call_page(name, calls, asked, self._excerpts)
+
+    def _under_way(self, view: RunView, node: str, log: Log | None) -> CallsUnderWay:
+        state = view.state
+        if log is None or not node or state.nodes[node].state is not NodeState.RUNNING:
+            return {"count": 0, "answers": []}
+        sent = {id_: each for id_, each in state.ledger.open.items() if each.source.node == node}
+        answers: list[StreamedAnswer] = []
+        for line in log.answers(node):
+            call = sent.get(line.stream.removeprefix(ANSWER))
+            if call is not None and not _is_withheld(view, call):
+                caller = wording.clean(caller_of(call.source), MAX_NAME)
+                answers.append({"id": call.id, "caller": caller, "text": safe(line.text)})
+        return {"count": len(sent), "answers": answers[:MAX_STREAMED]}
+
+
+def _is_of_item(entry: CallEntry, item: ItemRow) -> bool:
+    """A row has its key as text, and a long one is cut."""
+    key = str(entry.source.item)
+    if item.key.endswith("…"):
+        return key.startswith(item.key[:-1])
+    return key == (item.key or str(item.position))
+
+
+def _is_withheld(view: RunView, call: CallReservation) -> bool:
+    """Whether the viewer will not see the text of this call when it has ended."""
+    state = view.state
+    return bool(why_no_text(view, CallEntry(0, state.at, state.version, call.source, CallReceipt(call.id, call.model))))
