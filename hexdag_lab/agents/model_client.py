@@ -33,7 +33,6 @@ from pydantic_ai.models import Model, ModelRequestParameters
 from ..core.base.errors import HexdagError
 from ..core.votes.calls import CallOutcome
 from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
-from .model_limits import Account, account_of
 from .model_requests import LimitedModel, ModelAttempt, connected
 from .prompt_context import framed
 from .recordings import NotRecorded
@@ -48,7 +47,7 @@ FINAL = frozenset({CallOutcome.OVER_LIMIT, CallOutcome.NOT_RECORDED})
 
 async def ask(mind: Mind, question: ModelQuestion) -> Any:
     """A valid answer to the question. Raises `NoAnswer` and `NotRecorded`."""
-    return await _first_answer(mind, question, account_of(question.spending()), _answer)
+    return await _first_answer(mind, question, _answer)
 
 
 async def converse(
@@ -80,7 +79,7 @@ async def converse(
         NoAnswer: If a limit is reached, or no endpoint answers; `ContextFull` if the conversation is too long for one.
         NotRecorded: If a rehearsal has no answer.
     """
-    account, by_name = account_of(question.spending()), {tool.name: tool for tool in tools}
+    by_name = {tool.name: tool for tool in tools}
     parameters = ModelRequestParameters(
         function_tools=[
             ToolDefinition(name=tool.name, description=tool.description, parameters_json_schema=dict(tool.schema))
@@ -102,7 +101,7 @@ async def converse(
     async def patient_answer() -> ModelResponse:
         while True:
             try:
-                return await _first_answer(mind, question, account, next_answer)
+                return await _first_answer(mind, question, next_answer)
             except NoAnswer as error:
                 if retry is None or not await retry(error):
                     raise
@@ -128,14 +127,12 @@ async def converse(
     return ConversationEnd("stopped" if stop() else "out of turns", turns)
 
 
-async def _first_answer(
-    mind: Mind, question: ModelQuestion, account: Account, request: Callable[[ModelAttempt], Awaitable[T]]
-) -> T:
+async def _first_answer(mind: Mind, question: ModelQuestion, request: Callable[[ModelAttempt], Awaitable[T]]) -> T:
     """The answer of the first endpoint that has one."""
     deadline, failures = time.monotonic() + mind.seconds, list[NoAnswer]()
     for number, endpoint in enumerate(mind.endpoints):
         share = max(0.05, (deadline - time.monotonic()) / (len(mind.endpoints) - number))
-        attempt = ModelAttempt(mind, question, account, endpoint, share)
+        attempt = ModelAttempt(mind, question, endpoint, share)
         outcome = CallOutcome.SLOW  # if it is cancelled
         try:
             answer = await asyncio.wait_for(request(attempt), share)

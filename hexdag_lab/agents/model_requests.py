@@ -13,7 +13,8 @@ import re
 import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from fractions import Fraction
 from functools import cache
 from hashlib import sha256
@@ -33,9 +34,9 @@ from pydantic_ai.providers import infer_provider, infer_provider_class
 from pydantic_ai.providers.openai import OpenAIProvider
 from pydantic_ai.settings import ModelSettings
 
-from ..core.base.errors import SchemaError
+from ..core.base.errors import HexdagError, SchemaError
 from ..core.base.wording import counted
-from ..core.runs.model_calls import DEFAULT_MODELS, CallIntent
+from ..core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent
 from ..core.votes.calls import Call, CallOutcome
 from ..model_calls import tap
 from ..model_calls.formats.format import TokenUsage
@@ -43,7 +44,6 @@ from ..model_calls.listener import CallListener
 from ..model_calls.prices import price_at, price_of
 from ..model_calls.recorder import recording
 from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
-from .model_limits import Account, TokenAmount
 from .prompt_context import tokens_of
 from .recordings import Tape
 
@@ -63,7 +63,6 @@ OUTCOMES = {
 FIRST_WAIT = 0.25  #: seconds before the first retry; it doubles with each one
 LONGEST_WAIT = 20.0  #: seconds, unless the endpoint asks for more
 BEFORE_FALLBACK = 3.0  #: seconds for which a rate limit is waited out if there is another endpoint
-POLL_INTERVAL = 0.02  #: seconds between two checks whether other requests have released their reservations
 PART_TOKENS = 10  #: what a server adds around each part of a message, at most
 IMAGE_TOKENS = 5000  #: reserved for an image
 CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provider's cache, against a plain one
@@ -141,15 +140,14 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
 class ModelAttempt:
     """The requests to one endpoint that are journaled as one `Call`, with their totals and their deadline."""
 
-    def __init__(
-        self, mind: Mind, question: ModelQuestion, account: Account, endpoint: Endpoint, seconds: float
-    ) -> None:
-        self.mind, self.question, self.account, self.endpoint, self.seconds = mind, question, account, endpoint, seconds
+    def __init__(self, mind: Mind, question: ModelQuestion, endpoint: Endpoint, seconds: float) -> None:
+        self.mind, self.question, self.endpoint, self.seconds = mind, question, endpoint, seconds
         self.began = time.monotonic()
         self.tokens, self.cost, self.requests = (0, 0), Fraction(0), 0
         self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
         self.id, self.listener = secrets.token_hex(8), CallListener()
         self.is_priced, self.is_estimate = True, False
+        self.last_answer = 0  # its tokens
         self.objections: list[str] = []  # against the latest answer
 
     def may_wait(self, seconds: float) -> bool:
@@ -158,19 +156,24 @@ class ModelAttempt:
         patience = self.seconds if last else min(self.seconds, BEFORE_FALLBACK)
         return time.monotonic() + seconds < self.began + 0.9 * patience
 
-    async def reserve_in_run(self, amount: Fraction | None) -> None:
-        """Set money aside in the run's budget, beside that of nodes and other agents. Raises `NoAnswer`."""
-        link = self.question.link
-        if link is None or not amount or self.mind.rehearse is not None or self.question.spending().budget is None:
-            return
+    async def reserve(self, tokens: int, cost: Fraction | None) -> str:
+        """Reserve a request within the agent's limits and the run's budget. Return why it does not fit, if so."""
+        link, spending = self.question.link, self.question.spending()
+        limits = AgentLimits(self.mind.tokens, self.mind.cost)
+        if limits == AgentLimits() and spending.budget is None:
+            return ""
         # The call is journaled once, so its reservation also covers its earlier requests.
-        intent = CallIntent(self.id, self.endpoint.name, self.endpoint.host, self.cost + amount, seconds=self.seconds)
-        if why := await link.reserve(intent):
-            raise NoAnswer(CallOutcome.OVER_LIMIT, why)
+        tokens += sum(self.tokens)
+        amount = None if cost is None else self.cost + cost
+        if link is not None:
+            intent = CallIntent(self.id, self.endpoint.name, self.endpoint.host, amount, tokens=tokens, limits=limits)
+            with suppress(HexdagError):  # nobody leads the lab, or the agent is no member of this run
+                return await link.reserve(replace(intent, seconds=self.seconds))
+        return spending.why_over(limits, tokens, amount)
 
-    def book(self, reserved: TokenAmount, tokens: tuple[int, int], cost: Fraction) -> None:
+    def book(self, tokens: tuple[int, int], cost: Fraction) -> None:
         """Add a request to the totals."""
-        self.account.book(reserved, tokens, cost)
+        self.last_answer = tokens[1] or self.last_answer
         self.tokens = (self.tokens[0] + tokens[0], self.tokens[1] + tokens[1])
         self.cost += cost
         self.requests += 1
@@ -193,7 +196,7 @@ class ModelAttempt:
             seconds=time.monotonic() - self.began,
             cost=Fraction(0) if rehearsed else self.cost,
             rehearsed=rehearsed,
-            is_priced=self.is_priced,
+            price=self.cost if self.is_priced else None,
             is_estimate=self.is_estimate and not rehearsed,
             item=None if link is None else link.item,
             reservation=self.id,
@@ -283,12 +286,7 @@ class LimitedModel(WrapperModel):
     ) -> ModelResponse:
         counted, text = _unsent(messages, parameters, self._attempt.question.instructions)
         prompt = counted + tokens_of(text)
-        reserved = await self._reserve(prompt, counted + len(text.encode()), longest)
-        try:
-            await self._attempt.reserve_in_run(reserved.cost)
-        except BaseException:
-            self._attempt.account.book(reserved, (0, 0), Fraction(0))
-            raise
+        await self._reserve(prompt, counted + len(text.encode()), longest)
         tokens, cost = (0, 0), None
         try:
             response = await self._send(messages, parameters)
@@ -303,28 +301,21 @@ class LimitedModel(WrapperModel):
                 tokens, self._attempt.is_estimate = (prompt, self._attempt.answer_tokens), True
             raise
         finally:
-            self._attempt.book(reserved, tokens, cost or self._price(tokens) or Fraction(0))
+            self._attempt.book(tokens, cost or self._price(tokens) or Fraction(0))
 
-    async def _reserve(self, prompt: int, prompt_bytes: int, longest: int) -> TokenAmount:
+    async def _reserve(self, prompt: int, prompt_bytes: int, longest: int) -> None:
         """Reserve a request, with a short answer if a long one does not fit. A token has at least one byte."""
-        mind, account = self._mind, self._attempt.account
-
-        def amount(answer: int) -> TokenAmount:
-            priced = int(prompt_bytes * CACHE_WRITE) if self._cached else prompt_bytes
-            return TokenAmount(prompt + answer, self._price((priced, answer)))
-
-        while True:
-            journaled, answer = self._attempt.question.spending(), longest
-            # After a long answer, a short one would be cut off and paid for in vain.
-            for shorter in (ANSWER, SHORT):
-                if account.exceeded(mind, journaled, amount(answer)) and account.last_answer <= shorter:
-                    answer = min(answer, shorter)
-            if why := account.exceeded(mind, journaled, amount(answer)):
-                raise NoAnswer(CallOutcome.OVER_LIMIT, why)
-            if account.reserve(mind, journaled, reserved := amount(answer)):
-                self._attempt.answer_tokens = answer
-                return reserved
-            await asyncio.sleep(POLL_INTERVAL)
+        attempt, why = self._attempt, ""
+        priced = int(prompt_bytes * CACHE_WRITE) if self._cached else prompt_bytes
+        for answer in dict.fromkeys(min(longest, length) for length in (longest, ANSWER, SHORT)):
+            last_answer = attempt.last_answer or attempt.question.spending().last_answer
+            if why and last_answer > answer:  # after a long answer, a short one would be cut off and paid for in vain
+                break
+            why = await attempt.reserve(prompt + answer, self._price((priced, answer)))
+            if not why:
+                attempt.answer_tokens = answer
+                return
+        raise NoAnswer(CallOutcome.OVER_LIMIT, why)
 
     async def _send(self, messages: list[ModelMessage], parameters: ModelRequestParameters) -> ModelResponse:
         mind = self._mind

@@ -44,11 +44,11 @@ class AgentLink(NamedTuple):
         return cls(agent, scope.attempt.reserve_for_agent, scope.attempt.link.store, scope.item)
 
     async def reserve(self, intent: CallIntent) -> str:
-        """Wait until a call has its money. Return why it gets none; empty if it has."""
+        """Wait until a call has its money. Return why it gets none; empty if it has. Raises `HexdagError`."""
         while True:
             answer = await wait_async(self.ask(replace(intent, agent=self.agent, item=self.item)))
             if isinstance(answer, Exception):
-                return str(answer)
+                raise answer
             grant = CallGrant(answer[0], why=answer[-1])
             if grant.kind != "wait":
                 return grant.why

@@ -450,7 +450,7 @@ class RunContext:
         """Journal a call of a language model that the lab does not see. Its cost counts towards the run's budget."""
         call, scope = checked_as(Call, call, "a call of a model"), current_recorder()
         if isinstance(scope, CallScope) and scope.has_priced_calls and not call.reservation:
-            call = replace(call, cost=Fraction(0), requests=0)  # the lab has seen it, and charged it
+            call = replace(call, cost=Fraction(0), price=None, requests=0)  # the lab has seen it, and charged it
         self._say(Called(time.time(), self.task.proposer, call))
 
     def _refuse_in_item(self, method: str, fix: str) -> None:

@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.agents import model_limits
 from hexdag_lab.agents.model_config import Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from hexdag_lab.agents.recordings import NotRecorded
 from hexdag_lab.testing.endpoint import Misbehaviour, ToolCall, in_turn
@@ -98,20 +97,24 @@ def test_a_rate_limit_or_a_failed_endpoint_does_not_end_it(serve: Serve) -> None
 
 @pytest.mark.slow
 @pytest.mark.parametrize("limit", [{"tokens": 2000}, {"cost": 2}])
-def test_limits_hold_over_all_turns_and_after_a_restart(
-    room: Room, serve: Serve, monkeypatch: pytest.MonkeyPatch, limit: dict[str, int]
-) -> None:
+def test_limits_hold_over_all_turns_and_conversations(room: Room, serve: Serve, limit: dict[str, int]) -> None:
     endpoint, agent = serve(CALL), room.lab.add_agent(hx.Agent("scout"))
     run, mind = room.start(), mind_of(endpoint, answer_tokens=50, **limit)
+    context = agent.context(run)
     question = ModelQuestion(
-        "study", "s1", "", "Begin.", spending=lambda: run.view.state.spending("scout"), called=agent.context(run).called
+        "study",
+        "s1",
+        "",
+        "Begin.",
+        spending=lambda: run.view.state.spending("scout"),
+        called=context.called,
+        link=context.link,
     )
     tool = SQUARE._replace(function=lambda arguments: "word" * 100)
     for conversation in range(1, 4):
         with pytest.raises(NoAnswer, match="limit of 2"):
             converse(mind, tool, question)
         until(lambda n=conversation: len(calls(run)) == len(endpoint.asked) + n)
-        monkeypatch.setattr(model_limits, "_ACCOUNTS", {})  # a new process has only the journal
     used = run.view.state.calls["scout"]
     assert 1000 < sum(used.tokens) == used.cost * 1000 <= 2000
     room.end(run)

@@ -314,7 +314,7 @@ class RunState(NamedTuple):
             started=self.versions[0].at,
             agent=agent,
             tokens=sum(usage.tokens),
-            cost=usage.cost,
+            cost=usage.cost + usage.rehearsed,
             last_answer=answers[-1] if answers else 0,
             budget=None if most is None else most - self.paid,
             models=self.ledger.models,

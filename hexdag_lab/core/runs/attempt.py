@@ -10,7 +10,7 @@ from ..base.speedups import wide
 from ..dag.changeset import Changeset
 from .files import Site
 from .items import Each
-from .model_calls import DEFAULT_MODELS, CallSettings, Models
+from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
 from .run import Bookmark, Failure
 from .sandbox import Confined
 from .value import Kept
@@ -107,7 +107,7 @@ class Spending(NamedTuple):
         started: When the run started, which tells it from runs with the same id in other labs.
         agent: The agent's id.
         tokens: The tokens of its calls, in and out together.
-        cost: The cost of its calls.
+        cost: The cost of its calls, including the price of rehearsed ones.
         last_answer: The tokens of its latest answer.
         budget: The cost that the run's budget has left; None if there is no limit.
         models: The run's prices and settings.
@@ -121,3 +121,14 @@ class Spending(NamedTuple):
     last_answer: int = 0
     budget: Fraction | None = None
     models: Models = DEFAULT_MODELS
+
+    def why_over(self, limits: AgentLimits, tokens: int, cost: Fraction | None) -> str:
+        """Return why a further call does not fit; empty if it does. Its `cost` is None if the price is unknown."""
+        if limits.tokens is not None and self.tokens + tokens > limits.tokens:
+            return f"its limit of {limits.tokens} tokens for this run is reached ({self.tokens} used, {tokens} needed)"
+        if limits.cost is not None and self.cost + (cost or 0) > limits.cost:
+            return f"another question could exceed its cost limit of {float(limits.cost):g} for this run"
+        if self.budget is not None and (self.budget <= 0 if cost is None else cost > self.budget):
+            left = max(float(self.budget), 0)
+            return f"the run's budget has {left:.4g} left, but a question may cost {float(cost or 0):.4g}"
+        return ""

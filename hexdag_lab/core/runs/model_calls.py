@@ -116,6 +116,14 @@ class ModelRoute:
 
 
 @record
+class AgentLimits:
+    """What all calls of an `LLMAgent` may take in one run. None means no limit."""
+
+    tokens: int | None = None
+    cost: Fraction | None = None
+
+
+@record
 class CallIntent:
     """A call that is about to be sent.
 
@@ -128,6 +136,7 @@ class CallIntent:
         is_fresh: Whether it must be sent, because the recorded answer cannot be read.
         agent: The `LLMAgent` that makes it, and reports it as an `AgentCalled`.
         seconds: How long that agent waits for the answer at most.
+        tokens: The most that it is expected to take of that agent's `limits`.
     """
 
     id: str
@@ -140,6 +149,8 @@ class CallIntent:
     is_fresh: bool = False
     agent: str = ""
     seconds: float = 0.0
+    tokens: int = 0
+    limits: AgentLimits = AgentLimits()
 
 
 @record
@@ -263,6 +274,7 @@ class CallReservation:
         code: Identifies the code of its node. With `failures`, it tells whether an answer has led to a failure.
         failures: How often the node and the item have failed before.
         replays: The id of the call whose answer it gets.
+        tokens: Those that are set aside of an agent's limit.
     """
 
     id: str
@@ -275,9 +287,10 @@ class CallReservation:
     code: str = ""
     failures: tuple[int, int] = (0, 0)
     replays: str = ""
+    tokens: int = 0
 
 
-check_nested(CallIntent, CallReceipt, CallReport, CallText, ModelRoute)
+check_nested(AgentLimits, CallIntent, CallReceipt, CallReport, CallText, ModelRoute)
 
 
 class CallTotals(NamedTuple):

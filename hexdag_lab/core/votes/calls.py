@@ -42,7 +42,8 @@ class Call:
     purpose   "vote", "propose", "run" or "experiment"
     model     its name at the endpoint;  endpoint  the host, without secrets
     tokens    (in, out), as counted by the endpoint;  requests  how many were sent, including retries
-    seconds   its duration;  cost  in money; 0 if the price is unknown, which `is_priced` tells
+    seconds   its duration;  cost  in money; 0 if the price is unknown, or it is rehearsed
+    price     what it costs if it is not rehearsed; None if that is unknown
     is_estimate  the cost is an upper bound, because an answer was lost
     item      in a map, the position or key of its item;  reservation  its id in the run's ledger
     text      its last request, with the response
@@ -59,7 +60,7 @@ class Call:
     seconds: float = 0.0
     cost: Fraction = Fraction(0)
     rehearsed: bool = False
-    is_priced: bool = True
+    price: Fraction | None = None
     is_estimate: bool = False
     item: Any = None
     reservation: str = field(default="", repr=False, compare=False)
@@ -73,7 +74,7 @@ class Call:
         return f"{text}, {self.seconds:.1f} s, cost {float(self.cost):.4g}, prompt {self.prompt[:12]}…{rehearsed}"
 
     def __post_init__(self) -> None:
-        if self.cost < 0 or min(self.tokens) < 0 or self.requests < 0:
+        if min(self.cost, self.price or 0) < 0 or min(self.tokens) < 0 or self.requests < 0:
             raise SchemaError("cost, tokens and requests of a call must be 0 or more")
 
 
@@ -87,6 +88,7 @@ class Usage:
     seconds: float = 0.0
     cost: Fraction = Fraction(0)
     recent: tuple[Call, ...] = ()
+    rehearsed: Fraction = Fraction(0)  # the price of rehearsed calls, so that a rehearsal ends at the same limit
 
     @property
     def last(self) -> Call | None:
@@ -98,7 +100,9 @@ class Usage:
         tokens = (self.tokens[0] + call.tokens[0], self.tokens[1] + call.tokens[1])
         answered = self.answered + (call.outcome is CallOutcome.ANSWERED)
         recent = (*self.recent, call)[-MAX_RECENT:]
-        return Usage(self.calls + 1, answered, tokens, self.seconds + call.seconds, self.cost + call.cost, recent)
+        rehearsed = self.rehearsed + (call.price or 0) if call.rehearsed else self.rehearsed
+        seconds, cost = self.seconds + call.seconds, self.cost + call.cost
+        return Usage(self.calls + 1, answered, tokens, seconds, cost, recent, rehearsed)
 
     def __str__(self) -> str:
         """ "3 calls, 1 without an answer, 1240 + 96 tokens, 2.1 s, 0.00"."""

@@ -127,7 +127,7 @@ def receipt_of(e: ev.AgentCalled) -> CallReceipt:
         host=call.endpoint,
         input_tokens=call.tokens[0],
         output_tokens=call.tokens[1],
-        price=call.cost if call.is_priced or call.cost else None,
+        price=call.cost or call.price,
         is_estimate=call.is_estimate,
         seconds=call.seconds,
         replayed=call.rehearsed and not call.cost,

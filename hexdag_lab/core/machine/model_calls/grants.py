@@ -11,6 +11,7 @@ from fractions import Fraction
 from hashlib import sha256
 from typing import NamedTuple
 
+from ...base.errors import Refused
 from ...runs.model_calls import (
     FREE,
     CallGrant,
@@ -28,6 +29,7 @@ from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import Purse
+from ..proposals.advice import reviewer_seats
 from ..state import RunState
 from ..step import Step
 from .evolve_calls import reservation_of, reserve
@@ -76,7 +78,11 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
 
 def on_agent_intent(step: Step, m: ms.ReserveCall) -> None:
     """Answer an agent that is about to ask its model for a vote, a proposal or an experiment."""
-    (grant,) = grant_all(step, CallReport((m.intent,)), CallSource(), limit_of(step.state))
+    state = step.state
+    if m.intent.agent not in state.seats and m.intent.agent not in reviewer_seats(state):
+        step.reply(Refused(f"{m.intent.agent} is no member of run {state.run}", rule="stranger"))
+        return
+    (grant,) = grant_all(step, CallReport((m.intent,)), CallSource(), limit_of(state))
     step.reply([grant.kind, grant.why])
 
 
@@ -120,8 +126,11 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
     for intent in report.intents:
         reservation = _reservation_for(state, intent, source, step.at)
         known = state.ledger.open.get(intent.id)
-        if known is not None and (known.amount, known.replays) == (reservation.amount, reservation.replays):
+        if known is not None and _is_repeat(known, reservation):
             grants.append(_grant_for(state, known))
+            continue
+        if intent.agent and (stop := _stop_for_agent(state, intent)) is not None:
+            grants.append(stop)
             continue
         reserved = reserve(state, reservation)
         if limit is None or _fits(state, reserved, limit):
@@ -134,6 +143,22 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
     if reservations or routes:
         step.emit(ev.CallsReserved, reservations=tuple(reservations), routes=routes)
     return grants
+
+
+def _is_repeat(known: CallReservation, new: CallReservation) -> bool:
+    """An agent raises its reservation with each request, and an answer that cannot be read is asked for afresh."""
+    return (known.amount, known.tokens, known.replays) == (new.amount, new.tokens, new.replays)
+
+
+def _stop_for_agent(state: RunState, intent: CallIntent) -> CallGrant | None:
+    """Return the grant for a call that does not fit its agent's own limits; None if it does."""
+    spending = state.spending(intent.agent)
+    if why := spending.why_over(intent.limits, intent.tokens, intent.amount):
+        return CallGrant("refuse", why=why)
+    others = [each for each in state.ledger.open.values() if each.source.agent == intent.agent and each.id != intent.id]
+    tokens = intent.tokens + sum(each.tokens for each in others)
+    cost = sum((each.amount or FREE for each in others), intent.amount or FREE)
+    return CallGrant("wait") if spending._replace(budget=None).why_over(intent.limits, tokens, cost) else None
 
 
 def _fits(before: RunState, after: RunState, limit: CallLimit) -> bool:
@@ -161,7 +186,7 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
     reservation = CallReservation(intent.id, source, intent.model, intent.host, intent.amount, now + seconds)
     if not intent.digest:
-        return reservation
+        return replace(reservation, tokens=intent.tokens)
     reservation = _with_key(state, reservation, intent)
     recorded = state.ledger.answers.get(reservation.key)
     if recorded is None or intent.is_fresh or not state.ledger.models.replay:
