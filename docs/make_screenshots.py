@@ -14,11 +14,13 @@ from contextlib import chdir, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
+import httpx
 from nbformat import v4
 from playwright.sync_api import Browser, Page, sync_playwright
 
 import hexdag_lab as hx
 from hexdag_lab.demo.project import new_notebook
+from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
 
 IMAGES = Path(__file__).parent / "images"
@@ -81,6 +83,7 @@ def main() -> None:
     if CHROMIUM is None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
+    scenes["calls"] = shoot_calls
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -178,6 +181,46 @@ def shoot_one_cell(browser: Browser) -> None:
         press(page, "Request a review")  # closes its form
         fit_window_to_cell(page)
         shoot(page, "one-cell")
+
+
+def shoot_calls(browser: Browser) -> None:
+    """Dana opens the item that has failed, and reads what the model has answered. Its answers are scripted."""
+
+    def ask(url: str, task: str, text: str) -> str:
+        messages = [{"role": "system", "content": task}, {"role": "user", "content": text}]
+        body = {"model": "scripted", "max_tokens": 100, "messages": messages}
+        return str(httpx.post(f"{url}/chat/completions", json=body).json()["choices"][0]["message"]["content"])
+
+    def papers() -> list[str]:
+        return [f"Paper {number}. We compare rules of voting among agents that err alike." for number in range(50)]
+
+    def plan(url: str) -> str:
+        return ask(url, "Plan a study, as one question.", "Voting")
+
+    @hx.node(each="papers")
+    def read(paper: str, plan: str, url: str) -> float:
+        return float(ask(url, f"Rate the paper's relevance, from 0 to 1, to this question: {plan}", paper))
+
+    def report(read: list[float]) -> float:
+        return max(read)
+
+    def answer(prompt: str) -> str:
+        if "Plan a study" in prompt:
+            return "When do weighted votes beat a plain majority?"
+        return "It is highly relevant, about 0.9." if "Paper 17." in prompt else "0.8"
+
+    with (
+        ScriptedEndpoint(answer) as endpoint,
+        hx.Lab(pool="inline", store="memory://", owner="dana", models=hx.Models(prices={"scripted": (15, 75)})) as lab,
+        closing(Serving(lab, {"t": "dana"})) as serving,
+    ):
+        lab.start(hx.Dag.of(papers, plan, read, report), {"url": endpoint.url}, "research", budget=2)
+        page = open_page(browser, f"{serving.address}?token=t&page=Run&run=research", height=720)
+        press(page, "✕ read")
+        page.get_by_role("list", name="Items of read").get_by_role("button").first.click()
+        page.get_by_role("list", name="Calls of this item").wait_for()
+        page.locator(".failure pre").evaluate("trace => trace.remove()")  # it has the path of this file
+        shoot(page, "calls")
 
 
 def fit_window_to_cell(page: Page) -> None:

@@ -44,6 +44,7 @@ def test_a_failed_item_shows_what_it_asked_and_what_came_back(pages: Pages) -> N
         page.get_by_role("list", name="Items of read").get_by_role("button").first.click()
         texts = page.get_by_role("list", name="Calls of this item").locator("pre")
         expect(texts).to_have_text(["Rate <b>paper 1</b>", MARKUP])
+        expect(texts.last).to_be_in_viewport()
 
         page.get_by_role("tab", name="All calls").click()
         calls = page.get_by_role("list", name="Calls of the run")

@@ -28,6 +28,7 @@ from hexdag_lab.views.model.decision import decision
 from hexdag_lab.views.model.items import ItemsAsked
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.svg import run_svg
+from hexdag_lab.views.session.run_parts import CallsPart
 from hexdag_lab.views.session.run_screen import RunScreen
 from hexdag_lab.worker.context import Note
 from tests.runtime.kit import open_gate, pass_gate, until
@@ -173,6 +174,18 @@ def test_an_opened_item_shows_its_own_call_whatever_its_key(lab, url):
         assert text["messages"][0]["text"] == f"Read secret {position + 1}"
 
 
+def test_the_widget_lists_the_calls_of_a_node_or_of_the_whole_run(lab, url):
+    shown: dict[str, Any] = {}
+    part = CallsPart(lab, finished(lab, url), lambda message: shown.update(message.get("parts", {})))
+    part.receive({"t": "hello"})
+    part.receive({"t": "go", "node": "read", "calls": ("run", 0, "", False)})
+    until(lambda: "node" in shown.get("calls", {}))
+    assert {kind: page["total"] for kind, page in shown["calls"].items()} == {"run": 4, "node": 3}
+    part.receive({"t": "go", "node": "raed"})
+    until(lambda: "has no node 'raed'" in shown["notice"])
+    part.stop()
+
+
 def test_a_node_below_one_without_previews_shows_only_figures(lab, url):
     screen = screen_of(finished(lab, url, hx.node(preview=False)(papers), read), "read")
     assert opened(screen, "node")["why_none"] == "papers has preview=False"
@@ -252,6 +265,8 @@ def test_a_budget_is_asked_for_in_dollars(lab, url):
     assert asked.reason.startswith("the budget of $0.10 leaves no room for what is left: raise it by $0.0")
     assert asked.summary.startswith("the budget raised by $0.0")
     until(lambda: "budget of $0.10 lacks $0.0" in str(run.why("read")))
+    facts = decision(run.state, run.state.proposals[asked.id], 0.0)["facts"]
+    assert "a call of read may cost $0.05" in [fact["text"] for fact in facts]
     asked.vote("dana", "approve")
     run.wait(60)
     told = "\n".join(sentence(event, proposals=run.state.proposals) for event in run.events())

@@ -88,11 +88,14 @@ def _print_list(calls: CallList, numbers: list[int], run: str) -> None:
         return
     rows = [HEADS, *(cells_of(number, calls[number]) for number in numbers)]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        print("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
+    console = screen()
+    for *figures, remark in rows:
+        line = "  ".join(cell.ljust(width) for cell, width in zip(figures, widths, strict=False))
+        is_too_wide = console.is_terminal and len(line) + 2 + len(remark) > console.width
+        gap = "\n" + " " * widths[0] if is_too_wide else ""
+        print(f"{line}{gap}  {remark}".rstrip())
     ids = {calls[number].id for number in numbers}
     listed = calls.where(lambda entry: entry.receipt.id in ids)
-    console = screen()
     terminal.say(console, " · ".join([str(listed.totals), *remarks_on(listed.totals)]))
     if listed.price_advice:
         terminal.say(console, safe_line(listed.price_advice))

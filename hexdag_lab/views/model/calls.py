@@ -57,10 +57,11 @@ def totals_by_node(ledger: CallLedger) -> dict[str, CallTotals]:
 def box_labels(state: RunState) -> dict[str, tuple[str, str]]:
     """Return what the boxes of a graph say about calls, in little room: ("54 calls", "$0.38")."""
     found = totals_by_node(state.ledger).items()
-    return {name: (counted(totals.calls, "call"), _short_money(totals)) for name, totals in found if name in state.dag}
+    return {name: (counted(totals.calls, "call"), short_money(totals)) for name, totals in found if name in state.dag}
 
 
-def _short_money(totals: CallTotals) -> str:
+def short_money(totals: CallTotals) -> str:
+    """Return the cost in few characters: "$0.41", "≤ $0.41" or "$0.41 + ?"."""
     if totals.unpriced:
         return f"{dollars(totals.cost)} + ?" if totals.cost else "$ ?"
     return f"≤ {dollars(totals.cost)}" if totals.estimated else dollars(totals.cost)
@@ -90,7 +91,7 @@ def _money_within(totals: CallTotals, limit: str) -> str:
 
 def remarks_on(totals: CallTotals) -> list[str]:
     """Return what the sum of some calls does not say by itself."""
-    counts = {"replayed for free": totals.replayed, "charged at their upper bound": totals.estimated}
+    counts = {"replayed for free": totals.replayed, "counted with an upper bound": totals.estimated}
     return [f"{count:,} {words}" for words, count in counts.items() if count]
 
 

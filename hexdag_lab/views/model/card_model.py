@@ -72,7 +72,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "settles": settles,
         "changes": changes(proposal.changeset, state.dag),
         "objective": {"text": note.text, "warns": note.warns} if note else None,
-        "effect": _effect(proposal),
+        "effect": "; ".join(filter(None, [_effect(proposal), refused_calls(state, proposal)])),
         "estimate": _estimate(state, proposal) if estimated else "",
         "outlook": _outlook(effect) if effect and estimated else "",
         "checks": _checks(proposal),
@@ -362,6 +362,15 @@ def _estimate(state: RunState, proposal: Proposal) -> str:
     if expected is not None:
         parts.append(f"calls of models: {calls_text(state, expected)}")
     return " · ".join(parts)
+
+
+def refused_calls(state: RunState, proposal: Proposal) -> str:
+    """Say why an open request for more money is made although some is left; empty for any other proposal."""
+    refused = state.ledger.refused
+    if proposal.raises is None or proposal.terminal or not refused:
+        return ""
+    node = max(sorted(refused), key=refused.__getitem__)
+    return f"a call of {node} may cost {dollars(refused[node])}"
 
 
 def money_left(state: RunState) -> Fraction | None:

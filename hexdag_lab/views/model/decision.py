@@ -140,6 +140,7 @@ def facts(state: RunState, proposal: Proposal) -> list[FactData]:
         found.append(("The run ends", _ends(effect.estimate), ""))
     elif proposal.raises is not None:
         found.append(("The run may use", f"{proposal.increase} more", "warn"))
+        found.append(("Needed because", card_model.refused_calls(state, proposal), ""))
     found.append(("Can be undone", _undone(state, proposal), ""))
     return [{"label": label, "text": text, "tone": tone} for label, text, tone in found if text]
 

@@ -122,7 +122,7 @@ def _title(diff: Diff) -> str:
     edges = [(diff.edges_added, ADDED), (diff.edges_removed, REMOVED)]
     told += [f"{SIGNS[mark]}{counted(len(names), 'edge')}" for names, mark in edges if names]
     versions = f"v{diff.graphs[0].version} → v{diff.graphs[1].version}: " if diff.graphs else ""
-    cost = "" if diff.cost is None else f' · <span class="{NO_MATH}">{escape(str(diff.cost))}</span>'
+    cost = "" if diff.cost is None else f' · <span class="{NO_MATH}">{escape(str(diff.cost).replace("->", "→"))}</span>'
     return f"<b>{versions}{', '.join(told) or 'no difference'}</b>{cost}"
 
 

@@ -173,7 +173,8 @@ def header(state: RunState) -> Text:
     at, waves = models.wave(state)
     left = models.seconds_left(state)
     parts = [f"v{h.version}", f"wave {at} of {waves}", f"{h.done}/{h.nodes} nodes"]
-    parts += [money] if state.ledger.totals.calls and (money := money_line(state)) else []
+    if state.ledger.totals.calls:  # 80 columns have no room for the wave too, which the graph shows
+        parts = [parts[0], parts[2], money_line(state)]
     parts += [f"{h.running} running"] if h.running else []
     parts += [f"{h.open} to decide"] if h.open else []
     parts += [f"about {duration(left)} left"] if left is not None and left >= 1 else []

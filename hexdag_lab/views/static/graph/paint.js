@@ -134,7 +134,7 @@ function rightAligned(c, words, item, down, colour, room) {
   if (wide > room) return 0;
   c.fillStyle = colour;
   c.fillText(words, item.x + item.w - 7 - wide, item.y + down);
-  return wide + 5;
+  return wide + 8;
 }
 
 const DONE = STATES.find((state) => state.word === "succeeded");

@@ -6,6 +6,7 @@ import type { Go } from "../pages/actions.d.ts";
 import { duration } from "../workbench/format.js";
 import { Empty, Failure } from "../workbench/parts.js";
 import { count, Pager } from "./pager.tsx";
+import { useRevealed } from "./reveal.ts";
 
 export type CallParts = Pick<ShownParts, "calls" | "call_texts" | "calls_under_way">;
 type Props = { page: CallPage; label: string; parts: CallParts; go: Go };
@@ -56,8 +57,9 @@ export function RunCalls({ parts, go }: { parts: CallParts; go: Go }) {
 
 function Call({ row, text, toggle }: { row: CallRow; text: CallTextData | undefined; toggle: () => void }) {
   const figures = [row.tokens, row.seconds >= 0.05 && duration(row.seconds), `v${row.version}`];
+  const revealed = useRevealed(Boolean(text));
   return (
-    <li class={row.fault ? "failed" : ""}>
+    <li class={row.fault ? "failed" : ""} ref={revealed}>
       <button type="button" aria-expanded={Boolean(text)} onClick={toggle}>
         <b>{row.caller}</b>
         <span class="dim">{[row.model, ...figures].filter(Boolean).join(" · ")}</span>

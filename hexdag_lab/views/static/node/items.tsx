@@ -5,6 +5,7 @@ import { useState } from "preact/hooks";
 import { Failure } from "../workbench/parts.js";
 import type { ItemData, ItemPage, MapProgress } from "./data.d.ts";
 import { count, Pager } from "./pager.tsx";
+import { useRevealed } from "./reveal.ts";
 
 /** Asks for the page that starts at `first`, with the item at position `opened`. */
 type Turn = (first: number, opened: number | null) => void;
@@ -25,7 +26,7 @@ export function Progress({ of: { total, done, failed, summary } }: { of: MapProg
   );
 }
 
-/** The `children` stand in the opened item. */
+/** The `children` stand in the opened item, above its traceback. */
 export function Items({ page, turn, children }: { page: ItemPage; turn: Turn; children?: ComponentChildren }) {
   return (
     <>
@@ -63,8 +64,9 @@ export function SavedItems({ page }: { page: ItemPage }) {
 }
 
 function Item({ row, toggle, children }: { row: ItemData; toggle: () => void; children: ComponentChildren }) {
+  const revealed = useRevealed(Boolean(children));
   return (
-    <li class={row.state}>
+    <li class={row.state} ref={revealed}>
       <button type="button" aria-expanded={row.is_opened} onClick={toggle}>
         <b>{row.key}</b>
         <span class="item">{row.item}</span>
@@ -72,10 +74,10 @@ function Item({ row, toggle, children }: { row: ItemData; toggle: () => void; ch
           <span aria-hidden="true">{SIGNS[row.state]}</span> {row.state}
         </span>
         {row.result && <span class="outcome dim">{row.result}</span>}
-        {row.error && !row.failure && <span class="outcome bad">{row.error}</span>}
+        {row.error && (!row.failure || children) && <span class="outcome bad">{row.error}</span>}
       </button>
-      {row.failure && <Failure {...row.failure} />}
       {children}
+      {row.failure && <Failure {...row.failure} />}
     </li>
   );
 }
