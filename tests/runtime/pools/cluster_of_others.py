@@ -13,6 +13,7 @@ from pathlib import Path
 from tests.runtime.kit import until
 
 BIN = Path(sys.executable).parent
+MAX_START_SECONDS = 90  #: a worker starts two Pythons, which takes long beside other tests
 
 
 def free_port() -> int:
@@ -42,7 +43,7 @@ class Terminal:
 
     def says(self, words: str) -> Terminal:
         """Wait until it has said something; fails if it ends without."""
-        until(lambda: words in self.said() or self.ended() is not None, words)
+        until(lambda: words in self.said() or self.ended() is not None, words, MAX_START_SECONDS)
         assert words in self.said(), self.said()
         return self
 
