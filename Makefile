@@ -23,7 +23,7 @@ test test-slow test-settled: export QUICK_PYTHON_START := 1
 test test-slow test-settled test-deep: export OMP_WAIT_POLICY := PASSIVE
 test test-slow test-settled test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
-.PHONY: help install demo test test-slow test-settled test-deep test-training test-stalled local-llm lint docs format notebooks pythons bench soak \
+.PHONY: help install demo test test-slow test-settled test-deep test-training test-model-clients test-stalled local-llm lint docs format notebooks pythons bench soak \
 	screenshots lock clean node-modules bundles extension-check deep-examples deep-slow deep-pythons deep-newest
 
 help:
@@ -61,7 +61,7 @@ test-settled: node-modules ## the slow tests that rest in CI while their parts a
 
 # The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
 DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)
-DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training deep-pythons deep-newest
+DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training test-model-clients deep-pythons deep-newest
 test-deep deep-examples deep-slow deep-pythons: export HEXDAG_DEPTH := deep
 test-deep: install ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, the newest releases, a small real model
 	@failed=; for stage in $(DEEP_STAGES); do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
@@ -92,6 +92,10 @@ deep-newest: node-modules
 test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
 	@sh .ci/training
 	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/plain_files/test_copy_kinds.py
+
+test-model-clients: install ## the newest releases of the libraries that call models, against a local server
+	@sh .ci/model-clients
+	.venv-model-clients/bin/python -m pytest --timeout 600 $(addprefix tests/model_calls/test_,libraries.py bad_responses.py prices.py)
 
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd
 	$(BIN)/python -m tests.soak $(or $(MINUTES),10) --store $(or $(STORE),sqlite) $(ARGS)

@@ -1,15 +1,15 @@
 """Carries one call between a client, its recorder and the server: `exchange` for blocking code, `exchange_async` else.
 
-Whatever goes wrong in here, the user's call goes on. Only her own errors, and those of her connection, reach her.
+Whatever goes wrong in here, the user's call goes on. It raises only what it would raise without us.
 """
 
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from concurrent import futures
 from concurrent.futures import Future
+from contextlib import suppress
 from typing import Any, NamedTuple, TypeVar
 
 from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, resolved
@@ -19,12 +19,15 @@ from .response import ResponseReader
 T = TypeVar("T")
 
 POLL_INTERVAL = 0.1  #: seconds; a node's timeout cannot interrupt a thread that waits without end
+#: They describe the user's content, and not the one that also asks for the usage.
+CONTENT_HEADERS = ("content-encoding", "content-length", "transfer-encoding")
 _REJECTED = (400, 422)
 #: Errors before any byte is sent, by the names of their classes in httpx, requests and urllib3.
-_UNREACHABLE = frozenset(
-    {"ConnectError", "ConnectTimeout", "PoolTimeout", "ProxyError", "UnsupportedProtocol", "MaxRetryError"}
-)
-_without_usage: set[str] = set()  # addresses that reject `stream_options`
+_UNSENT = """ConnectError ConnectTimeout ConnectTimeoutError InvalidHeader InvalidProxyURL InvalidSchema InvalidURL
+LocalProtocolError NameResolutionError NewConnectionError PoolTimeout ProxyError SSLCertVerificationError
+UnicodeEncodeError UnsupportedProtocol"""
+_UNREACHABLE = frozenset({*_UNSENT.split(), "ResponseError"})  # the last: urllib3 has retried after error statuses
+_without_usage: set[tuple[str, str]] = set()  # addresses and models that reject `stream_options`
 
 
 class BlockingResponse(NamedTuple):
@@ -48,17 +51,17 @@ class AsyncResponse(NamedTuple):
 
 
 class TappedCall:
-    """What is known of a call. It does no I/O."""
+    """What is known of a call. It does no I/O.
 
-    def __init__(self, request: ModelRequest, recorder: Recorder, ticket: CallTicket) -> None:
-        self.request, self.ticket = request, ticket
+    Attributes:
+        with_usage: The content to send in place of the user's, if any.
+    """
+
+    def __init__(self, request: ModelRequest, recorder: Recorder, ticket: CallTicket, with_usage: bytes | None) -> None:
+        self.request, self.ticket, self.with_usage = request, ticket, with_usage
         self._recorder = recorder
         self._response: ResponseReader | None = None
-        self._is_broken = self._has_ended = False
-        self.with_usage: bytes | None = None  #: the content to send in place of the user's
-        asking = request.format.with_usage(request.body)
-        if asking is not None and request.address not in _without_usage and "x-amz-date" not in request.headers:
-            self.with_usage = json.dumps(asking).encode()  # not if the content is signed
+        self._has_ended = False
 
     @classmethod
     def begin(
@@ -67,8 +70,11 @@ class TappedCall:
         """Return the call that a POST makes; None if it is to be sent untouched."""
         try:
             request = ModelRequest.parse(url, headers, content, is_in_process=is_in_process)
-            ticket = None if request is None else recorder.begin(request)
-            return None if request is None or ticket is None else cls(request, recorder, ticket)
+            if request is None:
+                return None
+            with_usage = None if (request.address, request.model) in _without_usage else request.content_with_usage()
+            ticket = recorder.begin(request)
+            return None if ticket is None else cls(request, recorder, ticket, with_usage)
         except Exception as error:
             recorder.complain(f"a call of a model was sent, but not recorded ({type(error).__name__})")
             return None
@@ -79,8 +85,8 @@ class TappedCall:
 
     def sent_as_written(self, status: int) -> None:
         self.with_usage = None
-        if status not in _REJECTED:
-            _without_usage.add(self.request.address)
+        if status < 300:
+            _without_usage.add((self.request.address, self.request.model))
 
     def open(self, status: int, headers: Mapping[str, str]) -> None:
         content_type, hides_usage = headers.get("content-type", ""), self.with_usage is not None
@@ -89,24 +95,21 @@ class TappedCall:
     def feed(self, chunk: bytes) -> tuple[bytes, Future[None] | None]:
         """Return what the caller gets of a chunk, and what to wait for first. An SDK hangs up after the last event."""
         assert self._response is not None
-        if self._has_ended or self._is_broken:
+        if self._has_ended:
             return chunk, None
-        try:
-            shown = self._response.feed(chunk)
-        except Exception as error:
-            self._break(error)
-            return chunk, None
-        if self._response.answer.has_ended:
+        shown = self._response.feed(chunk)
+        if self._response.has_ended:
             rest, recorded = self.finish()
             return shown + rest, recorded
         if self._response.is_stream:
-            self.ticket.show(self._response)
+            with suppress(Exception):  # it is only a glimpse
+                self.ticket.show(self._response)
         return shown, None
 
     def finish(self) -> tuple[bytes, Future[None]]:
         """The response has ended. Return what was held back, and what to wait for."""
         rest = self._read_rest()
-        return rest, self._end(CallEnd(self._response, "lost" if self._is_broken else ""))
+        return rest, self._end(CallEnd(self._response))
 
     def abort(self, error: BaseException | None) -> Future[None]:
         """The connection has failed, or the caller has gone."""
@@ -118,28 +121,26 @@ class TappedCall:
         return self._end(CallEnd(self._response, "" if is_whole else "lost", cause))
 
     def _read_rest(self) -> bytes:
-        if self._response is None or self._has_ended or self._is_broken:
-            return b""
-        try:
-            return self._response.finish()
-        except Exception as error:
-            self._break(error)
-            return b""
-
-    def _break(self, error: Exception) -> None:
-        self._is_broken = True
-        self._recorder.complain(f"an answer of {self.request.model} could not be recorded ({type(error).__name__})")
+        return b"" if self._response is None or self._has_ended else self._response.finish()
 
     def _end(self, end: CallEnd) -> Future[None]:
         if self._has_ended:
             return resolved(None)
         self._has_ended = True
+        if end.response is not None and (bug := end.response.bug):
+            self._recorder.complain(f"an answer of a model could not be recorded ({bug})")
+            end = end._replace(fault="lost", cause=bug)
         return self.ticket.end(end)
 
 
 def _is_unreachable(error: BaseException | None) -> bool:
-    causes = () if error is None else (error, *error.args[:1])  # requests wraps the error of urllib3
-    return any(type(each).__name__ in _UNREACHABLE for each in causes)
+    """requests wraps urllib3's `MaxRetryError`, whose reason may also be a timeout after the request was sent."""
+    reason = getattr(_first_argument(error), "reason", None)
+    return any(type(each).__name__ in _UNREACHABLE for each in (error, reason, _first_argument(reason)))
+
+
+def _first_argument(error: object) -> object:
+    return error.args[0] if isinstance(error, BaseException) and error.args else None
 
 
 # -- blocking
@@ -172,8 +173,9 @@ def exchange(call: TappedCall, send: Callable[[bytes | None], BlockingResponse])
     call.open(response.status, response.headers)
 
     def close() -> None:
+        recorded = call.abort(None)
         response.close()
-        wait(call.abort(None))
+        wait(recorded)
 
     return response._replace(chunks=_pass_on(call, response.chunks), close=close)
 

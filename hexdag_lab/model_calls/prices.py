@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 MILLION = 10**6
 #: The names of their embedding models do not tell the provider.
-_FALLBACK_PROVIDERS = ("openai", "google")
+_EMBEDDING_PROVIDERS = ("openai", "google")
 
 
 def price_of(models: Models, address: str, model: str, usage: TokenUsage) -> Fraction | None:
@@ -42,10 +42,16 @@ def _find_public(address: str, model: str) -> tuple[Provider, ModelInfo] | None:
     from genai_prices.data_snapshot import get_snapshot  # takes most of a second
 
     by_host = (None, address) if "://" in address else (address, None)
-    places = [by_host, (None, None), *((provider, None) for provider in _FALLBACK_PROVIDERS)]
+    places: list[tuple[str | None, str | None]] = [by_host]
+    if model.startswith("ft:"):  # OpenAI's mark of a fine-tuned model
+        places.append(("openai", None))
+    if ":" not in model:  # a tag, as in "deepseek-r1:7b", marks somebody's own copy
+        places.append((None, None))
+    if "embedding" in model:
+        places += [(provider, None) for provider in _EMBEDDING_PROVIDERS]
     without_vendor = model.rpartition("/")[2]  # gateways write "openai/gpt-4o"
-    for name in dict.fromkeys((model, without_vendor)):
-        for provider, url in places:
+    for provider, url in places:
+        for name in dict.fromkeys((model, without_vendor)):
             with suppress(LookupError):
                 return get_snapshot().find_provider_model(name, None, provider, url)
     return None

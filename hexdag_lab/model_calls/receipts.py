@@ -81,6 +81,7 @@ def _describe_error(end: CallEnd) -> str:
         return "the server has answered with an error"
     if not response.is_readable:
         return "the response is not JSON"
-    if response.is_stream and not response.answer.is_complete and response.answer.usage is None:
+    has_total = response.answer.usage is not None and not response.answer.is_counting
+    if response.is_stream and not response.answer.is_complete and not has_total:
         return "its stream has ended early"
     return ""

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import re
+import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha256
-from urllib.parse import SplitResult, parse_qsl, urlsplit
+from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlsplit
 
 from .formats import format_of
 from .formats.format import ApiFormat, Json, TokenUsage
@@ -18,6 +19,10 @@ KEY_PARAMETERS = ("key", "api_key", "api-key")
 #: Headers that change the answer, or who is billed. All others are left out of a replay's key, and not forwarded.
 OPTION_HEADERS = ("anthropic-", "openai-", "x-goog-user-project")
 MIN_SECRET_LENGTH = 8  #: a shorter key is a stand-in such as "none", and masking it would garble the text
+#: Gateways and proxies have headers and parameters of their own for keys.
+_NAME_OF_SECRET = re.compile("auth|key|password|secret|sig|token", re.IGNORECASE)
+_GZIP = b"\x1f\x8b"
+MAX_UNPACKED_BYTES = 100_000_000  #: of a compressed request; no provider takes more
 ATTACHMENT_TOKENS = 5000  #: reserved for an image or a file
 #: Its bytes say little about its tokens.
 _ATTACHMENT = re.compile(rb'(?:;base64,|"data": ?"|"images": ?\[ ?")[A-Za-z0-9+/_=-]{5000,}')
@@ -29,7 +34,7 @@ class ModelRequest:
 
     Attributes:
         headers: By their names in lower case.
-        content: The bytes of `body`.
+        content: The bytes of `body`, decompressed.
         is_in_process: Whether its client hands it to a mock or an app of this process.
     """
 
@@ -49,8 +54,10 @@ class ModelRequest:
         if (api_format := format_of(path)) is None:
             return None
         try:
+            if content.startswith(_GZIP):
+                content = zlib.decompressobj(wbits=31).decompress(content, MAX_UNPACKED_BYTES)
             body = json.loads(content)
-        except (ValueError, RecursionError):
+        except (ValueError, RecursionError, zlib.error):
             return None
         if not isinstance(body, dict) or not api_format.is_call(path, body):
             return None
@@ -101,11 +108,23 @@ class ModelRequest:
         keys = {name: self.headers[name].removeprefix("Bearer ") for name in KEY_HEADERS if self.headers.get(name)}
         return keys | {f"?{name}": value for name, value in self._query if name in KEY_PARAMETERS}
 
-    @property
+    @cached_property
     def secrets(self) -> list[str]:
         """What must not be stored, even if the server repeats it."""
-        found = [*self.keys.values(), self._parts.password or ""]
-        return [secret for secret in found if len(secret) >= MIN_SECRET_LENGTH]
+        values = [value for name, value in (*self.headers.items(), *self._query) if _NAME_OF_SECRET.search(name)]
+        found = [value.strip().rpartition(" ")[2] for value in values]  # without a scheme, such as "Bearer"
+        found.append(unquote(self._parts.password or ""))
+        return [form for secret in found if len(secret) >= MIN_SECRET_LENGTH for form in _spellings_of(secret)]
+
+    def content_with_usage(self) -> bytes | None:
+        """Return the content that also asks for the usage; None if the request is to be sent as it is."""
+        asking = self.format.with_usage(self.body)
+        if asking is None or "x-amz-date" in self.headers:  # AWS signs the content
+            return None
+        added = {name: value for name, value in asking.items() if name not in self.body}
+        if not added or not self.content.rstrip().endswith(b"}"):
+            return json.dumps(asking).encode()
+        return self.content.rstrip()[:-1] + b"," + json.dumps(added).encode()[1:]  # the user's bytes stay
 
     def digest(self) -> str:
         """Return a digest of all that decides the answer."""
@@ -117,3 +136,8 @@ class ModelRequest:
         without_attachments, attachments = _ATTACHMENT.subn(b"", self.content)
         input_tokens = len(without_attachments) + attachments * ATTACHMENT_TOKENS
         return TokenUsage(input_tokens, self.format.token_limit(self.body))
+
+
+def _spellings_of(secret: str) -> set[str]:
+    """A server may repeat a secret inside a URL, or with the slashes escaped as JSON allows."""
+    return {secret, quote(secret, safe="", errors="replace"), secret.replace("/", "\\/")}

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import json
-import re
 
-from .formats.format import ApiFormat, Json, ModelAnswer, as_object, as_text
+from .formats.format import ApiFormat, Json, ModelAnswer, as_object, as_text, well_formed
 
 _STREAM_TYPES = ("text/event-stream", "application/x-ndjson")
-_END_OF_EVENT = re.compile(rb"(?<=\n\n)|(?<=\n\r\n)")
+_OTHER_FIELDS = (b"event:", b"id:", b"retry:", b":")  # of an event, besides "data:"
 _DONE = b"[DONE]"
 
 
@@ -21,21 +20,31 @@ class ResponseReader:
 
     Attributes:
         is_readable: Whether it had any JSON object.
+        bug: The class of an error in our own reading. The caller gets the response all the same.
     """
 
     def __init__(self, api_format: ApiFormat, status: int, content_type: str, *, hides_usage: bool = False) -> None:
         self.status, self.content_type = status, content_type
         self.answer = ModelAnswer()
-        self.is_stream = self.is_ok and content_type.startswith(_STREAM_TYPES)
+        # Some servers stream under another content type, and their usage has to be hidden too.
+        self.is_stream = self.is_ok and (hides_usage or content_type.lower().startswith(_STREAM_TYPES))
         self.is_readable = False
+        self.bug = ""
         self._format = api_format
         self._hides_usage = hides_usage and self.is_stream
         self._passed: list[bytes] = []
-        self._unfinished = b""  # the beginning of a line, or of an event that may have to be hidden
+        self._unfinished: list[bytes] = []  # the beginning of a line, which may have a whole image
+        self._stray_lines: list[bytes] = []  # Gemini ends a stream that fails with plain JSON, on several lines
+        self._is_inside_event = self._is_hiding = False
 
     @property
     def is_ok(self) -> bool:
         return 200 <= self.status < 300
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the last event has come, with its empty line: an SDK would drop it from a replay without that."""
+        return self.answer.has_ended and not self._is_inside_event
 
     @property
     def content(self) -> bytes:
@@ -44,61 +53,78 @@ class ResponseReader:
 
     def feed(self, chunk: bytes) -> bytes:
         """Read a chunk, and return what the caller gets now."""
-        if self._hides_usage:
-            *events, self._unfinished = _END_OF_EVENT.split(self._unfinished + chunk)
-            chunk = b"".join(event for event in events if self._read_event(event))
-        elif self.is_stream:
-            *lines, self._unfinished = (self._unfinished + chunk).split(b"\n")
-            for line in lines:
-                self._read_line(line)
+        if self.is_stream:
+            *lines, rest = chunk.split(b"\n")
+            if lines:
+                lines[0] = self._take_unfinished() + lines[0]
+            self._unfinished.append(rest)
+            shown = [line + b"\n" for line in lines if self._read_line(line)]
+            if self._hides_usage:
+                chunk = b"".join(shown)
         self._passed.append(chunk)
         return chunk
 
     def finish(self) -> bytes:
         """Call this after the last chunk. Returns what was held back."""
-        rest, self._unfinished = self._unfinished, b""
-        if not self.is_stream:
-            self._read_whole(self.content)
-            return b""
-        is_shown = self._read_event(rest)
+        rest = self._take_unfinished()
+        is_shown = self._read_line(rest)
+        if not self.is_stream and not self._read_whole(self.content):
+            for line in self.content.split(b"\n"):  # a stream under another content type
+                self._read_line(line)
+        self._read_whole(b"".join(self._stray_lines))
+        self._stray_lines.clear()
         if not self._hides_usage or not is_shown:
             return b""
         self._passed.append(rest)
         return rest
 
-    def _read_whole(self, content: bytes) -> None:
-        try:
-            whole = json.loads(content)
-        except (ValueError, RecursionError):
-            self._read_event(content)  # a stream under another content type
-            return
+    def _take_unfinished(self) -> bytes:
+        pieces, self._unfinished = self._unfinished, []
+        return b"".join(pieces)
+
+    def _read_whole(self, content: bytes) -> bool:
+        whole = _parse(content)
         for each in whole if isinstance(whole, list) else [whole]:  # Gemini streams one list without `alt=sse`
-            self._read(each)
+            self._read(as_object(each))
+        return whole is not None
 
-    def _read_event(self, event: bytes) -> bool:
-        """Read some lines, and return whether the caller is to see them."""
-        objects = [self._read_line(line) for line in event.split(b"\n")]
-        return not any(self._format.is_only_usage(each) for each in objects if each)
-
-    def _read_line(self, line: bytes) -> Json:
-        data = line.removeprefix(b"data:").strip()
-        if data == _DONE:
+    def _read_line(self, line: bytes) -> bool:
+        """Read a line of a stream, and return whether the caller is to see it."""
+        if not line.strip():
+            was_hiding, self._is_hiding, self._is_inside_event = self._is_hiding, False, False
+            return not was_hiding
+        if line.startswith(_OTHER_FIELDS):
+            return True
+        self._is_inside_event = line.startswith(b"data:")
+        data = line.removeprefix(b"data:").rstrip()
+        event = as_object(_parse(data)) if self._is_inside_event or data.startswith(b"{") else {}
+        if data.lstrip() == _DONE:
             self.answer.is_complete = self.answer.has_ended = True
-        if not data.startswith(b"{"):
-            return {}
-        try:
-            return self._read(json.loads(data))
-        except (ValueError, RecursionError):
-            return {}
+        elif not event:
+            self._stray_lines.append(data)
+        self._read(event)
+        self._is_hiding = self._hides_usage and self._format.is_only_usage(event)
+        return not self._is_hiding
 
-    def _read(self, data: object) -> Json:
-        event = as_object(data)
-        self.is_readable |= bool(event)
-        if error := event.get("error"):
-            self.answer.error = as_text(error) or as_text(as_object(error).get("message")) or json.dumps(error)
-        if self.is_ok:
-            self._format.read(event, self.answer)
-        return event
+    def _read(self, event: Json) -> None:
+        if not event:
+            return
+        self.is_readable = True
+        try:
+            if error := event.get("error"):
+                message = as_text(error) or as_text(as_object(error).get("message")) or json.dumps(error)
+                self.answer.error = well_formed(message)
+            if self.is_ok:
+                self._format.read(event, self.answer)
+        except Exception as bug:
+            self.bug = type(bug).__name__
+
+
+def _parse(content: bytes) -> object:
+    try:
+        return json.loads(content)
+    except (ValueError, RecursionError):
+        return None
 
 
 def read_response(api_format: ApiFormat, status: int, content_type: str, content: bytes) -> ResponseReader:

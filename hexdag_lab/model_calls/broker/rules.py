@@ -37,9 +37,10 @@ def _objections(request: ModelRequest, route: ModelRoute, given_ids: Container[s
         if digest not in route.options:
             yield f"{name} differs from the run's own calls; change only the content, sampling options and tools"
     tools = body.get("tools") or []
-    if not isinstance(tools, list) or not all(
+    are_functions = isinstance(tools, list) and all(
         isinstance(each, dict) and api_format.is_function_tool(each) for each in tools
-    ):
+    )
+    if not are_functions or any(body.get(name) not in (None, []) for name in api_format.provider_tool_fields):
         yield "it has a tool that the provider would run; use only function tools"
     for id_ in api_format.referred_ids(body):
         if not isinstance(id_, str) or id_ not in given_ids:

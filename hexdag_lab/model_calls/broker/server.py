@@ -250,7 +250,7 @@ def _end_of(request: ModelRequest, head: Json, content: bytes) -> CallEnd:
     if status := first_count(head, "status"):
         response = read_response(request.format, status, as_text(head.get("content_type")), content)
         match head.get("usage"):
-            case [int(), int(), int(), int()] as counts if all(0 <= count < MAX_TOKENS for count in counts):
+            case [int(), int(), int(), int(), int()] as counts if all(0 <= count < MAX_TOKENS for count in counts):
                 response.answer.usage = TokenUsage(*counts)
     cause = encodable(as_text(head.get("cause"))[:MAX_LABEL])
     if head.get("fault") == "unreachable":

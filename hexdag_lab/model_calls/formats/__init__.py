@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .anthropic import AnthropicMessages
+from .anthropic import AnthropicMessages, AnthropicOnVertex
 from .format import ApiFormat
 from .gemini import GeminiContent, GeminiEmbeddings
 from .ollama import OllamaChat, OllamaEmbeddings, OllamaGenerate
@@ -15,6 +15,7 @@ FORMATS: tuple[ApiFormat, ...] = (
     OpenAICompletions(),
     OpenAIResponses(),
     AnthropicMessages(),
+    AnthropicOnVertex(),
     GeminiContent(),
     GeminiEmbeddings(),
     OllamaChat(),

@@ -20,17 +20,24 @@ from .format import (
     tool_use,
 )
 
-_SAMPLING = "max_tokens output_config output_format stop_sequences stream temperature thinking tool_choice top_k top_p"
-_PARTS = "text image document base64 content tool_use tool_result thinking redacted_thinking ephemeral direct"
+_SAMPLING = """cache_control max_tokens output_config output_format stop_sequences stream temperature thinking
+tool_choice top_k top_p"""
+_PARTS = """text image document search_result base64 content tool_use tool_result thinking redacted_thinking ephemeral
+direct char_location page_location content_block_location search_result_location"""
+_STORED = ("container", "thread", "resumption")
 
 
 class AnthropicMessages(ApiFormat):
     provider = "anthropic"
-    paths = ("/v1/messages",)
-    prompt_fields = ("messages", "system", "container")
+    paths: tuple[str, ...] = ("/messages",)  # DSPy adds no "/v1" to the address of a gateway
+    prompt_fields = ("messages", "system", *_STORED)
     sampling_fields = frozenset(_SAMPLING.split())
+    provider_tool_fields = ("mcp_servers",)
     part_types = frozenset(_PARTS.split())
     data_keys = frozenset({"input"})
+
+    def is_call(self, path: str, body: Json) -> bool:
+        return ("/v1/" in path or "max_tokens" in body) and super().is_call(path, body)
 
     def messages(self, body: Json) -> list[ChatMessage]:
         system = [chat_message("system", _text_of(body["system"]))] if body.get("system") else []
@@ -45,6 +52,7 @@ class AnthropicMessages(ApiFormat):
         match event.get("type"):
             case "message_start":
                 _read_message(as_object(event.get("message")), answer)
+                answer.is_counting = True
             case "content_block_start":
                 _read_block(first_count(event, "index"), as_object(event.get("content_block")), answer)
             case "content_block_delta":
@@ -62,7 +70,19 @@ class AnthropicMessages(ApiFormat):
         return tool.get("type") in (None, "custom")
 
     def referred_ids(self, body: Json) -> Iterable[object]:
-        return filter(None, [body.get("container")])
+        return filter(None, map(body.get, _STORED))
+
+
+class AnthropicOnVertex(AnthropicMessages):
+    """The model is in the path, which other models of Vertex AI share."""
+
+    paths = (":rawPredict", ":streamRawPredict")
+
+    def model(self, path: str, body: Json) -> str:
+        return path.rpartition("/")[2].rpartition(":")[0]
+
+    def is_call(self, path: str, body: Json) -> bool:
+        return "anthropic_version" in body and self.model(path, body) != "count-tokens"
 
 
 def _text_of(content: object) -> str:
@@ -96,7 +116,9 @@ def _merge_usage(known: TokenUsage, usage: Json) -> TokenUsage:
     read = first_count(usage, "cache_read_input_tokens") or known.cache_read_tokens
     written = first_count(usage, "cache_creation_input_tokens") or known.cache_write_tokens
     output_tokens = first_count(usage, "output_tokens") or known.output_tokens
-    return TokenUsage(uncached + read + written, output_tokens, read, written)
+    for_an_hour = first_count(as_object(usage.get("cache_creation")), "ephemeral_1h_input_tokens")
+    for_an_hour = min(for_an_hour or known.cache_write_1h_tokens, written)
+    return TokenUsage(uncached + read + written, output_tokens, read, written, for_an_hour)
 
 
 def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:

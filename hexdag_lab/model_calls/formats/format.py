@@ -17,12 +17,17 @@ MAX_TOKENS = 10**9  #: a larger count is a server's mistake
 
 
 class TokenUsage(NamedTuple):
-    """The tokens that a server has counted. `input_tokens` includes the cached ones, and `output_tokens` reasoning."""
+    """The tokens that a server has counted. `input_tokens` includes the cached ones, and `output_tokens` reasoning.
+
+    Attributes:
+        cache_write_1h_tokens: Those of `cache_write_tokens` that are kept for an hour, which costs more.
+    """
 
     input_tokens: int = 0
     output_tokens: int = 0
     cache_read_tokens: int = 0
     cache_write_tokens: int = 0
+    cache_write_1h_tokens: int = 0
 
 
 @dataclass(slots=True)
@@ -42,6 +47,7 @@ class ModelAnswer:
 
     Attributes:
         tools: By their index in the answer.
+        is_counting: Whether `usage` is only a first count, until it `is_complete`.
         is_cut: Whether it has hit its token limit.
         is_complete: Whether the model has finished. The usage may still follow.
         has_ended: Whether the stream's last event has come.
@@ -53,6 +59,7 @@ class ModelAnswer:
     tools: dict[Any, ToolUse] = field(default_factory=dict)
     usage: TokenUsage | None = None
     model: str = ""
+    is_counting: bool = False
     is_cut: bool = False
     is_complete: bool = False
     has_ended: bool = False
@@ -61,7 +68,7 @@ class ModelAnswer:
 
     @property
     def text(self) -> str:
-        return "".join(self.pieces)
+        return well_formed("".join(self.pieces))
 
     def write(self, text: object) -> None:
         """Add to the text, if this is text."""
@@ -81,6 +88,7 @@ class ApiFormat(ABC):
         prompt_fields: The fields of a request that have content. One without any of them is not a model call.
         sampling_fields: Those that an experiment may set freely.
         option_groups: Those that only group further options. These are named like "options.seed".
+        provider_tool_fields: Those besides "tools" that make the provider search or call a server.
         part_types: The values of "type" in content that the request itself holds.
         data_keys: The keys in content whose values are the user's own data, such as the arguments of a tool.
     """
@@ -91,6 +99,7 @@ class ApiFormat(ABC):
     prompt_fields: ClassVar[tuple[str, ...]]
     sampling_fields: ClassVar[frozenset[str]] = frozenset()
     option_groups: ClassVar[frozenset[str]] = frozenset()
+    provider_tool_fields: ClassVar[tuple[str, ...]] = ()
     part_types: ClassVar[frozenset[str]] = frozenset()
     data_keys: ClassVar[frozenset[str]] = frozenset()
 
@@ -139,6 +148,11 @@ def as_text(value: object) -> str:
     return value if isinstance(value, str) else ""
 
 
+def well_formed(text: str) -> str:
+    """Join the halves of a character that a stream has split, and replace lone ones, which no screen can take."""
+    return text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+
+
 def as_object(value: object) -> Json:
     return value if isinstance(value, dict) else {}
 
@@ -160,11 +174,11 @@ def as_json(value: object) -> str:
 
 
 def tool_use(name: object, arguments: object) -> ToolUse:
-    return ToolUse(as_text(name), "" if arguments is None else as_json(arguments))
+    return ToolUse(well_formed(as_text(name)), "" if arguments is None else as_json(arguments))
 
 
 def chat_message(role: object, *parts: str) -> ChatMessage:
-    return {"role": as_text(role) or "user", "content": "\n".join(filter(None, parts))}
+    return {"role": well_formed(as_text(role)) or "user", "content": well_formed("\n".join(filter(None, parts)))}
 
 
 def plain_inputs(value: object) -> list[ChatMessage]:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
+from itertools import product
 
 from .format import (
     DEFAULT_TOKEN_LIMIT,
@@ -24,6 +26,12 @@ _SAMPLING = """candidateCount frequencyPenalty logprobs maxOutputTokens presence
 responseLogprobs responseMimeType responseSchema seed stopSequences temperature thinkingConfig topK topP"""
 
 
+def _in_both_cases(*names: str) -> frozenset[str]:
+    """Return each name, such as "generationConfig.topP", with each of its parts in camelCase or in snake_case."""
+    spellings = ([(part, re.sub("([A-Z])", r"_\1", part).lower()) for part in name.split(".")] for name in names)
+    return frozenset(".".join(parts) for spelling in spellings for parts in product(*spelling))
+
+
 class GeminiContent(ApiFormat):
     provider = "gcp.gemini"
     operation = "generate_content"
@@ -35,8 +43,10 @@ class GeminiContent(ApiFormat):
         "cachedContent",
         "cached_content",
     )
-    sampling_fields = frozenset({"toolConfig", *(f"generationConfig.{name}" for name in _SAMPLING.split())})
-    option_groups = frozenset({"generationConfig", "generation_config"})
+    sampling_fields = _in_both_cases(
+        "toolConfig.functionCallingConfig", *(f"generationConfig.{name}" for name in _SAMPLING.split())
+    )
+    option_groups = _in_both_cases("generationConfig", "toolConfig")
     data_keys = frozenset({"args", "response"})
 
     def model(self, path: str, body: Json) -> str:
@@ -81,7 +91,7 @@ class GeminiEmbeddings(GeminiContent):
     operation = "embeddings"
     paths = (":embedContent", ":batchEmbedContents")
     prompt_fields = ("content", "requests")
-    sampling_fields = frozenset({"outputDimensionality", "taskType", "title"})
+    sampling_fields = _in_both_cases("outputDimensionality", "taskType", "title")
 
     def messages(self, body: Json) -> list[ChatMessage]:
         requests = objects_in(body.get("requests")) or [body]

@@ -18,14 +18,16 @@ from .format import (
     tool_use,
 )
 
-_SAMPLING = "frequency_penalty min_p num_predict presence_penalty repeat_penalty seed stop temperature top_k top_p"
+_SAMPLING = """frequency_penalty min_p mirostat mirostat_eta mirostat_tau num_predict presence_penalty repeat_last_n
+repeat_penalty seed stop temperature top_k top_p typical_p"""
+_SHAPE_OF_ANSWER = ("format", "logprobs", "stream", "think", "top_logprobs")
 
 
 class OllamaChat(ApiFormat):
     provider = "ollama"
     paths: tuple[str, ...] = ("/api/chat",)
     prompt_fields: tuple[str, ...] = ("messages",)
-    sampling_fields = frozenset({"format", "stream", "think", *(f"options.{name}" for name in _SAMPLING.split())})
+    sampling_fields = frozenset({*_SHAPE_OF_ANSWER, *(f"options.{name}" for name in _SAMPLING.split())})
     option_groups = frozenset({"options"})
     part_types = frozenset({"function"})
     data_keys = frozenset({"arguments"})
@@ -47,6 +49,9 @@ class OllamaChat(ApiFormat):
         usage = TokenUsage(first_count(event, "prompt_eval_count"), first_count(event, "eval_count"))
         if any(usage):
             answer.usage = usage
+
+    def is_function_tool(self, tool: Json) -> bool:
+        return tool.get("type") in (None, "function")
 
     def error_body(self, status: int, message: str) -> Json:
         return {"error": message}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from .format import (
     DEFAULT_TOKEN_LIMIT,
@@ -25,7 +25,10 @@ from .format import (
 
 _SAMPLING = """frequency_penalty logit_bias logprobs max_completion_tokens max_tokens min_p n presence_penalty
 repetition_penalty seed stop stream stream_options temperature top_k top_logprobs top_p"""
-_SHAPE_OF_ANSWER = "parallel_tool_calls reasoning_effort response_format tool_choice verbosity"
+_SHAPE_OF_ANSWER = "function_call functions parallel_tool_calls reasoning_effort response_format tool_choice verbosity"
+#: Gateways also take back the thinking that they have sent.
+_PARTS = """text refusal image_url input_audio file function custom ephemeral thinking redacted_thinking reasoning.text
+reasoning.summary reasoning.encrypted"""
 
 
 class OpenAIChat(ApiFormat):
@@ -33,7 +36,9 @@ class OpenAIChat(ApiFormat):
     paths: tuple[str, ...] = ("/chat/completions",)
     prompt_fields: tuple[str, ...] = ("messages",)
     sampling_fields = frozenset(f"{_SAMPLING} {_SHAPE_OF_ANSWER}".split())
-    part_types = frozenset({"text", "refusal", "image_url", "input_audio", "file", "function", "ephemeral"})
+    # Those of OpenAI, Azure, OpenRouter and xAI.
+    provider_tool_fields = ("web_search_options", "data_sources", "plugins", "search_parameters")
+    part_types = frozenset(_PARTS.split())
     data_keys = frozenset({"arguments"})
 
     def is_call(self, path: str, body: Json) -> bool:
@@ -63,6 +68,9 @@ class OpenAIChat(ApiFormat):
 
     def is_only_usage(self, event: Json) -> bool:
         return not event.get("choices") and bool(event.get("usage"))
+
+    def is_function_tool(self, tool: Json) -> bool:
+        return tool.get("type") in ("function", "custom")
 
     def referred_ids(self, body: Json) -> Iterable[object]:
         return [each["audio"] for each in objects_in(body.get("messages")) if each.get("audio")]
@@ -98,12 +106,30 @@ class OpenAIEmbeddings(ApiFormat):
 
     def read(self, event: Json, answer: ModelAnswer) -> None:
         _read_usage(event, answer)
+        if answer.usage is not None:  # some servers count only a total
+            answer.usage = TokenUsage(answer.usage.input_tokens + answer.usage.output_tokens)
+
+    def referred_ids(self, body: Json) -> Iterable[object]:
+        """Some servers take {"image": URL} in place of a text."""
+        inputs = body.get("input")
+        return [inputs] if isinstance(inputs, dict) else objects_in(inputs)
 
 
 def _message(message: Json) -> ChatMessage:
-    functions = [as_object(call.get("function")) for call in objects_in(message.get("tool_calls"))]
-    calls = [str(tool_use(function.get("name"), function.get("arguments"))) for function in functions]
+    calls = [str(tool) for _, tool in _tool_uses(message)]
     return chat_message(message.get("role"), text_of_content(message.get("content")), *calls)
+
+
+def _tool_uses(message: Json) -> Iterator[tuple[int, ToolUse]]:
+    """Yield the tool calls of a message, or the pieces in a delta, each with its index."""
+    calls = objects_in(message.get("tool_calls"))
+    if not calls and message.get("function_call"):  # the older form
+        calls = [{"function": message["function_call"]}]
+    for position, call in enumerate(calls):
+        index = call.get("index")
+        function = as_object(call.get("function") or call.get("custom"))
+        arguments = function.get("arguments", function.get("input"))
+        yield index if isinstance(index, int) else position, tool_use(function.get("name"), arguments)
 
 
 def text_of_content(content: object) -> str:
@@ -118,12 +144,17 @@ def text_of_content(content: object) -> str:
 def _read_choice(choice: Json, answer: ModelAnswer) -> None:
     message = as_object(choice.get("message") or choice.get("delta"))
     answer.write(choice.get("text") or text_of_content(message.get("content")) or message.get("refusal"))
-    for position, call in enumerate(objects_in(message.get("tool_calls"))):
-        function = as_object(call.get("function"))
-        piece = tool_use(function.get("name"), function.get("arguments"))
-        tool = answer.tools.setdefault(first_count(call, "index") or position, ToolUse())
+    for index, piece in _tool_uses(message):
+        tool = answer.tools.setdefault(index, ToolUse())
+        if piece.name and _is_object(tool.arguments) and _is_object(piece.arguments):
+            answer.tools[index, len(answer.tools)] = piece  # Gemini's and Ollama's whole calls share an index
+            continue
         tool.name = tool.name or piece.name
         tool.arguments += piece.arguments
+
+
+def _is_object(arguments: str) -> bool:
+    return arguments.startswith("{") and arguments.endswith("}")
 
 
 def _read_usage(event: Json, answer: ModelAnswer) -> None:

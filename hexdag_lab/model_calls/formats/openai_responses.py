@@ -21,9 +21,11 @@ from .format import (
 )
 from .openai import text_of_content
 
-_SAMPLING = "max_output_tokens parallel_tool_calls reasoning stream stream_options temperature text tool_choice top_p"
+_SAMPLING = """max_output_tokens parallel_tool_calls reasoning.effort reasoning.summary stream stream_options
+temperature text tool_choice top_logprobs top_p truncation"""
 _PARTS = """message input_text input_image input_file output_text refusal function_call function_call_output reasoning
-summary_text reasoning_text item_reference"""
+summary_text reasoning_text item_reference custom_tool_call custom_tool_call_output direct"""
+_TOOL_CALLS = ("function_call", "custom_tool_call")
 
 
 class OpenAIResponses(ApiFormat):
@@ -31,6 +33,7 @@ class OpenAIResponses(ApiFormat):
     paths = ("/responses",)
     prompt_fields = ("input", "instructions", "previous_response_id", "conversation", "prompt")
     sampling_fields = frozenset(_SAMPLING.split())
+    option_groups = frozenset({"reasoning"})  # its "mode" changes the price
     part_types = frozenset(_PARTS.split())
     data_keys = frozenset({"arguments"})
 
@@ -45,13 +48,19 @@ class OpenAIResponses(ApiFormat):
 
     def read(self, event: Json, answer: ModelAnswer) -> None:
         kind = event.get("type")
-        if kind == "response.output_text.delta":
+        if kind in ("response.output_text.delta", "response.refusal.delta"):
             answer.write(event.get("delta"))
+        elif kind == "response.output_item.done":  # a caller may send the next request before this one has ended
+            answer.ids |= {as_text(as_object(event.get("item")).get("id"))} - {""}
         elif kind == "error":
             answer.error = answer.error or as_text(event.get("message")) or "the stream has an error"
         elif kind in (None, "response.completed", "response.incomplete", "response.failed"):
             _read_response(as_object(event.get("response")) if kind else event, answer)
             answer.has_ended = True
+
+    def is_function_tool(self, tool: Json) -> bool:
+        tools = objects_in(tool.get("tools")) if tool.get("type") == "namespace" else [tool]
+        return all(each.get("type") in ("function", "custom") for each in tools)
 
     def referred_ids(self, body: Json) -> Iterable[object]:
         stored = [body.get(name) for name in ("previous_response_id", "conversation", "prompt")]
@@ -60,13 +69,17 @@ class OpenAIResponses(ApiFormat):
 
 def _message(item: Json) -> ChatMessage:
     match item.get("type"):
-        case "function_call":
-            return chat_message("assistant", str(tool_use(item.get("name"), item.get("arguments"))))
-        case "function_call_output":
+        case kind if kind in _TOOL_CALLS:
+            return chat_message("assistant", str(tool_use(item.get("name"), _arguments_of(item))))
+        case "function_call_output" | "custom_tool_call_output":
             return chat_message("tool", text_of_content(item.get("output")))
         case "message" | None if "content" in item:
             return chat_message(item.get("role"), text_of_content(item["content"]))
     return chat_message("assistant", placeholder(item))
+
+
+def _arguments_of(call: Json) -> object:
+    return call.get("arguments", call.get("input"))
 
 
 def _read_response(response: Json, answer: ModelAnswer) -> None:
@@ -76,8 +89,8 @@ def _read_response(response: Json, answer: ModelAnswer) -> None:
     for item in output:
         if item.get("type") == "message":
             answer.write(text_of_content(item.get("content")))
-        elif item.get("type") == "function_call":
-            answer.add_tool(item.get("name"), item.get("arguments"))
+        elif item.get("type") in _TOOL_CALLS:
+            answer.add_tool(item.get("name"), _arguments_of(item))
     answer.ids |= {as_text(each.get("id")) for each in (response, *output)} - {""}
     answer.model = as_text(response.get("model"))
     answer.error = answer.error or as_text(as_object(response.get("error")).get("message"))

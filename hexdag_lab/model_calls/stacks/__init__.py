@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from types import ModuleType
 
+from .dspy import hook_dspy
 from .google_genai import hook_google_genai
 from .httpx import hook_httpx
 from .requests import hook_requests
@@ -14,4 +15,5 @@ STACKS: dict[str, Callable[[ModuleType], None]] = {
     "httpx2": hook_httpx,
     "requests.adapters": hook_requests,
     "google.genai._api_client": hook_google_genai,
+    "dspy._vendor.lm15.transports": hook_dspy,
 }

@@ -6,27 +6,25 @@ from collections.abc import AsyncIterator, Iterator
 from functools import partial, wraps
 from typing import Any
 
-from ..exchange import AsyncResponse, BlockingResponse, TappedCall, exchange, exchange_async
+from ..exchange import CONTENT_HEADERS, AsyncResponse, BlockingResponse, TappedCall, exchange, exchange_async
 from ..formats import format_of
 from ..recorder import Recorder, current_recorder, recording
 
 _IN_PROCESS = ("MockTransport", "ASGITransport", "WSGITransport")
-_OF_COMPRESSED = ("content-encoding", "content-length")
 
 
 def hook_httpx(httpx: Any) -> None:
     streams = _stream_classes(httpx)
-    for name in ("Client", "AsyncClient"):
-        client = getattr(httpx, name, None)
-        if hasattr(client, "_transport_for_url"):
-            client._transport_for_url = _tapping(client._transport_for_url, partial(_TappedTransport, httpx, streams))  # type: ignore[union-attr]
+    for client in (httpx.Client, httpx.AsyncClient):
+        client._transport_for_url = _tapping(client._transport_for_url, partial(_TappedTransport, httpx, streams))
 
 
 def _tapping(transport_for_url: Any, tapped: Any) -> Any:
     @wraps(transport_for_url)
     def find_transport(client: Any, url: Any) -> Any:
         transport, recorder = transport_for_url(client, url), current_recorder()
-        if recorder is None or format_of(url.path) is None:
+        is_tapped = isinstance(transport, _TappedTransport)  # httpx2 can stand in for httpx, and is then hooked twice
+        if recorder is None or is_tapped or format_of(url.path) is None:
             return transport
         return tapped(transport, recorder)
 
@@ -44,7 +42,7 @@ class _TappedTransport:
                 got = self._transport.handle_request(self._with_content(request, content))
             return BlockingResponse(got.status_code, got.headers, got.iter_bytes(), got.close, got)
 
-        if request.method != "POST" or (call := self._begin(request, request.read())) is None:
+        if not self._may_be_call(request) or (call := self._begin(request, request.read())) is None:
             return self._transport.handle_request(request)
         response = exchange(call, send)
         return self._as_httpx(response, self._blocking_stream(response))
@@ -55,10 +53,15 @@ class _TappedTransport:
                 got = await self._transport.handle_async_request(self._with_content(request, content))
             return AsyncResponse(got.status_code, got.headers, got.aiter_bytes(), got.aclose, got)
 
-        if request.method != "POST" or (call := self._begin(request, await request.aread())) is None:
+        if not self._may_be_call(request) or (call := self._begin(request, await request.aread())) is None:
             return await self._transport.handle_async_request(request)
         response = await exchange_async(call, send)
         return self._as_httpx(response, self._async_stream(response))
+
+    def _may_be_call(self, request: Any) -> bool:
+        """An upload may be of any size, so a streamed body is read only if it says that it is JSON."""
+        is_readable = isinstance(request.stream, self._httpx.ByteStream)
+        return request.method == "POST" and (is_readable or "json" in request.headers.get("content-type", ""))
 
     def _begin(self, request: Any, content: bytes) -> TappedCall | None:
         is_in_process = type(self._transport).__name__ in _IN_PROCESS
@@ -67,22 +70,23 @@ class _TappedTransport:
     def _with_content(self, request: Any, content: bytes | None) -> Any:
         if content is None:
             return request
-        headers = [(name, value) for name, value in request.headers.raw if not _frames_content(name)]
+        headers = request.headers.copy()
+        for name in CONTENT_HEADERS:
+            headers.pop(name, None)
         return self._httpx.Request("POST", request.url, headers=headers, content=content, extensions=request.extensions)
 
     def _as_httpx(self, response: BlockingResponse | AsyncResponse, stream: Any) -> Any:
         original = response.original
         if original is None:
             return self._httpx.Response(response.status, headers=response.headers, stream=stream)
-        headers = original.headers.copy()
-        if "content-encoding" in headers:  # the chunks are decompressed
-            for name in _OF_COMPRESSED:
-                headers.pop(name, None)
-        return self._httpx.Response(response.status, headers=headers, stream=stream, extensions=original.extensions)
-
-
-def _frames_content(header: bytes) -> bool:
-    return header.lower() in (b"content-length", b"transfer-encoding")
+        passed = self._httpx.Response(response.status, stream=stream, extensions=original.extensions)
+        # The chunks are decompressed already. A response keeps its first decoder, so it gets that before the headers.
+        if hasattr(passed, "_get_content_decoder"):
+            passed._get_content_decoder()
+        else:
+            original.headers.pop("content-encoding", None)
+        passed.headers = original.headers
+        return passed
 
 
 def _stream_classes(httpx: Any) -> tuple[Any, Any]:

@@ -7,8 +7,10 @@ from collections.abc import Iterator
 from functools import wraps
 from http.client import responses
 from typing import Any
+from urllib.parse import urlsplit
 
-from ..exchange import BlockingResponse, TappedCall, exchange
+from ..exchange import CONTENT_HEADERS, BlockingResponse, TappedCall, exchange
+from ..formats import format_of
 from ..recorder import current_recorder
 
 CHUNK_BYTES = 65_536
@@ -21,11 +23,16 @@ def hook_requests(adapters: Any) -> None:
     @wraps(real_send)
     def send(adapter: Any, request: Any, *args: Any, **kwargs: Any) -> Any:
         def send_content(content: bytes | None) -> BlockingResponse:
-            got = real_send(adapter, _with_content(request, content), *args, **kwargs)
+            got = real_send(adapter, _with_content(buffered, content), *args, **kwargs)
             return BlockingResponse(got.status_code, got.headers, _chunks_of(got.raw), got.raw.close, got)
 
-        if (call := _begin(request)) is None:
+        recorder = current_recorder()
+        if recorder is None or not _may_be_call(request):
             return real_send(adapter, request, *args, **kwargs)
+        buffered = _buffer(request)
+        headers = {name: _as_text(value) for name, value in request.headers.items()}
+        if (call := TappedCall.begin(recorder, request.url, headers, _as_bytes(buffered.body))) is None:
+            return real_send(adapter, buffered, *args, **kwargs)
         response = exchange(call, send_content)
         if response.original is None:
             return adapter.build_response(request, _RawResponse(response))
@@ -36,13 +43,29 @@ def hook_requests(adapters: Any) -> None:
     adapters.HTTPAdapter.send = send
 
 
-def _begin(request: Any) -> TappedCall | None:
-    recorder = current_recorder()
-    if recorder is None or request.method != "POST" or not isinstance(request.body, str | bytes):
-        return None
-    content = request.body.encode(errors="replace") if isinstance(request.body, str) else request.body
-    headers = {name: value for name, value in request.headers.items() if isinstance(value, str)}
-    return TappedCall.begin(recorder, request.url, headers, content)
+def _may_be_call(request: Any) -> bool:
+    """An upload may be of any size, so a streamed body is read only if it says that it is JSON."""
+    if request.method != "POST" or not request.body or format_of(urlsplit(request.url).path) is None:
+        return False
+    return isinstance(request.body, str | bytes) or "json" in _as_text(request.headers.get("content-type", ""))
+
+
+def _buffer(request: Any) -> Any:
+    """Return the request with its body in memory. The user's own keeps its file, which a redirect rewinds."""
+    body = request.body
+    if isinstance(body, str | bytes | bytearray | memoryview):
+        return request
+    copy = request.copy()
+    copy.body = _as_bytes(body.read()) if hasattr(body, "read") else b"".join(map(_as_bytes, body))
+    return copy
+
+
+def _as_bytes(data: str | bytes) -> bytes:
+    return data.encode(errors="replace") if isinstance(data, str) else bytes(data)
+
+
+def _as_text(header: str | bytes) -> str:
+    return header.decode("latin-1") if isinstance(header, bytes) else header
 
 
 def _with_content(request: Any, content: bytes | None) -> Any:
@@ -50,6 +73,8 @@ def _with_content(request: Any, content: bytes | None) -> Any:
         return request
     copy = request.copy()
     copy.body = content
+    for name in CONTENT_HEADERS:
+        copy.headers.pop(name, None)
     copy.headers["Content-Length"] = str(len(content))
     return copy
 
@@ -69,7 +94,8 @@ class _RawResponse(io.RawIOBase):
         self.reason = responses.get(response.status, "")
         self._response, self._original = response, original
         self._original_response = getattr(original, "_original_response", None)  # requests reads the cookies there
-        self._unread = b""
+        self.version, self.retries = getattr(original, "version", 11), getattr(original, "retries", None)
+        self._unread = io.BytesIO()
 
     def readable(self) -> bool:
         return True
@@ -86,10 +112,10 @@ class _RawResponse(io.RawIOBase):
         return len(data)
 
     def _take(self, most: int | None) -> bytes:
-        data = self._unread or next(self._response.chunks, b"")
-        end = len(data) if most is None else most
-        self._unread = data[end:]
-        return data[:end]
+        if (data := self._unread.read(most)) or most == 0:
+            return data
+        self._unread = io.BytesIO(next(self._response.chunks, b""))
+        return self._unread.read(most)
 
     def close(self) -> None:
         if not self.closed:
