@@ -112,9 +112,9 @@ class ModelRequest:
     def secrets(self) -> list[str]:
         """What must not be stored, even if the server repeats it."""
         values = [value for name, value in (*self.headers.items(), *self._query) if _NAME_OF_SECRET.search(name)]
-        found = [value.strip().rpartition(" ")[2] for value in values]  # without a scheme, such as "Bearer"
-        found.append(unquote(self._parts.password or ""))
-        return [form for secret in found if len(secret) >= MIN_SECRET_LENGTH for form in _spellings_of(secret)]
+        secrets = [value.strip().rpartition(" ")[2] for value in values]  # without a scheme, such as "Bearer"
+        secrets.append(unquote(self._parts.password or ""))
+        return [form for secret in secrets if len(secret) >= MIN_SECRET_LENGTH for form in _spellings_of(secret)]
 
     def content_with_usage(self) -> bytes | None:
         """Return the content that also asks for the usage; None if the request is to be sent as it is."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import ClassVar
 
 from .format import (
     DEFAULT_TOKEN_LIMIT,
@@ -29,7 +30,7 @@ _STORED = ("container", "thread", "resumption")
 
 class AnthropicMessages(ApiFormat):
     provider = "anthropic"
-    paths: tuple[str, ...] = ("/messages",)  # DSPy adds no "/v1" to the address of a gateway
+    paths: ClassVar[tuple[str, ...]] = ("/messages",)  # DSPy adds no "/v1" to the address of a gateway
     prompt_fields = ("messages", "system", *_STORED)
     sampling_fields = frozenset(_SAMPLING.split())
     provider_tool_fields = ("mcp_servers",)

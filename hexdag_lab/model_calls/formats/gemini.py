@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from itertools import product
+from typing import ClassVar
 
 from .format import (
     DEFAULT_TOKEN_LIMIT,
@@ -35,8 +36,8 @@ def _in_both_cases(*names: str) -> frozenset[str]:
 class GeminiContent(ApiFormat):
     provider = "gcp.gemini"
     operation = "generate_content"
-    paths: tuple[str, ...] = (":generateContent", ":streamGenerateContent")
-    prompt_fields: tuple[str, ...] = (
+    paths: ClassVar[tuple[str, ...]] = (":generateContent", ":streamGenerateContent")
+    prompt_fields: ClassVar[tuple[str, ...]] = (
         "contents",
         "systemInstruction",
         "system_instruction",

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from .format import (
     DEFAULT_TOKEN_LIMIT,
     ApiFormat,
@@ -25,8 +27,8 @@ _SHAPE_OF_ANSWER = ("format", "logprobs", "stream", "think", "top_logprobs")
 
 class OllamaChat(ApiFormat):
     provider = "ollama"
-    paths: tuple[str, ...] = ("/api/chat",)
-    prompt_fields: tuple[str, ...] = ("messages",)
+    paths: ClassVar[tuple[str, ...]] = ("/api/chat",)
+    prompt_fields: ClassVar[tuple[str, ...]] = ("messages",)
     sampling_fields = frozenset({*_SHAPE_OF_ANSWER, *(f"options.{name}" for name in _SAMPLING.split())})
     option_groups = frozenset({"options"})
     part_types = frozenset({"function"})

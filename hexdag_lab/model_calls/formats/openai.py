@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import ClassVar
 
 from .format import (
     DEFAULT_TOKEN_LIMIT,
@@ -33,8 +34,8 @@ reasoning.summary reasoning.encrypted"""
 
 class OpenAIChat(ApiFormat):
     provider = "openai"
-    paths: tuple[str, ...] = ("/chat/completions",)
-    prompt_fields: tuple[str, ...] = ("messages",)
+    paths: ClassVar[tuple[str, ...]] = ("/chat/completions",)
+    prompt_fields: ClassVar[tuple[str, ...]] = ("messages",)
     sampling_fields = frozenset(f"{_SAMPLING} {_SHAPE_OF_ANSWER}".split())
     # Those of OpenAI, Azure, OpenRouter and xAI.
     provider_tool_fields = ("web_search_options", "data_sources", "plugins", "search_parameters")
