@@ -7,7 +7,9 @@ from fractions import Fraction
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.cli.main import main
 from hexdag_lab.testing.endpoint import Misbehaviour
+from hexdag_lab.views.model import board
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.lab.conftest import until
 from tests.model_calls.billing import KEY, MODELS, PRICE, Model
@@ -158,6 +160,18 @@ def test_with_the_network_an_experiment_sends_any_call_itself_and_is_charged(inl
     assert [call.cost for call in study.calls if call.experiment == "e1"] == [0.01, 0.01]
 
 
+def test_a_colleague_lists_the_calls_of_a_study_and_its_owner_adds_money(study_of, tmp_path, capsys):
+    store = f"sqlite:///{tmp_path}/lab.db"
+    with hx.Lab(pool="inline", store=store, owner="dana", models=MODELS) as lab:
+        study = study_of(lab)
+        id_, run = study.id, study.run.id
+    assert main(["calls", id_, "--show", "0", "--store", store]) == 0
+    assert "│ Say " in capsys.readouterr().out
+    assert main(["extend-study", run, "--cost", "1.5", "--by", "dana", "--pool", "inline", "--store", store]) == 0
+    assert main(["experiments", run, "--store", store]) == 0
+    assert "of $3.50" in capsys.readouterr().out
+
+
 def test_each_repeat_has_new_answers_and_equal_requests_of_the_search_share_theirs(inline_lab, model, study_of):
     model.script = lambda prompt: "!" * (len(model.asked) % 7) + "."
     study = study_of(inline_lab)
@@ -167,3 +181,5 @@ def test_each_repeat_has_new_answers_and_equal_requests_of_the_search_share_thei
     second = try_params(study, options={"seed": 1, "user": "dana"})
     assert first.score == second.score
     assert [call.replayed for call in study.calls if call.experiment == "e2"] == [True, True]
+    shown = board.head(study.run.state, study.feed.state, study.id)["calls"]
+    assert (f"{shown['count']} · {shown['money']}", shown["limit"]) == (str(study.calls.totals), "$2.00")

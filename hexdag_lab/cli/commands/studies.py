@@ -83,6 +83,7 @@ def _add_interventions(commands: Commands) -> tuple[argparse.ArgumentParser, ...
     extend = commands.add("extend-study", _extend, "add to a study's limits, and reopen it if it has ended", "run")
     extend.add_argument("--experiments", type=int, default=0, metavar="N", help="how many more experiments")
     extend.add_argument("--seconds", type=float, default=0, help="how much more time")
+    extend.add_argument("--cost", type=float, default=0, metavar="DOLLARS", help="how much more for calls of models")
     return stop, discard, extend
 
 
@@ -320,12 +321,14 @@ def _discard(options: argparse.Namespace) -> None:
 def _extend(options: argparse.Namespace) -> int:
     from ..follow_study import print_proposal, status
 
-    if not (options.experiments or options.seconds):
+    if not (options.experiments or options.seconds or options.cost):
         raise ValueError("say how much to add, as with --seconds 600, --experiments 20 or both")
     with leading_lab(options) as lab:
         run = lab.attach(options.run)
         study = chosen_study(run, options.study)
-        proposal = study.extend(experiments=options.experiments, seconds=options.seconds, by=options.by)
+        proposal = study.extend(
+            experiments=options.experiments, seconds=options.seconds, cost=options.cost, by=options.by
+        )
         if proposal.state is not ProposalState.APPLIED:
             print_proposal(lab, run, proposal.id, screen())
             return 1 if proposal.terminal else 0

@@ -268,7 +268,9 @@ class Study:
         if state.study is None:
             return CallList()
         of_run = RunView(run, self._connection.client.reader(self._run))
-        return calls_in_study(state, of_run, self._connection.shipping.read, self._by)
+        # A colleague who has opened the store has no seat, and is no agent.
+        is_visitor = self._by == self._connection.owner.id and self._by not in run.seats
+        return calls_in_study(state, of_run, self._connection.shipping.read, "" if is_visitor else self._by)
 
     def experiment(self, id_: Experiment | str) -> Experiment:
         """Return an experiment.

@@ -273,6 +273,7 @@ class DoExtendStudy(_Do):
     study: str
     experiments: int
     seconds: float
+    cost: NotRequired[float]  # dollars for calls of models
 
 
 class DoStopExperiment(_Do):

@@ -314,7 +314,8 @@ def _stop_study(user: UserSession, m: messages.DoStopStudy) -> str:
 
 def _extend_study(user: UserSession, m: messages.DoExtendStudy) -> str:
     def extend(by: str) -> None:
-        study_named(user.lab, str(m["study"])).extend(experiments=m["experiments"], seconds=m["seconds"], by=by)
+        study = study_named(user.lab, str(m["study"]))
+        study.extend(experiments=m["experiments"], seconds=m["seconds"], cost=m.get("cost", 0), by=by)
 
     return user.act("extend a study", extend)
 

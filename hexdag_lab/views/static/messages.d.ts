@@ -349,6 +349,7 @@ export interface DoExtendStudy {
   study: string;
   experiments: number;
   seconds: number;
+  cost?: number;
 }
 /**
  * Stop a running experiment.

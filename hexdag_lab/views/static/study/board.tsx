@@ -131,8 +131,8 @@ export function Board({ channel, study, go, review, shown, selects, follows }: P
       disabled={busy}
     />
   );
-  const extend = (experiments: number, seconds: number) =>
-    send({ act: "extend_study", study: head.id, experiments, seconds });
+  const extend = (experiments: number, seconds: number, cost: number) =>
+    send({ act: "extend_study", study: head.id, experiments, seconds, cost });
   const isUnconfirmed = head.verdict ? head.verdict !== "better" : head.control?.outcome === "changed";
   return (
     <div class={isUnconfirmed ? "hx-part board unconfirmed" : "hx-part board"}>
@@ -161,7 +161,9 @@ export function Board({ channel, study, go, review, shown, selects, follows }: P
               <Link act={() => select(head.simplest)}>{head.simplest}</Link>.
             </p>
           )}
-          {head.may_extend && <Extend waiting={head.extension} busy={busy} extend={extend} />}
+          {head.may_extend && (
+            <Extend waiting={head.extension} hasCalls={Boolean(head.calls)} busy={busy} extend={extend} />
+          )}
           {head.team && <Team team={head.team} {...{ head, entries, selected, busy, select, send }} />}
           <div class="board-columns">
             <div>
