@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from datetime import UTC, datetime
+from decimal import Decimal
 from fractions import Fraction
 from functools import lru_cache
 from typing import TYPE_CHECKING
@@ -62,8 +64,19 @@ def _public_price(provider: Provider, model: ModelInfo, usage: TokenUsage) -> Fr
 
     if usage.cache_read_tokens + usage.cache_write_tokens > usage.input_tokens:  # the server counts in another way
         usage = TokenUsage(usage.input_tokens, usage.output_tokens)
+    if usage == TokenUsage(usage.input_tokens, usage.output_tokens) and (rates := _flat_rates(model)):
+        return price_at(rates, usage)
     counts = {name: count for name, count in usage._asdict().items() if count}
     try:
         return Fraction(model.calc_price(Usage(**counts), provider).total_price)
     except (LookupError, ValueError):
         return None
+
+
+def _flat_rates(model: ModelInfo) -> tuple[Fraction, Fraction] | None:
+    """Return a model's rates, unless it has tiers or a fee for each request. `calc_price` takes a millisecond."""
+    listed = vars(model.get_prices(datetime.now(UTC)))
+    rate_in, rate_out = listed.get("input_mtok"), listed.get("output_mtok")
+    if isinstance(rate_in, Decimal) and isinstance(rate_out, Decimal) and not listed.get("requests_kcount"):
+        return Fraction(rate_in), Fraction(rate_out)
+    return None

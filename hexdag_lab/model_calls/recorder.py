@@ -117,7 +117,8 @@ def recording(recorder: Recorder | None) -> Iterator[None]:
 
 def follow_threads() -> None:
     """Let a new thread, and a job of a `ThreadPoolExecutor`, work for whoever has started it. Call this once."""
-    start, submit = threading.Thread.start, ThreadPoolExecutor.submit
+    start = threading.Thread.start
+    submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
     @wraps(start)
     def start_for_recorder(self: threading.Thread) -> None:
@@ -133,7 +134,7 @@ def follow_threads() -> None:
             return submit(self, _run_job, recorder, fn, *args, **kwargs)
 
     threading.Thread.start = start_for_recorder  # type: ignore[method-assign]
-    ThreadPoolExecutor.submit = submit_for_recorder  # type: ignore[method-assign]
+    ThreadPoolExecutor.submit = submit_for_recorder  # type: ignore[assignment]
 
 
 def _run_job(recorder: Recorder, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:

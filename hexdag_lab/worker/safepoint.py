@@ -27,7 +27,7 @@ RETRY_INTERVAL = 0.5  #: seconds without an answer after which a safe point is r
 TIMEOUT = 300.0  #: seconds without an answer after which the attempt fails; long, because the store may be unreachable
 
 
-Heard = int | tuple[CallGrant, ...]
+LeaderAnswer = int | tuple[CallGrant, ...]
 """The content of an answer: see `Answer`."""
 
 
@@ -39,11 +39,11 @@ class Answers:
     """The lab's answers to the attempts of this process at their safe points; thread-safe."""
 
     def __init__(self) -> None:
-        self._waiting: dict[tuple[AttemptId, int], list[Heard]] = {}
+        self._waiting: dict[tuple[AttemptId, int], list[LeaderAnswer]] = {}
         self._changed = threading.Condition()
         self._ended = False
 
-    def give(self, attempt: AttemptId, number: int, content: Heard) -> None:
+    def give(self, attempt: AttemptId, number: int, content: LeaderAnswer) -> None:
         """Answer an attempt at a safe point. Ignored if it does not wait there."""
         with self._changed:
             answer = self._waiting.get((attempt, number))
@@ -51,7 +51,7 @@ class Answers:
                 answer.append(content)
                 self._changed.notify_all()
 
-    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None]) -> Heard:
+    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None]) -> LeaderAnswer:
         """Report a safe point repeatedly until there is an answer, and return that; False if there will be none."""
         key, deadline = (attempt, number), time.monotonic() + TIMEOUT
         with self._changed:

@@ -6,10 +6,11 @@ from fractions import Fraction
 
 import pytest
 from genai_prices import Usage, calc_price
+from genai_prices.data_snapshot import get_snapshot
 
 import hexdag_lab as hx
 from hexdag_lab.model_calls.formats.format import TokenUsage
-from hexdag_lab.model_calls.prices import price_of
+from hexdag_lab.model_calls.prices import _flat_rates, price_at, price_of
 
 PUBLIC = hx.Models()
 LOCAL = "http://127.0.0.1:8080/v1/chat/completions"
@@ -70,3 +71,12 @@ def test_reading_the_cache_is_cheaper_and_writing_it_dearer() -> None:
 def test_odd_counts_of_the_cache_do_not_lose_the_price(cache: tuple[int, int, int]) -> None:
     usage = TokenUsage(1000, 100, *cache)
     assert price_of(PUBLIC, OPENAI, "gpt-4o", usage) == price_of(PUBLIC, OPENAI, "gpt-4o", USAGE)
+
+
+def test_flat_rates_give_the_listed_price_of_each_model_that_has_them() -> None:
+    usage = Usage(input_tokens=300_001, output_tokens=77)  # above every tier
+    models = [(provider, model) for provider in get_snapshot().providers for model in provider.models]
+    flat = [(provider, model, rates) for provider, model in models if (rates := _flat_rates(model))]
+    assert len(flat) > len(models) / 2
+    for provider, model, rates in flat:
+        assert price_at(rates, TokenUsage(300_001, 77)) == model.calc_price(usage, provider).total_price, model.id

@@ -12,7 +12,7 @@ from .classes import ModelClasses
 from .code import ParsedCode, called_name
 from .kinds import KINDS, ModelKind
 
-Models = frozenset[ast.Call]
+ModelSet = frozenset[ast.Call]
 """Some models, each as the call that constructs it."""
 
 NameUse = ast.Name | ast.Attribute | ast.arg | ast.keyword | Function
@@ -37,7 +37,7 @@ class FlowVariable:
     values: list[ast.AST] = field(default_factory=list)
     contents: list[ast.AST] = field(default_factory=list)
     is_fixed: bool = False
-    models: Models = frozenset()
+    models: ModelSet = frozenset()
 
     @property
     def is_read(self) -> bool:
@@ -266,7 +266,7 @@ class ModelFlow:
                     variable.models |= models
                     has_grown = True
 
-    def models_of(self, *nodes: ast.AST) -> Models:
+    def models_of(self, *nodes: ast.AST) -> ModelSet:
         """Return the models from which some expressions come."""
         return frozenset(model for node in nodes for model in self._models_in(node))
 
@@ -293,7 +293,7 @@ class ModelFlow:
     def _is_import(self, node: ast.AST) -> bool:
         return node in self.variable_of and self.variable_of[node].is_fixed
 
-    def models_at(self, statement: ast.stmt) -> Models:
+    def models_at(self, statement: ast.stmt) -> ModelSet:
         """Return the models that a statement uses. Of a loop or a branch, only its head counts."""
         if isinstance(statement, Function | ast.ClassDef):
             return self.models_of(statement)

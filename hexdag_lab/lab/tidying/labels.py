@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ...core.dag.code.syntax import root_of
 from ...core.dag.text_edits import TextEdit, span
 from .code import ParsedCode, PlacedEdits, are_allowed, called_name
-from .flow import Models
+from .flow import ModelSet
 from .kinds import VARIANT, Mention, kind_of
 from .replacement import ReplacedModel
 
@@ -119,7 +119,7 @@ def _is_shown(string: CodeString) -> bool:
 # -- what is shown
 
 
-def _subject(model: ReplacedModel, string: CodeString) -> Models:
+def _subject(model: ReplacedModel, string: CodeString) -> ModelSet:
     statement = string.text.statement_of(string.node)
     parent = string.text.parents.get(statement)
     if isinstance(statement, ast.Expr) and statement.value is string.node and isinstance(parent, ast.FunctionDef):
@@ -190,7 +190,7 @@ def _names_model(model: ReplacedModel, string: CodeString, mention: Mention) -> 
 # -- keys
 
 
-def _models_named(model: ReplacedModel, string: CodeString) -> Models | None:
+def _models_named(model: ReplacedModel, string: CodeString) -> ModelSet | None:
     """Return the models of what a string is the name of; None if it names nothing, as when it looks something up."""
     text, node, flow = string.text, string.node, model.flow
     parent = text.parents.get(node)
@@ -211,7 +211,7 @@ def _models_named(model: ReplacedModel, string: CodeString) -> Models | None:
     return None
 
 
-def _next_to_append(model: ReplacedModel, string: CodeString) -> Models | None:
+def _next_to_append(model: ReplacedModel, string: CodeString) -> ModelSet | None:
     """As in `names.append("RF")` beside `scores.append(score)`."""
     parent = string.text.parents[string.node]
     if isinstance(parent, ast.Call) and called_name(parent) == "append":
@@ -219,7 +219,7 @@ def _next_to_append(model: ReplacedModel, string: CodeString) -> Models | None:
     return None
 
 
-def _models_beside(model: ReplacedModel, names: ast.List | ast.Tuple, index: int) -> Models:
+def _models_beside(model: ReplacedModel, names: ast.List | ast.Tuple, index: int) -> ModelSet:
     """A list of names goes with a list of the same length that has the models or their scores."""
     lists = (node for text in model.code for node in text.nodes if isinstance(node, ast.List | ast.Tuple))
     beside = model.flow.models_of(*(other.elts[index] for other in lists if len(other.elts) == len(names.elts)))
@@ -299,7 +299,7 @@ def _may_name_saved_file(model: ReplacedModel, uses: list[CodeString]) -> bool:
     return False
 
 
-def _models_asked(model: ReplacedModel, use: CodeString) -> Models:
+def _models_asked(model: ReplacedModel, use: CodeString) -> ModelSet:
     """The one model of the thing in which a key is looked up, as in `pipeline.named_steps["rf"]`."""
     parent = use.text.parents[use.node]
     models = model.flow.models_of(parent.value if isinstance(parent, ast.Subscript) else use.node)

@@ -7,14 +7,14 @@ from collections.abc import Collection, Iterator
 
 from ...core.dag.text_edits import TextEdit
 from .code import ParsedCode, PlacedEdits, called_name
-from .flow import FlowVariable, ModelFlow, Models
+from .flow import FlowVariable, ModelFlow, ModelSet
 
 _KEEPS_ORDER = ("enumerate", "zip", "items", "values", "keys", "list", "tuple", "array", "tqdm")
 _REORDERS = ("sort", "reverse", "insert", "pop", "remove", "extend")
 
 
 def shift_positions(
-    flow: ModelFlow, lists: Collection[ast.AST], compared: Models, position: int, count: int
+    flow: ModelFlow, lists: Collection[ast.AST], compared: ModelSet, position: int, count: int
 ) -> PlacedEdits | None:
     """Return the edits of her indexes; None if we cannot tell what one of them means.
 

@@ -13,7 +13,7 @@ from ...core.dag.code.syntax import ImportStatement
 from ...core.votes.plan_parts import WholeFile
 from .classes import ModelClasses
 from .code import ParsedCode, PlacedEdits, apply_edits
-from .flow import ModelFlow, Models
+from .flow import ModelFlow, ModelSet
 from .kinds import KINDS, VECTORIZERS, ModelKind, Renaming, kind_of, mentions
 
 MAX_DISTANCE = 6  #: statements between a label or a comment and the model that it is about
@@ -81,11 +81,11 @@ class ReplacedModel:
         index = sites_in(self.code, self.flow.classes.kinds).index(self.new)
         return ReplacedModel(code, sites_in(code, self.flow.classes.kinds)[index], self._classes, self.whole)
 
-    def is_about_new(self, models: Models) -> bool:
+    def is_about_new(self, models: ModelSet) -> bool:
         """Return whether the old name can only mean the new model, in code that uses some models."""
         return self.new.call in models and models.isdisjoint(self.namesakes)
 
-    def models_near(self, text: ParsedCode, statement: ast.stmt, *, looks_up: bool = False) -> Models:
+    def models_near(self, text: ParsedCode, statement: ast.stmt, *, looks_up: bool = False) -> ModelSet:
         """Return the models of a statement, or else those of the nearest one below or above that has any."""
         statements = [node for node in text.nodes if isinstance(node, ast.stmt)]
         statements = [node for node in statements if node is statement or not isinstance(node, ImportStatement)]

@@ -6,7 +6,7 @@ import ast
 import re
 
 from .code import called_name
-from .flow import ModelFlow, Models
+from .flow import ModelFlow, ModelSet
 from .replacement import ReplacedModel
 
 ENSEMBLE = re.compile(r"Voting|Stacking|Bagging|SelectFrom|RFE|Imputer|FeatureSelector")
@@ -24,7 +24,7 @@ def has_score(flow: ModelFlow, code: ast.AST) -> bool:
     return False
 
 
-def rivals_of(model: ReplacedModel) -> Models:
+def rivals_of(model: ReplacedModel) -> ModelSet:
     """Return the models of other kinds that she scores beside hers."""
     flow, new = model.flow, model.new
     if any(ENSEMBLE.search(called_name(outer)) for outer in new.text.around(new.call) if isinstance(outer, ast.Call)):

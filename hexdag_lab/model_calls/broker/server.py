@@ -233,6 +233,7 @@ def _respond(line: BrokerLine, response: MadeResponse) -> None:
 def _let_send(line: BrokerLine, request: ModelRequest, scope: CallScope) -> None:
     """Count a call that the sandbox sends with the user's own client."""
     ticket = scope.begin(request)
+    assert ticket is not None  # only a fork gets none, and the broker runs in the worker itself
     if (made := wait(ticket.decision)) is not None:
         _respond(line, made)
         return

@@ -14,9 +14,9 @@ from ...core.base.screens import bundle
 from ...core.base.wording import dots_more, shortened
 from ...core.machine.model_calls.ledger import CallEntry
 from ...core.runs.model_calls import NO_CALLS, CallSource, CallTotals, advise_price, dollars
-from ...core.runs.value import Kept
 from ...model_calls.formats.format import ChatMessage, ModelAnswer
 from ...model_calls.texts import texts_at
+from .item_list import ReadBatch
 
 MAX_PRINTED = 10  #: calls in a repr
 MAX_LINE = 120  #: characters of a call in a repr
@@ -27,12 +27,11 @@ FIGURES = (
     "seconds", "replayed", "is_cut",
 )  # fmt: skip
 
-ReadBatch = Callable[[Kept], Any]
 WhyHidden = Callable[[CallEntry], str]
 """Returns why the reader may not see the text of a call; empty if they may."""
 
 
-class _Text(NamedTuple):
+class _ShownText(NamedTuple):
     messages: list[ChatMessage]
     answer: ModelAnswer
     why_none: str = ""
@@ -68,16 +67,16 @@ class ModelCall:
         self._entry, self._read, self._why_hidden = entry, read, why_hidden
 
     @cached_property
-    def _text(self) -> _Text:
+    def _text(self) -> _ShownText:
         stored = self._entry.receipt.text
         why = self._why_hidden(self._entry) or ("its text was not stored" if stored is None else "")
         if why or stored is None:
-            return _Text([], ModelAnswer(), why)
+            return _ShownText([], ModelAnswer(), why)
         try:
             texts = texts_at(self._read(stored.batch), stored.position)
         except (HexdagError, OSError) as error:
-            return _Text([], ModelAnswer(), f"its text cannot be read: {error}")
-        return _Text(texts.messages(), texts.answer())
+            return _ShownText([], ModelAnswer(), f"its text cannot be read: {error}")
+        return _ShownText(texts.messages(), texts.answer())
 
     @property
     def messages(self) -> list[ChatMessage] | None:

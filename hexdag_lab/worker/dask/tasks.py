@@ -32,7 +32,7 @@ from ..execute import NOTHING, AttemptOutcome, Services
 from ..failures import failure_of
 from ..process.shared_loop import off_the_loop
 from ..results.recent import SHARE, Recent
-from ..safepoint import Answers, Heard
+from ..safepoint import Answers, LeaderAnswer
 from ..versions import OVER, Versions, VersionWanted
 from . import internals
 from .attempt_runner import AttemptRunner
@@ -145,7 +145,7 @@ def picked(outcome: AttemptOutcome | Outcomes, node: str, fence: int) -> Attempt
     return outcome.made.get((node, fence), NOTHING) if isinstance(outcome, Outcomes) else outcome
 
 
-def hear_answers(received: list[tuple[str, str, int, int, Heard]]) -> None:
+def hear_answers(received: list[tuple[str, str, int, int, LeaderAnswer]]) -> None:
     """Called on a worker with the lab's answers to safe points: (run, node, fence, number, whether to continue)."""
     for run, node, fence, number, go_on in received:
         answers.give((run, node, fence), number, go_on)

@@ -13,7 +13,7 @@ from ..state import RunState
 def one_pass(records: Mapping[str, NodeRecord], names: Iterable[str]) -> CallTotals:
     """Return the calls behind the results of some nodes, as if none were replayed."""
     totals = [records[name].calls for name in names if name in records]
-    return CallTotals(*(sum(column) for column in zip(NO_CALLS, *totals, strict=True)))
+    return CallTotals._make(sum(column) for column in zip(NO_CALLS, *totals, strict=True))
 
 
 def money_for_refused(state: RunState) -> Fraction:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any
@@ -233,7 +233,7 @@ def _is_rerun(before: RunState, e: ev.VersionCommitted, name: str) -> bool:
     return rec.state is NodeState.SUCCEEDED and not (rec.why_stale or rec.items.rescued or follows_others)
 
 
-def _without_refusals(state: RunState, nodes: Iterable[str]) -> RunState:
+def _without_refusals(state: RunState, nodes: Collection[str]) -> RunState:
     return state._replace(ledger=state.ledger._replace(refused=state.ledger.refused.without(nodes)))
 
 
