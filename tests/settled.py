@@ -61,7 +61,7 @@ PARTS = (
     ),
     SettledPart(
         name="the checks and studies of files",
-        commit="da102001",
+        commit="7be0bc40",
         files=(
             *(f"hexdag_lab/{folder}/*" for folder in _OF_FILES.split()),
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
