@@ -251,7 +251,8 @@ class LLMAgent(Agent):
         if not words:
             raise ValueError("the request is empty; describe in words what should change")
         focus = tuple(name for name in _WORD.findall(words) if name in context.dag.entries)
-        by, line = context.run.state.owner, f"What you are asked for: {words}"
+        by = context.run.state.owner
+        line = f"What you are asked for: {words}"
         occasion = _Occasion(SUGGEST, "request", by, words, line, focus)
         return await _drafted(self.mind, context, occasion, self.may == "edit")
 
@@ -276,7 +277,8 @@ def _may_not_read(agent: str, node: str) -> str:
 
 def _results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str]]:
     """The results that an agent reads, by node, and the part of the prompt that says which ones are missing."""
-    run, values = context.run, dict[str, Any]()
+    run = context.run
+    values = dict[str, Any]()
     missing = [f"{each} is not in the graph" for each in mind.reads if not _matching([each], run.state.dag)]
     for name in sorted(_matching(mind.reads, run.state.dag), key=natural):
         if _is_hidden(run, name):

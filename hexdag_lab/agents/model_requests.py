@@ -145,7 +145,8 @@ class ModelAttempt:
         self.began = time.monotonic()
         self.tokens, self.cost, self.requests = (0, 0), Fraction(0), 0
         self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
-        self.id, self.listener = secrets.token_hex(8), CallListener()
+        self.id = secrets.token_hex(8)
+        self.listener = CallListener()
         self.is_priced, self.is_estimate = True, False
         self.last_answer = 0  # its tokens
         self.objections: list[str] = []  # against the latest answer
@@ -158,7 +159,8 @@ class ModelAttempt:
 
     async def reserve(self, tokens: int, cost: Fraction | None) -> str:
         """Reserve a request within the agent's limits and the run's budget. Return why it does not fit, if so."""
-        link, spending = self.question.link, self.question.spending()
+        link = self.question.link
+        spending = self.question.spending()
         limits = AgentLimits(self.mind.tokens, self.mind.cost)
         if limits == AgentLimits() and spending.budget is None:
             return ""
@@ -180,7 +182,8 @@ class ModelAttempt:
 
     def call(self, outcome: CallOutcome) -> Call:
         """Return the call for the journal."""
-        rehearsed, link = self.mind.rehearse is not None, self.question.link
+        rehearsed = self.mind.rehearse is not None
+        link = self.question.link
         text = None
         if link is not None and self.listener.calls and self.question.spending().models.text:
             text = link.keep(self.listener.calls[-1])  # it has the earlier messages too
@@ -298,7 +301,8 @@ class LimitedModel(WrapperModel):
             return response
         except BaseException as error:
             if _may_be_billed(error):
-                tokens, self._attempt.is_estimate = (prompt, self._attempt.answer_tokens), True
+                tokens = (prompt, self._attempt.answer_tokens)
+                self._attempt.is_estimate = True
             raise
         finally:
             self._attempt.book(tokens, cost or self._price(tokens) or Fraction(0))
@@ -347,7 +351,8 @@ class LimitedModel(WrapperModel):
 
     def _price(self, tokens: tuple[int, ...]) -> Fraction | None:
         """The price of tokens, as in `TokenUsage`. An unknown one is 0 at a `url`, and None at a provider."""
-        endpoint, usage = self._endpoint, TokenUsage(*tokens)
+        endpoint = self._endpoint
+        usage = TokenUsage(*tokens)
         rates = self._own_rates()
         price = _public_price(endpoint, usage) if rates is None else price_at(rates, usage)
         if price is not None:

@@ -89,7 +89,9 @@ def framed_lines(text: str, origin: str, tokens: int = TOKENS, end: bool = False
     close the frame, or mean something to a model.
 
     Of a text that is too long, the first lines are kept, or the last ones at the `end`."""
-    lines, kept, left = _plain(text).split("\n"), list[str](), max(0, tokens - FRAME)
+    lines = _plain(text).split("\n")
+    kept = list[str]()
+    left = max(0, tokens - FRAME)
     for line in reversed(lines) if end else lines:
         if (cost := tokens_of(line) + 1) > left:
             kept += [line[:left] + "…"] if not kept and left else []  # a character is at most a few tokens

@@ -30,7 +30,7 @@ from ..core.base.secrets import masked_known
 from ..core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, CallSettings, CallText, ModelRoute
 from ..core.runs.value import Kept
 from .receipts import name_for_journal, receipt_for, reservation_for
-from .recorder import CallEnd, MadeResponse, recording, resolved
+from .recorder import CallEnd, MadeResponse, done_future, recording
 from .request import ModelRequest
 from .response import ResponseReader
 from .routes import options_of, route_of
@@ -124,7 +124,7 @@ class AttemptTicket:
 
     def end(self, end: CallEnd | None) -> Future[None]:
         if self.decision.done() and self.decision.result() is not None:  # a replay or a refusal
-            return resolved(None)
+            return done_future(None)
         if self.shown_at:
             self.scope.attempt.show(self, "")
         ended = _Ended(self, end, time.monotonic() - self.sent_at, Future())
@@ -168,7 +168,8 @@ class AttemptCalls:
         self, settings: CallSettings, link: LabLink, *, is_private: bool = False, notes_routes: bool = True
     ) -> None:
         self.settings, self.link = settings, link
-        self.scope, self.pid = CallScope(self), os.getpid()
+        self.scope = CallScope(self)
+        self.pid = os.getpid()
         self._is_private, self._notes_routes = is_private, notes_routes
         self._news = SimpleQueue[_News]()
         self._waiting: list[AttemptTicket] = []
@@ -254,7 +255,8 @@ class AttemptCalls:
         if models.text:
             ticket.place = (of_request := request.digest()), scope.take_count(of_request)
             digest = sha256(json.dumps([scope.item_id, *ticket.place]).encode()).hexdigest()[:24]
-        model, amount = name_for_journal(request.model, request), reservation_for(request, models)
+        model = name_for_journal(request.model, request)
+        amount = reservation_for(request, models)
         scope.has_priced_calls |= amount is not None
         if amount is None and self.settings.has_budget and self._is_first(f"price of {model}"):
             self.link.warn_of_price(model)
@@ -312,7 +314,8 @@ class AttemptCalls:
         return texts_at(self._last_batch[1], text.position)
 
     def _receipts_for(self, ended: list[_Ended]) -> list[CallReceipt]:
-        receipts, texts = list[CallReceipt](), list[CallTexts]()
+        receipts = list[CallReceipt]()
+        texts = list[CallTexts]()
         for ticket, end, seconds, _ in ended:
             receipt = (
                 None if end is None else receipt_for(ticket.id, ticket.request, end, self.settings.models, seconds)

@@ -12,7 +12,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, NamedTuple, TypeVar
 
-from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, resolved
+from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, done_future
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -89,7 +89,8 @@ class TappedCall:
             _without_usage.add((self.request.address, self.request.model))
 
     def open(self, status: int, headers: Mapping[str, str]) -> None:
-        content_type, hides_usage = headers.get("content-type", ""), self.with_usage is not None
+        content_type = headers.get("content-type", "")
+        hides_usage = self.with_usage is not None
         self._response = ResponseReader(self.request.format, status, content_type, hides_usage=hides_usage)
 
     def feed(self, chunk: bytes) -> tuple[bytes, Future[None] | None]:
@@ -125,7 +126,7 @@ class TappedCall:
 
     def _end(self, end: CallEnd) -> Future[None]:
         if self._has_ended:
-            return resolved(None)
+            return done_future(None)
         self._has_ended = True
         if end.response is not None and (bug := end.response.bug):
             self._recorder.complain(f"an answer of a model could not be recorded ({bug})")

@@ -6,7 +6,7 @@ import time
 from concurrent.futures import Future
 from typing import NamedTuple
 
-from .recorder import CallEnd, MadeResponse, resolved
+from .recorder import CallEnd, MadeResponse, done_future
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -44,8 +44,10 @@ class CallListener:
 
 class _ListeningTicket:
     def __init__(self, listener: CallListener, request: ModelRequest) -> None:
-        self.decision: Future[MadeResponse | None] = resolved(None)
-        self._listener, self._request, self._began = listener, request, time.monotonic()
+        self.decision: Future[MadeResponse | None] = done_future(None)
+        self._listener = listener
+        self._request = request
+        self._began = time.monotonic()
 
     def show(self, response: ResponseReader) -> None:
         pass
@@ -53,4 +55,4 @@ class _ListeningTicket:
     def end(self, end: CallEnd | None) -> Future[None]:
         if end is not None:
             self._listener.calls.append(HeardCall(self._request, end, time.monotonic() - self._began, time.time()))
-        return resolved(None)
+        return done_future(None)

@@ -76,7 +76,8 @@ def _public_price(provider: Provider, model: ModelInfo, usage: TokenUsage) -> Fr
 def _flat_rates(model: ModelInfo) -> tuple[Fraction, Fraction] | None:
     """Return a model's rates, unless it has tiers or a fee for each request. `calc_price` takes a millisecond."""
     listed = vars(model.get_prices(datetime.now(UTC)))
-    rate_in, rate_out = listed.get("input_mtok"), listed.get("output_mtok")
+    rate_in = listed.get("input_mtok")
+    rate_out = listed.get("output_mtok")
     if isinstance(rate_in, Decimal) and isinstance(rate_out, Decimal) and not listed.get("requests_kcount"):
         return Fraction(rate_in), Fraction(rate_out)
     return None

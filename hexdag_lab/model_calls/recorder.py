@@ -48,7 +48,7 @@ class MadeResponse(NamedTuple):
     @classmethod
     def of(cls, status: int, content_type: str, content: bytes) -> MadeResponse:
         chunks = iter([content])
-        return cls(status, {"content-type": content_type}, lambda: resolved(next(chunks, b"")))
+        return cls(status, {"content-type": content_type}, lambda: done_future(next(chunks, b"")))
 
     @classmethod
     def refusal(cls, request: ModelRequest, status: int, why: str) -> MadeResponse:
@@ -87,7 +87,7 @@ class Recorder(Protocol):
         """Return the recorder for one try of an item of a map, which has this key and this identity."""
 
 
-def resolved(value: T) -> Future[T]:
+def done_future(value: T) -> Future[T]:
     """Return a future that has its result."""
     future = Future[T]()
     future.set_result(value)

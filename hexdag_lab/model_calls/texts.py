@@ -25,13 +25,13 @@ class CallTexts(NamedTuple):
 
     @classmethod
     def of(cls, request: ModelRequest, response: ResponseReader | None) -> CallTexts:
-        def masked(content: bytes) -> str:
+        def mask(content: bytes) -> str:
             return masked_known(content.decode(errors="replace"), request.secrets)
 
-        path = masked(request.path.encode())
+        path = mask(request.path.encode())
         if response is None:
-            return cls(path, masked(request.content))
-        return cls(path, masked(request.content), response.status, response.content_type, masked(response.content))
+            return cls(path, mask(request.content))
+        return cls(path, mask(request.content), response.status, response.content_type, mask(response.content))
 
     def messages(self) -> list[ChatMessage]:
         api_format = format_of(self.path)

@@ -64,5 +64,6 @@ class _PoolByLoop:
             if loop not in self._copies:
                 self._copies = {other: pool for other, pool in self._copies.items() if not other.is_closed()}
                 pool = self._copies[loop] = copy.copy(self._original)
-                pool._connections, pool._requests = [], []
+                pool._connections = []
+                pool._requests = []
             return self._copies[loop]

@@ -369,7 +369,8 @@ class _RefusedClient(PicklingError):
 class _Pickler(Pickler):
     def __init__(self, file: io.BytesIO, given: Any) -> None:
         super().__init__(file, protocol=5)
-        self._given, self._reading = given, Reading()
+        self._given = given
+        self._reading = Reading()
         self.has_clients = False
         self.refused: Unbuildable | None = None  #: the first model client without a recipe
         self.imported: set[str] = set()  #: the modules that the pickle or its functions may import

@@ -47,7 +47,8 @@ def audit(events: Iterable[ev.AnyEvent], notes: ResultNotes, sent: Mapping[tuple
 
 def broken_holds(events: Iterable[ev.AnyEvent]) -> Iterator[str]:
     """The submissions in a journal of nodes that an agent held, as sentences."""
-    dag, holds = Dag.of(), dict[tuple[str, int], str]()
+    dag = Dag.of()
+    holds = dict[tuple[str, int], str]()
     delayed = set[str]()
     for event in events:
         match event:

@@ -43,9 +43,11 @@ class SimMap:
 
     def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], Kept]) -> None:
         assert task.each is not None
-        self._keep, self._total = keep, len(task.params[SOURCE])
+        self._keep = keep
+        self._total = len(task.params[SOURCE])
         self._scope = task.each.code
-        self.done, self.failed = set[int](), set[int]()
+        self.done = set[int]()
+        self.failed = set[int]()
         for number, batch in enumerate(task.each.saved if task.each.scope == self._scope else ()):
             self.done.update(notes[batch.sha256]["done"])
             if number >= task.each.reopened_at:

@@ -290,7 +290,8 @@ class RunContext:
         decided = (self.task.decisions or {}).get(id_)
         if decided is None:
             with reading_from(self._own_definitions()):
-                shipped, priority = self._shipped(changeset), max(-100, min(priority, 100))
+                shipped = self._shipped(changeset)
+                priority = max(-100, min(priority, 100))
             by, node = self.task.proposer, self.task.node
             message = Propose(time.time(), id_, shipped, by, why, priority, in_reply_to=old, cause=node, node=node)
             self._say(replace(message, portable=portable_digest(as_made)))
@@ -448,7 +449,8 @@ class RunContext:
 
     def called(self, call: Call) -> None:
         """Journal a call of a language model that the lab does not see. Its cost counts towards the run's budget."""
-        call, scope = checked_as(Call, call, "a call of a model"), current_recorder()
+        call = checked_as(Call, call, "a call of a model")
+        scope = current_recorder()
         if isinstance(scope, CallScope) and scope.has_priced_calls and not call.reservation:
             call = replace(call, cost=Fraction(0), price=None, requests=0)  # the lab has seen it, and charged it
         self._say(Called(time.time(), self.task.proposer, call))

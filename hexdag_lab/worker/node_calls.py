@@ -28,7 +28,9 @@ class _Link:
         self._numbers = count(-1, -1)
 
     def report(self, report: CallReport) -> Sequence[CallGrant]:
-        task, answers, number = self._task, self._world.answers, next(self._numbers)
+        task = self._task
+        answers = self._world.answers
+        number = next(self._numbers)
         fit = "" if task.confined is None else task.confined.fit
         assert answers is not None
 

@@ -47,7 +47,8 @@ def with_current_code(changeset: Changeset) -> Changeset:
 
 def portable_digest(change: Changeset) -> bytes:
     """Return a digest of a change that is the same in each process that runs the same code."""
-    reading, hashed = Reading(), dict[int, str]()
+    reading = Reading()
+    hashed = dict[int, str]()
 
     def digest_of(code: Any) -> str:
         if id(code) not in hashed:  # the nodes of a fan-out share their function

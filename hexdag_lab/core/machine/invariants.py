@@ -171,7 +171,8 @@ def _at_work(state: RunState) -> Iterator[str]:
 
 def _items(state: RunState) -> Iterator[str]:
     for name, rec in state.nodes.items():
-        total, ended = rec.items.total, rec.items.done + len(rec.items.failed)
+        total = rec.items.total
+        ended = rec.items.done + len(rec.items.failed)
         if ended > (total or 0):
             yield f"{ended} items of {name} have ended, and it has {total}"
         if rec.state is NodeState.SUCCEEDED and total is not None and rec.items.done != total:

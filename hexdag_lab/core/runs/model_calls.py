@@ -109,7 +109,7 @@ class ModelRoute:
     def name(self) -> str:
         return f"{self.model} at {self.address}"
 
-    def merged(self, later: ModelRoute) -> ModelRoute:
+    def merge(self, later: ModelRoute) -> ModelRoute:
         """Return the later use of the same route, with the options of both."""
         options = tuple(dict.fromkeys((*self.options, *later.options)))
         return replace(later, options=options[:MAX_ROUTE_OPTIONS])

@@ -101,7 +101,8 @@ class Usage:
         answered = self.answered + (call.outcome is CallOutcome.ANSWERED)
         recent = (*self.recent, call)[-MAX_RECENT:]
         rehearsed = self.rehearsed + (call.price or 0) if call.rehearsed else self.rehearsed
-        seconds, cost = self.seconds + call.seconds, self.cost + call.cost
+        seconds = self.seconds + call.seconds
+        cost = self.cost + call.cost
         return Usage(self.calls + 1, answered, tokens, seconds, cost, recent, rehearsed)
 
     def __str__(self) -> str:

@@ -8,7 +8,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ..recorder import CallEnd, MadeResponse, recording, resolved
+from ..recorder import CallEnd, MadeResponse, done_future, recording
 from ..request import ModelRequest
 from ..response import ResponseReader
 from .line import BrokerLine
@@ -67,7 +67,7 @@ class _BrokerTicket:
 
     def end(self, end: CallEnd | None) -> Future[None]:
         if self._has_ended:
-            return resolved(None)
+            return done_future(None)
         self._has_ended = True
         if end is None:
             self._line.hang_up()

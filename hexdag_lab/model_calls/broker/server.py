@@ -119,7 +119,8 @@ class Broker:
         item = head.get("item")
         if not isinstance(item, int) or not 0 <= item < MAX_TOKENS:
             item = encodable(as_text(item)[:MAX_LABEL]) or None
-        item_id, failures = as_text(head.get("item_id"))[:MAX_LABEL], first_count(head, "failures")
+        item_id = as_text(head.get("item_id"))[:MAX_LABEL]
+        failures = first_count(head, "failures")
         return self._scopes.setdefault((item_id, failures), CallScope(self._calls, item, item_id, failures))
 
     def _key_for(self, request: ModelRequest, route: ModelRoute) -> tuple[str, str]:

@@ -22,7 +22,8 @@ def hook_httpx(httpx: Any) -> None:
 def _tapping(transport_for_url: Any, tapped: Any) -> Any:
     @wraps(transport_for_url)
     def find_transport(client: Any, url: Any) -> Any:
-        transport, recorder = transport_for_url(client, url), current_recorder()
+        transport = transport_for_url(client, url)
+        recorder = current_recorder()
         is_tapped = isinstance(transport, _TappedTransport)  # httpx2 can stand in for httpx, and is then hooked twice
         if recorder is None or is_tapped or format_of(url.path) is None:
             return transport

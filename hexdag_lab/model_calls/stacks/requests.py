@@ -37,7 +37,8 @@ def hook_requests(adapters: Any) -> None:
         if response.original is None:
             return adapter.build_response(request, _RawResponse(response))
         original = response.original
-        original.raw, original.request = _RawResponse(response, original.raw), request
+        original.raw = _RawResponse(response, original.raw)
+        original.request = request
         return original
 
     adapters.HTTPAdapter.send = send
@@ -94,7 +95,8 @@ class _RawResponse(io.RawIOBase):
         self.reason = responses.get(response.status, "")
         self._response, self._original = response, original
         self._original_response = getattr(original, "_original_response", None)  # requests reads the cookies there
-        self.version, self.retries = getattr(original, "version", 11), getattr(original, "retries", None)
+        self.version = getattr(original, "version", 11)
+        self.retries = getattr(original, "retries", None)
         self._unread = io.BytesIO()
 
     def readable(self) -> bool:

@@ -57,8 +57,10 @@ class ModelCall:
     def __init__(self, entry: CallEntry, read: ReadBatch, why_hidden: WhyHidden) -> None:
         source, receipt = entry.source, entry.receipt
         self.id, self.at, self.version = receipt.id, entry.at, entry.version
-        self.node, self.item = source.node or None, source.item
-        self.agent, self.experiment = source.agent or None, source.experiment or None
+        self.node = source.node or None
+        self.item = source.item
+        self.agent = source.agent or None
+        self.experiment = source.experiment or None
         self.model, self.host = receipt.model, receipt.host
         self.input_tokens, self.output_tokens = receipt.input_tokens, receipt.output_tokens
         self.cost = None if receipt.cost is None else float(receipt.cost)

@@ -140,14 +140,17 @@ class ItemReader:
         if batches[: len(self._batches)] != self._batches:  # another attempt, or an earlier moment
             self._forget()
         todo = [*self._unread, *batches[len(self._batches) :]]
-        self._batches, self._unread, unreadable = batches, [], ""
+        self._batches = batches
+        self._unread = []
+        unreadable = ""
         for batch in todo:
             try:
                 self._take(batch, read)
             except (HexdagError, OSError) as error:
                 self._unread.append(batch)
                 unreadable = f"Some items cannot be shown: {error}"
-        states, total = [state for state in FIRST if _still_holds(state, rec)], _total(rec)
+        states = [state for state in FIRST if _still_holds(state, rec)]
+        total = _total(rec)
         leading = [position for state in states for position in sorted(self._positions[state]) if position < total]
         return ItemList(node, rec, self._rows, leading, shows_items=shows_items, unreadable=unreadable)
 

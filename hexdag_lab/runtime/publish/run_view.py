@@ -670,7 +670,8 @@ def _may_be_sealed(state: RunState, entry: CallEntry, viewer: str) -> bool:
 
 def why_private(view: RunView, entry: CallEntry) -> str:
     """Say which node with `preview=False` hides the text of a call; empty if none does."""
-    node, version = entry.source.node, view.version(entry.version)
+    node = entry.source.node
+    version = view.version(entry.version)
     if entry.receipt.is_private:
         return f"{node} has preview=False"
     if not node:

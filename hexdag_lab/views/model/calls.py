@@ -69,7 +69,8 @@ def short_money(totals: CallTotals) -> str:
 
 def money_line(state: RunState) -> str:
     """Return "54 calls · $0.41 of $2.00". It is empty for a run that has neither calls nor a limit of money."""
-    totals, limit = state.ledger.totals, None if state.budget is None else state.budget.cost
+    totals = state.ledger.totals
+    limit = None if state.budget is None else state.budget.cost
     in_studies = sum(paid for paid, _ in state.ledger.studies.values())
     totals = totals._replace(cost=totals.cost + in_studies)
     parts = [counted(totals.calls, "call")] if totals.calls else []
@@ -145,7 +146,8 @@ def excerpt_of(call: ModelCall) -> str:
 
 def call_text(call: ModelCall) -> CallTextData:
     """Return the prompt and the answer of a call, in a size that a page can take."""
-    messages, tools = _first_and_last(call.messages or []), call.tool_calls
+    messages = _first_and_last(call.messages or [])
+    tools = call.tool_calls
     room = _room_for_each([len(message["content"]) for message in messages], MAX_PROMPT)
     shown_tools = tools[:MAX_TOOLS]
     return {

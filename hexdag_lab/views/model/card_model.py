@@ -352,7 +352,8 @@ def _estimate(state: RunState, proposal: Proposal) -> str:
     is_guess = effect.estimate is not None and effect.estimate.untimed
     text = "work of unknown length" if is_guess else f"{effect.seconds:.1f} s of work"
     limit = None if state.budget is None else state.budget.cost
-    left, expected = money_left(state), expected_calls(state, proposal)
+    left = money_left(state)
+    expected = expected_calls(state, proposal)
     parts = [text]
     if effect.cost or (limit is not None and not counts_dollars(state)):
         of_limit = "" if limit is None or left is None else f" of the {float(left):g} left of {float(limit):g}"
@@ -383,7 +384,8 @@ def money_left(state: RunState) -> Fraction | None:
 def calls_text(state: RunState, expected: ExpectedCalls) -> str:
     """Return "about $0.38 for 50 calls; $1.59 is left", and what that does not count."""
     untried = f"{counted(expected.untried, 'node')} with code that has not run yet"
-    calls, left = counted(expected.calls, "call"), money_left(state)
+    calls = counted(expected.calls, "call")
+    left = money_left(state)
     if not expected.calls:
         parts = [f"not known for {untried}"]
     elif expected.is_unpriced:

@@ -69,7 +69,8 @@ def whole_failure(row: ItemRow, most: int) -> dict[str, str] | None:
     """Return an item's error and its traceback, each in at most `most` characters; None if it has no error."""
     if not row.error:
         return None
-    error, trace = row.error, dedent(row.trace)
+    error = row.error
+    trace = dedent(row.trace)
     if len(error) > most:
         error = f"{error[:most]}…"
     if len(trace) > most:

@@ -108,7 +108,8 @@ def _word(state: RunState, viewer: str) -> str:
 
 
 def _spent(state: RunState) -> str:
-    used, limits = state.used(state.at), state.budget or Budget()
+    used = state.used(state.at)
+    limits = state.budget or Budget()
     parts = [money_line(state)]
     parts += [f"{used.nodes} of {limits.nodes} nodes started"] if limits.nodes is not None else []
     if limits.seconds is not None:

@@ -85,5 +85,6 @@ def _may_be_in(dag: Dag, value: Any) -> bool:
     """Return whether a graph has a node or a function with the name of a value."""
     if isinstance(value, Node | NodeSpec):
         return True
-    name, qualified = getattr(value, "__name__", ""), getattr(value, "__qualname__", type(value).__qualname__)
+    name = getattr(value, "__name__", "")
+    qualified = getattr(value, "__qualname__", type(value).__qualname__)
     return name in dag or any(spec.code.name == qualified for spec in dag.nodes.values())

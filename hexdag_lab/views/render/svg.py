@@ -68,7 +68,8 @@ def _progress(rec: NodeRecord, calls: CallTotals | None, place: tuple[int, int])
     line = progress_with_calls(rec, calls)
     if not line:
         return ""
-    x, y = MARGIN + place[0] * COLUMN, MARGIN + place[1] * ROW + HEIGHT + 9
+    x = MARGIN + place[0] * COLUMN
+    y = MARGIN + place[1] * ROW + HEIGHT + 9
     colour = COLOURS[NodeState.FAILED] if rec.items.failed else "currentColor"
     return f'<text x="{x + 8}" y="{y}" fill="{colour}" font-size="9">{escape(line)}</text>'
 

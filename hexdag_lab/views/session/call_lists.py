@@ -50,7 +50,8 @@ class CallLists:
 
     def __init__(self) -> None:
         self._asked: dict[str, tuple[str, CallsAsked]] = {}  # by the kind of list, with its name
-        self._excerpts, self._texts = _TextCache(excerpt_of), _TextCache(call_text)
+        self._excerpts = _TextCache(excerpt_of)
+        self._texts = _TextCache(call_text)
 
     def ask(self, sent: Any) -> None:
         """Take the field `calls` of a message."""

@@ -134,7 +134,8 @@ class CallsPart(RunPart):
     """The calls of a node, or without one those of the whole run."""
 
     def _parts(self, screen: RunScreen) -> ShownParts:
-        screen.node, state = self._asked.get("node", ""), screen.run.feed.state
+        screen.node = self._asked.get("node", "")
+        state = screen.run.feed.state
         parts: ShownParts = {**screen.call_parts(), "place": {"node": screen.node}}
         if screen.node and screen.node not in state.nodes:
             parts["notice"] = _no_such_node(state, screen.node)

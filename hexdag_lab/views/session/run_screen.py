@@ -66,7 +66,8 @@ class RunScreen:
         self.node, self.group, self.tab = "", list[str](), "Result"
         self.pane, self.search = PANES[0], ""
         self.compared = (0, 0)
-        self.items, self._item_reader = ItemsAsked(), ItemReader()
+        self.items = ItemsAsked()
+        self._item_reader = ItemReader()
         self.calls = CallLists()
 
     @property
@@ -82,7 +83,9 @@ class RunScreen:
 
     def greet(self) -> None:
         """Send the whole graph, to a view that is new or has missed a message."""
-        self._labels, self._call_labels, self._stale = {}, {}, []
+        self._labels = {}
+        self._call_labels = {}
+        self._stale = []
         for message in self._stream.hello(self._moment().state):
             self._send(message)
 
@@ -195,7 +198,9 @@ class RunScreen:
             new = {name: texts for name, texts in calls.items() if self._call_labels.get(name) != texts}
             message["calls"] = new | dict.fromkeys(self._call_labels.keys() - calls.keys(), ("", ""))
         if changed or old != self._stale or "calls" in message:
-            self._labels, self._stale, self._call_labels = dict(labels), old, calls
+            self._labels = dict(labels)
+            self._stale = old
+            self._call_labels = calls
             self._send(message)
 
     def _decisions(self, moment: Moment) -> list[dict[str, Any]]:

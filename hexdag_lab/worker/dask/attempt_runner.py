@@ -144,7 +144,9 @@ class AttemptRunner:
         if task.confined is not None:
             return self._confined(task, code, say, surroundings)
         assert world.seat is not None
-        scope, files, wanted = f"{self._topic}/{task.run}", modules_in(code), self._wanted(surroundings)
+        scope = f"{self._topic}/{task.run}"
+        files = modules_in(code)
+        wanted = self._wanted(surroundings)
         with self._lock:
             joins = bool(self._running)
             if self._alone and self._folder and not joins and (notice := _process().enter(wanted, scope)) is not None:

@@ -99,8 +99,10 @@ class MapAttempt:
 
     def _identified(self, others: Mapping[str, Any]) -> tuple[str, list[MapItem]]:
         """Return the scope of the items, and the items."""
-        values, ids = self._source.values, ContentIds()
-        scope, item_ids = "", [""] * len(values)
+        values = self._source.values
+        ids = ContentIds()
+        scope = ""
+        item_ids = [""] * len(values)
         if self._is_heard:
             scope = ids.of([self._each.code, *[(name, ids.of(others[name])) for name in sorted(others)]])
             item_ids = ids.of_items(values)

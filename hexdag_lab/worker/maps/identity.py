@@ -35,7 +35,8 @@ class ContentIds:
 
     def of_items(self, values: Iterable[Any]) -> list[str]:
         """Return an id for each item: its content, and its count among equal ones."""
-        seen, ids = Counter[str](), []
+        seen = Counter[str]()
+        ids = []
         for value in values:
             content = self.of(value)
             ids.append(f"{content}.{seen[content]}")

@@ -56,7 +56,8 @@ class ItemReporter:
         self._ended: EndedItems = {}
         self._has_slow_item = False  # among those in `_ended`
         self._asking: list[tuple[int, asyncio.Future[bool]]] = []
-        self._has_news, self._stopping = asyncio.Event(), asyncio.Event()
+        self._has_news = asyncio.Event()
+        self._stopping = asyncio.Event()
         self._is_closed = self._needs_no_answer = False
 
     def allow_all(self) -> None:
@@ -115,8 +116,12 @@ class ItemReporter:
         await self._send(Pending(self._ended, [], self._unstarted, stops=self._unfinished > 0))
 
     async def _report(self) -> None:
-        ended, asking, were_quick = self._ended, self._asking, not self._has_slow_item
-        self._ended, self._asking, self._has_slow_item = {}, [], False
+        ended = self._ended
+        asking = self._asking
+        were_quick = not self._has_slow_item
+        self._ended = {}
+        self._asking = []
+        self._has_slow_item = False
         self._has_news.clear()
         starting = [] if self.is_stopping else [position for position, _ in asking]
         allowed = await self._send(Pending(ended, starting, self._unstarted))

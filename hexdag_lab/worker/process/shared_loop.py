@@ -134,7 +134,9 @@ class LoopCall:
     attempt's thread."""
 
     def __init__(self, caller: Caller) -> None:
-        self._caller, self._loop, self.thread = caller, _shared_loop(), threading.current_thread()
+        self._caller = caller
+        self._loop = _shared_loop()
+        self.thread = threading.current_thread()
         self.tasks: WeakSet[asyncio.Task[Any]] = WeakSet()
         self._generators: WeakSet[AsyncGenerator[Any, Any]] = WeakSet()
         self._dropped: list[AsyncGenerator[Any, Any]] = []  # unfinished ones that nothing refers to any more
@@ -333,7 +335,8 @@ class LoopCall:
         self._count_stall(POLL_INTERVAL)
         while not is_back:
             frames = frames_of(self.thread)
-            began, starved_before = time.monotonic(), starved(self.thread)
+            began = time.monotonic()
+            starved_before = starved(self.thread)
             place = user_line(frames)
             is_back = self._is_back()
             seconds = time.monotonic() - began

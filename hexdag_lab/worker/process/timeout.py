@@ -100,7 +100,8 @@ class RunningCall:
         assert task is not None
         with self._lock:
             self._refuse_if_stopped()
-            self._cancel, self._on_shared_loop = partial(task.get_loop().call_soon_threadsafe, task.cancel), None
+            self._cancel = partial(task.get_loop().call_soon_threadsafe, task.cancel)
+            self._on_shared_loop = None
         return await awaitable
 
     def stalled(self) -> float:
@@ -225,7 +226,8 @@ def call_with_timeout(
 
 def _join(thread: threading.Thread, seconds: float, excused: Callable[[], float]) -> None:
     """Wait for a thread for some seconds, and for as many more as `excused` grows meanwhile."""
-    end, before = time.monotonic() + seconds, excused()
+    end = time.monotonic() + seconds
+    before = excused()
     while thread.is_alive():
         left = end + min(max(0.0, excused() - before), MAX_EXCUSED) - time.monotonic()
         if left <= 0:

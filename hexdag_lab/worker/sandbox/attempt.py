@@ -118,7 +118,8 @@ class _ConfinedAttempt:
         return self._broker is not None and bool(self._broker.missing_key)
 
     def _open_broker(self) -> Broker | None:
-        settings, has_network = self._task.calls, self._sandbox is None or self._sandbox.network
+        settings = self._task.calls
+        has_network = self._sandbox is None or self._sandbox.network
         if settings is None or self._world.answers is None or not (settings.routes or has_network):
             return None
         broker = Broker(calls_of(self._task, self._say, self._world), self._environment, has_network=has_network)

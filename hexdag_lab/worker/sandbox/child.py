@@ -68,7 +68,8 @@ def main(server: int, parent: Path, channel: int, stdout: int, stderr: int, door
         _detach(server, channel, stdout, stderr, supervisor, door)
         with os.fdopen(CHANNEL, "rb", closefd=False) as file:
             job: Job = pickle.load(file)
-        pid, reply = os.getpid(), _Reply(job)
+        pid = os.getpid()
+        reply = _Reply(job)
         try:
             with socket.socket(fileno=_SUPERVISOR) as asks:
                 reply.observer = _enter(job, parent / str(pid), asks)

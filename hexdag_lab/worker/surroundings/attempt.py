@@ -44,7 +44,8 @@ def execute_watched(
     for attempts of the same run that share a slot. `joins`: some of those are running.
 
     An attempt of a notebook that is alone leaves no changed globals to the next one."""
-    draws, variables = DrawWatch(alone and not joins), VariableWatch()
+    draws = DrawWatch(alone and not joins)
+    variables = VariableWatch()
 
     def watch(loaded: Loaded, data: bytes) -> None:
         draws.watch(_reach(loaded.fn, data))

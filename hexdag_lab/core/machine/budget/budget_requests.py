@@ -76,7 +76,8 @@ def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
     number = 1 + sum(p.raises is not None and p.by == ASKER for p in state.proposals.values())
     while f"{state.run}/budget-{number}" in state.proposals:
         number += 1
-    budget, more = describe_amount(state, limits), describe_amount(state, lacks)
+    budget = describe_amount(state, limits)
+    more = describe_amount(state, lacks)
     reason = f"the budget of {budget} leaves no room for what is left: raise it by {more}?"
     proposal = Proposal(
         f"{state.run}/budget-{number}", ASKER, Changeset(state.dag.digest), state.version, reason, 100, "now", step.at,
@@ -91,7 +92,8 @@ def paused(state: RunState, fixes: Mapping[str, str] = FrozenDict()) -> str:
     if state.short is None or state.budget is None:
         return "the run is paused"
     asked = [p for p in state.proposals.values() if p.raises is not None]
-    budget, short = describe_amount(state, state.budget), describe_amount(state, state.short)
+    budget = describe_amount(state, state.budget)
+    short = describe_amount(state, state.short)
     text = f"the run is paused: its budget of {budget} lacks {short}"
     if not asked:
         return text

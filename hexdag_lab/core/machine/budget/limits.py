@@ -86,7 +86,8 @@ def purse(state: RunState) -> Purse | None:
 
 def wanted(state: RunState) -> Budget:
     """The money and nodes that the run will have used when all remaining nodes have run once."""
-    cost, nodes = state.paid + money_for_refused(state), state.begun
+    cost = state.paid + money_for_refused(state)
+    nodes = state.begun
     for name, rec in state.nodes.items():
         if rec.state not in SETTLED and name not in state.cleanups:
             cost += remaining_cost(state, state.dag.entries[name].spec, rec)

@@ -89,7 +89,8 @@ def ended_again(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Suspen
 
 def _give_up(step: Step, node: str, failure: Failure, seconds: float) -> None:
     """No attempt is left: let `on_error` stand in, once, or let the node fail."""
-    rec, spec = step.state.nodes[node], step.state.dag.entries[node].spec
+    rec = step.state.nodes[node]
+    spec = step.state.dag.entries[node].spec
     if spec.on_error is not None and spec.each is None and rec.rescue is None:
         why = f"{failure}: on_error stands in"
         step.emit(ev.NodeRetrying, node=node, version=step.state.version, why=why, failure=failure, rescue=True)

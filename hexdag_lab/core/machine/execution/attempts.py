@@ -121,7 +121,8 @@ def _portion(step: Step, room: int, left: Purse | None, last_wave: int | None) -
     sought: dict[str, str] = {}
     missed: dict[str, str] = {}
     claimed: dict[str, str] = {}
-    queue, held = Queue(step.state, last_wave), HeldNodes(step.state)
+    queue = Queue(step.state, last_wave)
+    held = HeldNodes(step.state)
     while len(batch) < room and (head := queue.head()) is not None:
         (name, lane), goes = head, False
         fresh = name not in batch and name not in sought and _may_go(step.state, name, last_wave) and name not in held

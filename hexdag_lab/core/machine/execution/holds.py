@@ -75,7 +75,8 @@ class HeldNodes:
 
 def held_by(state: RunState, holds: Iterable[AgentHold]) -> frozenset[str]:
     """The nodes that some holds cover, whatever their states."""
-    plain, waiting = set[str](), set[str]()
+    plain = set[str]()
+    waiting = set[str]()
     for hold in holds:
         if hold.node in state.dag:
             has_waits = any(_waits(proposal) for proposal in state.undecided(hold))

@@ -50,7 +50,8 @@ def _answer(step: Step, m: ms.Checkpointed, report: ItemReport) -> int:
 def _allowed(state: RunState, node: str, wanted: int) -> int:
     if _is_halted(state, node):
         return 0
-    spec, left = state.dag.entries[node].spec, purse(state)
+    spec = state.dag.entries[node].spec
+    left = purse(state)
     if left is None or spec.always:
         return wanted
     return left.affordable(spec.cost, wanted)

@@ -20,7 +20,7 @@ class GraphPass(NamedTuple):
     dag: Dag
     records: Mapping[str, NodeRecord]
 
-    def measured(self, name: str) -> NodeRecord | None:
+    def finished_record(self, name: str) -> NodeRecord | None:
         """Return the record of a node if its present code has run to its end here."""
         rec = self.records.get(name)
         if rec is None or rec.state is not NodeState.SUCCEEDED or rec.stale or rec.set_by:
@@ -40,7 +40,8 @@ def pass_cost(old: GraphPass, new: GraphPass) -> PassCost | None:
     """Return the dollars of both passes; None if one is not known, or if neither calls a model."""
     if not any(rec.calls.calls for side in (old, new) for rec in side.records.values()):
         return None
-    before, after = _cost_of(old, new), _cost_of(new, old)
+    before = _cost_of(old, new)
+    after = _cost_of(new, old)
     if before is None or after is None:
         return None
     return PassCost(float(before), float(after))
@@ -49,7 +50,7 @@ def pass_cost(old: GraphPass, new: GraphPass) -> PassCost | None:
 def _cost_of(side: GraphPass, other: GraphPass) -> Fraction | None:
     total = FREE
     for name in side.dag.nodes:
-        rec = side.measured(name)
+        rec = side.finished_record(name)
         if rec is None and _is_free(name, side, other):
             continue
         if rec is None or rec.calls.unpriced:
@@ -60,11 +61,12 @@ def _cost_of(side: GraphPass, other: GraphPass) -> Fraction | None:
 
 def _is_free(name: str, side: GraphPass, other: GraphPass) -> bool:
     """Whether a node that has not run on one side is known to add nothing to its bill."""
-    rec, twin = side.records.get(name), other.records.get(name)
+    rec = side.records.get(name)
+    twin = other.records.get(name)
     if rec is not None and rec.state is NodeState.SKIPPED:
         return True
     if name not in other.dag or other.dag.nodes[name].code.digest != side.dag.nodes[name].code.digest:
         return False
-    if (measured := other.measured(name)) is not None:
+    if (measured := other.finished_record(name)) is not None:
         return not measured.calls.calls
     return all(each is not None and each.reuse.origin for each in (rec, twin))  # both passes take it from the cache

@@ -104,7 +104,8 @@ def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> R
 
 def book_agent_call(state: RunState, e: ev.AgentCalled) -> RunState:
     """Charge the call of an agent, and list it with the others."""
-    source, receipt = source_of(e), receipt_of(e)
+    source = source_of(e)
+    receipt = receipt_of(e)
     if source.node in state.nodes:
         source = replace(source, fence=state.nodes[source.node].fence)
     if not e.call.requests and not e.call.cost:  # its own limits have stopped it
@@ -183,7 +184,8 @@ def _node_started(before: RunState, state: RunState, e: ev.NodeStarted) -> RunSt
     state = _declare(before, state, e)
     if not state.ledger.totals.calls:
         return state
-    spec, account = state.dag.entries[e.node].spec, state.ledger.account(e.node)
+    spec = state.dag.entries[e.node].spec
+    account = state.ledger.account(e.node)
     if spec.effects or account.was_refused:
         # The tools of such a node act on the world, so an old answer may no longer be true.
         sample = account.sample + (not account.was_refused)

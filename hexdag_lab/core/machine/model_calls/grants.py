@@ -122,7 +122,9 @@ def _record(step: Step, reservation: CallReservation, receipt: CallReceipt, *, i
 
 def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLimit | None) -> list[CallGrant]:
     """Return a grant for each intent of a report, and journal the reservations."""
-    state, grants, reservations = step.state, list[CallGrant](), list[CallReservation]()
+    state = step.state
+    grants = list[CallGrant]()
+    reservations = list[CallReservation]()
     for intent in report.intents:
         reservation = _reservation_for(state, intent, source, step.at)
         known = state.ledger.open.get(intent.id)
@@ -216,7 +218,7 @@ def _new_routes(state: RunState, used: tuple[ModelRoute, ...]) -> tuple[ModelRou
     new: dict[str, ModelRoute] = {}
     for route in used:
         known = new.get(route.name) or state.ledger.routes.get(route.name)
-        merged = (known or route).merged(route)
+        merged = (known or route).merge(route)
         if merged != known:
             new[route.name] = merged
     return tuple(new.values())

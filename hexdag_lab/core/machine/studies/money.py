@@ -97,7 +97,8 @@ def charge_run(step: Step, before: RunState) -> None:
 
 def tell_room(step: Step, m: ms.AskRoom) -> None:
     """Send a report back to its study, with all that the study's calls may cost."""
-    state, limit = step.state, grants.limit_of(step.state)
+    state = step.state
+    limit = grants.limit_of(step.state)
     assert limit is not None
     paid, held = state.ledger.studies.get(m.study, (FREE, FREE))
     held_by_others = state.ledger.held - held

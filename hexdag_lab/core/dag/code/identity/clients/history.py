@@ -122,7 +122,8 @@ class StatementHistory:
     """
 
     def __init__(self, names: dict[str, Any]) -> None:
-        self.names, self.module = names, str(names.get("__name__"))
+        self.names = names
+        self.module = str(names.get("__name__"))
         self.statements: list[PastStatement] = []
         self.running: PastStatement | None = None
         self._bindings = defaultdict[str, list[int]](list)

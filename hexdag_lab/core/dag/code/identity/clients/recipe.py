@@ -94,7 +94,9 @@ class StatementSummary(NamedTuple):
 def summary_of(text: str) -> StatementSummary:
     """Return the summary of a statement."""
     tree = parsed(text)
-    keys, key_variables, docstrings = [], [], []
+    keys = []
+    key_variables = []
+    docstrings = []
     for node in ast.walk(tree):
         if isinstance(node, Function | ast.ClassDef):
             docstrings.append(ast.get_docstring(node))

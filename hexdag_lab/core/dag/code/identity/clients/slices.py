@@ -184,7 +184,8 @@ class _Slice:
         if (name, at, is_called) in self._needed:
             return
         self._needed.add((name, at, is_called))
-        history, value = self._history, self._names.get(name)
+        history = self._history
+        value = self._names.get(name)
         index = history.binding(name, at)
         if index is None:  # a builtin, a name from `import *`, or one in an annotation that is defined further down
             if name in self._names:
@@ -212,7 +213,8 @@ class _Slice:
 
     def _need_value(self, name: str, index: int, at: int) -> None:
         history = self._history
-        statement, value = history.statements[index], self._names.get(name)
+        statement = history.statements[index]
+        value = self._names.get(name)
         is_current = history.next_binding(name, at) == history.end and not self._is_changed(name, at)
         if is_current or self._is_computed_again(name, statement):
             if name in self._names:
@@ -238,7 +240,8 @@ class _Slice:
 
     def _is_computed_again(self, name: str, earlier: PastStatement) -> bool:
         """Return whether a cell was only run again, as with `MODEL = os.getenv("MODEL")`: the client has that text."""
-        history, value = self._history, self._names.get(name)
+        history = self._history
+        value = self._names.get(name)
         last = history.binding(name, history.end)
         if last is None or history.statements[last].text != earlier.text or type(value) is not str:
             return False
