@@ -11,7 +11,8 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.scope import chain
 from ...core.votes.study import StudyCalls, StudyTerms
-from ...runtime.publish.call_list import CallList, ReadBatch
+from ...runtime.publish.call_list import CallList
+from ...runtime.publish.item_list import ReadBatch
 from ...runtime.publish.run_view import RunView, why_private
 
 

@@ -25,7 +25,7 @@ from ....core.runs.worker import WORKER_MEMORY
 from ....worker.dask import lab_worker
 from ....worker.dask.tasks import hear_answers, held_keys, remove_fetched, unwritten, version_keys, withdraw
 from ....worker.dask.unstarted import hold, take_back
-from ....worker.safepoint import Heard
+from ....worker.safepoint import LeaderAnswer
 from ....worker.sandbox.confine import obstacle
 from ....worker.versions import OVER
 from ...thread import started
@@ -44,7 +44,7 @@ class WorkerCommands:
 
     def __init__(self, connection: DaskConnection, table: WorkerTable, topic: str) -> None:
         self._connection, self._table, self._topic = connection, table, topic
-        self._answers: dict[str, list[tuple[str, str, int, int, Heard]]] = {}  # worker -> answers to send next
+        self._answers: dict[str, list[tuple[str, str, int, int, LeaderAnswer]]] = {}  # worker -> answers to send next
         self._answering: set[str] = set()
         self.under_way: set[asyncio.Task[Any]] = set()  #: commands that are being sent
 
