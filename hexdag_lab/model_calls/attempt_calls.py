@@ -13,7 +13,7 @@ import os
 import secrets
 import threading
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from concurrent import futures
 from concurrent.futures import Future
@@ -30,7 +30,7 @@ from ..core.base.secrets import masked_known
 from ..core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, CallSettings, CallText, ModelRoute
 from ..core.runs.value import Kept
 from .receipts import name_for_journal, receipt_for, reservation_for
-from .recorder import CallEnd, MadeResponse, done_future, recording
+from .recorder import CallEnd, MadeResponse, RetriesStopped, done_future, recording
 from .request import ModelRequest
 from .response import ResponseReader
 from .routes import options_of, route_of
@@ -41,6 +41,7 @@ IDLE_SECONDS = 1.0  #: after which the thread ends, until the next call
 CLOSE_TIMEOUT = 10.0  #: seconds that an attempt's end waits for its last report
 SHOW_INTERVAL = 0.25  #: seconds between two glimpses of a streamed answer
 MAX_SHOWN = 1000  #: characters of it
+MAX_REFUSALS = 6  #: of one request; a loop that gives up after fewer tries ends by itself
 OUT_OF_MONEY = 402
 _log = logging.getLogger(__name__)
 
@@ -71,11 +72,13 @@ class CallScope:
     Attributes:
         item: The item's position or key. `item_id` identifies its content.
         has_priced_calls: Whether any of its calls has a known price.
+        refusals: How often each request was refused, by its digest.
     """
 
     def __init__(self, attempt: AttemptCalls, item: Any = None, item_id: str = "", failures: int = 0) -> None:
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.refusal, self.has_priced_calls = "", False
+        self.refusals = Counter[str]()
         self._counts = defaultdict[str, set[int]](set)
 
     def of_item(self, item: Any, item_id: str, failures: int) -> CallScope:
@@ -123,7 +126,7 @@ class AttemptTicket:
             self.scope.attempt.show(self, response.answer.text[-MAX_SHOWN:])
 
     def end(self, end: CallEnd | None) -> Future[None]:
-        if self.decision.done() and self.decision.result() is not None:  # a replay or a refusal
+        if self.decision.done() and (self.decision.exception() or self.decision.result()):  # a replay or a refusal
             return done_future(None)
         if self.shown_at:
             self.scope.attempt.show(self, "")
@@ -284,8 +287,14 @@ class AttemptCalls:
             self._refuse(ticket, grant.why)
 
     def _refuse(self, ticket: AttemptTicket, why: str) -> None:
-        ticket.scope.refusal = ticket.scope.refusal or why
-        ticket.decision.set_result(MadeResponse.refusal(ticket.request, OUT_OF_MONEY, why))
+        scope = ticket.scope
+        digest = ticket.request.digest()
+        scope.refusal = scope.refusal or why
+        scope.refusals[digest] += 1
+        if scope.refusals[digest] > MAX_REFUSALS:
+            ticket.decision.set_exception(RetriesStopped(why))
+        else:
+            ticket.decision.set_result(MadeResponse.refusal(ticket.request, OUT_OF_MONEY, why))
 
     def _refuse_after_refusal(self, ticket: AttemptTicket) -> bool:
         """Code that has swallowed a refusal goes on with a wrong value, so its further calls would be paid in vain."""

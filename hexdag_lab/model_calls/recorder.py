@@ -21,6 +21,10 @@ T = TypeVar("T")
 Fault = Literal["", "unreachable", "lost"]
 
 
+class RetriesStopped(BaseException):
+    """Ends a loop that keeps retrying a refused call. A BaseException, so that `except Exception` does not catch it."""
+
+
 class CallEnd(NamedTuple):
     """How a call has ended.
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from fractions import Fraction
+from importlib import import_module
+from itertools import count
 
 import pytest
 
@@ -35,6 +37,34 @@ def answers(row: int, prompt: str = "Say", options: dict | None = None, url: str
 @hx.node
 def length(answers: list):
     return [float(answer.count("!")) for answer in answers]
+
+
+HELPER = """
+from openai import OpenAI
+
+client = OpenAI(base_url="{url}", api_key="none")
+
+def ask(text):
+    messages = [dict(role="user", content=text)]
+    return client.chat.completions.create(model="metered", messages=messages, max_tokens=100).choices[0].message.content
+"""
+NODES = """
+import hexdag_lab as hx
+from asking import ask, client
+
+@hx.node
+def direct():
+    messages = [dict(role="user", content="Say")]
+    return client.chat.completions.create(model="metered", messages=messages, max_tokens=100).choices[0].message.content
+
+@hx.node
+def indirect():
+    return ask("Say")
+
+@hx.node
+def marks(direct, indirect):
+    return (direct + indirect).count("!")
+"""
 
 
 def exclaim(prompt):
@@ -135,6 +165,51 @@ def test_at_either_limit_the_study_ends_with_its_best_experiment(inline_lab, mod
     assert study.run.state.ledger.held == 0
 
 
+def test_a_verdict_that_has_lacked_money_is_finished_after_an_extension(inline_lab, model, study_of):
+    @hx.node
+    def final(answers: list, labels: list):
+        return [float(answers[0].count("!") * label) for label in labels]
+
+    @hx.node
+    def labels():
+        return list(range(1, 31))
+
+    numbers = count()
+    model.script = lambda prompt: f"{exclaim(prompt).strip()}{next(numbers)}".ljust(40)
+    run = inline_lab.start(hx.Dag.of(answers, length, labels, final), inputs={"rows": [1, 2]})
+    run.wait(60)
+    study = run.improve("length", may_change="answers", holdout="final", best="max", cost=0.32, repeats=5)
+    assert "A verdict costs about $0.24 if answers vary." in " ".join(study.terms.lines())
+    try_params(study, prompt="Shout!")
+    first = study.propose(timeout=100)
+    assert first.evidence.verdict == "unchecked"
+    assert "The money ran out before the verdict: the study's limit of $0.32" in first.evidence.why
+    assert "study.extend(cost=…)" in first.evidence.why
+    study.extend(cost=1)
+    second = study.propose(timeout=100)
+    assert (second.evidence.verdict, first.terminal) == ("better", True)
+    assert run.spent == model.bill
+
+
+def test_new_code_uses_the_client_that_its_node_names(inline_lab, model, tmp_path, monkeypatch):
+    pytest.importorskip("openai")
+    (tmp_path / "asking.py").write_text(HELPER.format(url=model.url))
+    (tmp_path / "shouting.py").write_text(NODES)
+    monkeypatch.syspath_prepend(tmp_path)
+    owner = import_module("shouting")
+    model.script = exclaim
+    run = inline_lab.start(hx.Dag.of(owner.direct, owner.indirect, owner.marks))
+    run.wait(60)
+    study = run.improve("marks", may_change=["direct", "indirect"], best="max")
+    call = "client.chat.completions.create(model='metered', messages=[dict(role='user', content='!!')], max_tokens=100)"
+    text = f"():\n    return {call}.choices[0].message.content"
+    assert study.submit(code={"direct": f"def direct{text}"}).wait(60).score == 2
+    with pytest.raises(hx.Refused, match="call the helper through which that code uses it"):
+        study.submit(code={"indirect": f"def indirect{text}"}, base="baseline")
+    advised = study.submit(code={"indirect": "def indirect():\n    return ask('!')"}, base="baseline")
+    assert advised.wait(60).score == 1
+
+
 def test_with_an_unknown_price_an_experiment_makes_at_most_twice_the_calls_of_the_run(model, study_of):
     source = """
 def answers(row):
@@ -167,6 +242,8 @@ def test_a_colleague_lists_the_calls_of_a_study_and_its_owner_adds_money(study_o
         id_, run = study.id, study.run.id
     assert main(["calls", id_, "--show", "0", "--store", store]) == 0
     assert "│ Say " in capsys.readouterr().out
+    assert main(["calls", run, "--store", store]) == 0
+    assert f"a study has spent another $0.02: `hexdag-lab calls {id_}`" in capsys.readouterr().out
     assert main(["extend-study", run, "--cost", "1.5", "--by", "dana", "--pool", "inline", "--store", store]) == 0
     assert main(["experiments", run, "--store", store]) == 0
     assert "of $3.50" in capsys.readouterr().out

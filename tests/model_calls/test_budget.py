@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from contextlib import suppress
 from fractions import Fraction
+
+import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour
@@ -63,6 +66,34 @@ def test_a_node_that_swallows_the_refusal_ends_like_a_wait(lab, model, tmp_path)
     run.raise_budget(cost=1)
     assert run.wait(60)["below"] == ["0", "1", "2", "3"]
     assert [call.replayed for call in run.calls] == [False, False, True, True, False, False]
+    assert run.spent == model.bill == 4 * PRICE
+
+
+def ask_for_ever(url, prompt):
+    while True:
+        with suppress(Exception):
+            return ask(url, prompt)
+
+
+@hx.node
+def insist(url: str):
+    return [ask_for_ever(url, number) for number in range(4)]
+
+
+@hx.node(name="insist", each="numbers")
+async def insist_on_each(number: int, url: str):
+    while True:
+        with suppress(Exception):
+            return await ask_async(url, number)
+
+
+@pytest.mark.parametrize("node", [insist, insist_on_each])
+def test_a_loop_that_retries_for_ever_is_ended_and_goes_on_after_a_raise(lab, model, node):
+    inputs = {"url": model.url} | ({"numbers": [0, 1, 2, 3]} if node is insist_on_each else {})
+    run = lab.start(hx.Dag.of(node), inputs=inputs, budget=0.11)
+    assert "the most that it can cost, here $0.10; a lower max_tokens" in out_of_money(run).reason
+    run.raise_budget(cost=1)
+    assert sorted(run.wait(60)["insist"]) == ["0", "1", "2", "3"]
     assert run.spent == model.bill == 4 * PRICE
 
 

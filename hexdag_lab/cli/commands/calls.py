@@ -5,12 +5,13 @@ from __future__ import annotations
 import argparse
 import csv
 import json
+import textwrap
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 from ...core.base.safe_text import quoted, safe_line
-from ...core.base.wording import counted
+from ...core.base.wording import counted, dollars
 from ...core.votes.study import is_study, parent_of
 from ...lab import Lab
 from ...runtime.publish.call_list import FIGURES, CallList, ModelCall
@@ -50,6 +51,7 @@ def _calls(options: argparse.Namespace) -> None:
             _print_call(calls[options.number])
         else:
             _print_list(calls, numbers, options.run)
+            _name_studies(lab, options.run)
 
 
 def _calls_of(lab: Lab, options: argparse.Namespace) -> CallList:
@@ -102,6 +104,14 @@ def _print_list(calls: CallList, numbers: list[int], run: str) -> None:
     terminal.say(console, f"`hexdag-lab calls {run} --show {numbers[-1]}` shows a prompt and its answer")
 
 
+def _name_studies(lab: Lab, run: str) -> None:
+    """The calls of experiments count in their run's budget, but are listed with their study."""
+    studies = {} if is_study(run) else lab.open_run(run).state.ledger.studies
+    for study, (paid, _) in studies.items():
+        if paid:
+            print(f"a study has spent another {dollars(paid)}: `hexdag-lab calls {study}`")
+
+
 def _print_call(call: ModelCall) -> None:
     from ...views.model.calls import arguments_of
 
@@ -115,7 +125,16 @@ def _print_call(call: ModelCall) -> None:
     sections.append(("error", call.error or ""))
     for title, text in sections:
         if text:
-            print(f"\n{safe_line(title)}\n{quoted(text)}")
+            print(f"\n{safe_line(title)}\n{quoted(_wrap(text))}")
+
+
+def _wrap(text: str) -> str:
+    """Break long lines at spaces, because a terminal would break them in a word, and without their margin."""
+    console = screen()
+    if not console.is_terminal:
+        return text
+    width = max(console.width - len(quoted("x")), 1)
+    return "\n".join(textwrap.fill(line, width, break_on_hyphens=False) for line in text.split("\n"))
 
 
 def _export(calls: CallList, numbers: list[int], path: Path) -> None:

@@ -324,9 +324,8 @@ class CallTotals(NamedTuple):
         """The cost in words: "$0.41", "at most $0.41", "$0.41 + unknown" or "price unknown"."""
         if self.unpriced and not self.cost:
             return "price unknown"
-        if self.unpriced:
-            return f"{dollars(self.cost)} + unknown"
-        return f"at most {dollars(self.cost)}" if self.estimated else dollars(self.cost)
+        known = f"at most {dollars(self.cost)}" if self.estimated else dollars(self.cost)
+        return f"{known} + unknown" if self.unpriced else known
 
     def __str__(self) -> str:
         return f"{counted(self.calls, 'call')} · {self.money}"

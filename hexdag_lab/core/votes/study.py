@@ -127,7 +127,11 @@ class StudyCalls:
     holdout_cost: Fraction = Fraction(0)
     unpriced: str = ""
 
-    def describe(self) -> str:
+    def verdict_cost(self, fits: int) -> Fraction:
+        """Return the price of a verdict that repeats its experiment once, and runs down to the holdout `fits` times."""
+        return self.experiment_cost + fits * self.holdout_cost
+
+    def describe(self, repeats: int) -> str:
         """Say what experiments may call, and at which price; empty if they may call nothing."""
         if not self.routes:
             return ""
@@ -137,7 +141,10 @@ class StudyCalls:
         if self.unpriced:
             most = f"so an experiment may make twice the run's {counted(self.run_calls, 'call')}"
             return f"{text} The price of {self.unpriced} is unknown, {most}."
-        return f"{text} One experiment costs about {dollars(self.experiment_cost)}, for {calls}."
+        text = f"{text} One experiment costs about {dollars(self.experiment_cost)}, for {calls}."
+        if self.holdout_cost:
+            return f"{text} A verdict costs about {dollars(self.verdict_cost(1 + 2 * repeats))} if answers vary."
+        return text
 
 
 @record
@@ -335,7 +342,7 @@ class StudyTerms:
         if self.sandbox is not None:
             said.append(f"The code runs in a sandbox: {'; '.join(self.sandbox.allows())}.")
         if self.calls.routes:
-            said.append(self.calls.describe())
+            said.append(self.calls.describe(self.repeats))
         if self.agents:
             said.append("These agents will see the rows that the code can read.")
         promise = f"{self.subject.words.whole} changes only if a person approves the study's proposal."

@@ -25,6 +25,7 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.experiments import CONTROL_FAILED, barred, closed, halted
 from ...core.machine.studies.finding import findings_of, noise_of, simplest_of, warnings_of
+from ...core.machine.studies.fits import LACKS_MONEY
 from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.opening import extended_terms, openings
 from ...core.machine.studies.requests import answer_of, proposals_of
@@ -683,7 +684,7 @@ class Study:
         if experiment is not None and offered not in ("", chosen):
             self._reopen_short_search(by)
             study = study_of(self._started())
-        stands = last is not None and (not last.terminal or last.state is ProposalState.APPLIED)
+        stands = last is not None and _stands(last)
         if last is not None and stands and not study.ended and self.experiment(chosen) == study.proposed[-1][0]:
             self.stop(by)  # it has found nothing better since
             if study.was_asked and (by or self._by) == self._connection.owner.id:
@@ -905,6 +906,13 @@ def _check_answers(run: RunState, plan: FilePlan | None, columns: object, by: st
         if name not in unused:
             fix = f"choose from {listed(unused, most=30)}" if unused else "leave it out"
             raise Refused(f"this study has no unused column {name!r}", rule="columns", fix=fix)
+
+
+def _stands(proposal: ProposalHandle) -> bool:
+    """Whether proposing its experiment again would add nothing. A verdict that has lacked money may get it now."""
+    if proposal.terminal:
+        return proposal.state is ProposalState.APPLIED
+    return proposal.evidence is None or not proposal.evidence.why.startswith(LACKS_MONEY)
 
 
 def _check_replaceable(proposal: ProposalHandle, experiment: str) -> None:

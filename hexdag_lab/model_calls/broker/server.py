@@ -20,7 +20,7 @@ from .. import tap
 from ..attempt_calls import AttemptCalls, CallScope
 from ..exchange import wait
 from ..formats.format import MAX_TOKENS, Json, TokenUsage, as_object, as_text, first_count
-from ..recorder import CallEnd, MadeResponse, recording
+from ..recorder import CallEnd, MadeResponse, RetriesStopped, recording
 from ..request import MIN_SECRET_LENGTH, ModelRequest
 from ..response import ResponseReader, read_response
 from ..routes import digest_of
@@ -89,7 +89,7 @@ class Broker:
                     threading.Thread(target=self._serve, args=(line,), name="hexdag-broker", daemon=True).start()
 
     def _serve(self, line: BrokerLine) -> None:
-        with closing(line), suppress(OSError):
+        with closing(line), suppress(OSError, RetriesStopped):
             try:
                 self._serve_call(line)
             finally:

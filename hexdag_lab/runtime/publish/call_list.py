@@ -233,7 +233,9 @@ class CallList(Sequence[ModelCall]):
         pd: Any = import_module("pandas")
         texts = ("error", "messages", "answer", "tool_calls")
         rows = [{name: getattr(call, name) for name in (*FIGURES, *texts)} for call in self]
-        return pd.DataFrame(rows, columns=[*FIGURES, *texts])
+        table = pd.DataFrame(rows, columns=[*FIGURES, *texts])
+        table["item"] = pd.Series([row["item"] for row in rows], dtype=object)  # beside None, 29 would become 29.0
+        return table
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Sequence) and list(self) == list(other)

@@ -12,6 +12,7 @@ from fractions import Fraction
 from math import ceil
 
 from ...base.frozen import FrozenDict
+from ...base.wording import dollars
 from ...dag.changeset import Changeset
 from ...runs.estimate import Draws, Pace, draws_for, makespans, spread
 from ...runs.run import RunStatus
@@ -79,12 +80,20 @@ def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
     budget = describe_amount(state, limits)
     more = describe_amount(state, lacks)
     reason = f"the budget of {budget} leaves no room for what is left: raise it by {more}?"
+    if state.ledger.refused:
+        reason = f"{reason} {_explain_reservation(state)}"
     proposal = Proposal(
         f"{state.run}/budget-{number}", ASKER, Changeset(state.dag.digest), state.version, reason, 100, "now", step.at,
         ProposalState.CHECKING, raises=lacks, checked=state.version, notebook="", node="",
         in_dollars=counts_dollars(state),
     )  # fmt: skip
     open_vote(step, proposal)
+
+
+def _explain_reservation(state: RunState) -> str:
+    """Much of the budget may be left, because a call needs room for its longest answer."""
+    most = dollars(max(state.ledger.refused.values()))
+    return f"A call reserves the most that it can cost, here {most}; a lower max_tokens makes that less."
 
 
 def paused(state: RunState, fixes: Mapping[str, str] = FrozenDict()) -> str:

@@ -21,6 +21,7 @@ from ..state import RunState
 from ..step import Step
 from .control import FIRST_RUN, describe_change, differing_node, reuses_output, sentence
 from .evolve_studies import study_of
+from .experiments import OVER_BUDGET
 from .file_checks import checks_progress, file_checks
 from .holdout import confidence_of, holdout_direction, unchecked, without_interval
 from .pacing import has_slow_folds
@@ -28,6 +29,8 @@ from .progress import Progress, measure_of, mismatch, progress, start, start_com
 
 FAR = 15  #: standard deviations; by chance, a fit is that far from five others about once in 6,000 studies
 FEWEST_SCORES = 4  #: different ones, from which a standard deviation means something
+LACKS_MONEY = "The money ran out before the verdict"
+ADD_MONEY = "Add to that limit with study.extend(cost=…) or run.raise_budget(cost=…), and call study.propose() again."
 
 
 class ExperimentFit(NamedTuple):
@@ -238,6 +241,8 @@ def _mentions(chosen: ExperimentRecord, denial: Denial) -> bool:
 
 def _failure(state: RunState, fits: list[ExperimentFit]) -> str:
     for experiment, fit in fits:
+        if fit.failed is not None and fit.failed.failure is not None and fit.failed.failure.kind == OVER_BUDGET:
+            return f"{LACKS_MONEY}: {fit.failed.failure.message}. {ADD_MONEY}"
         if fit.failed is not None:
             whose = "the baseline" if experiment.id == BASELINE else experiment.id
             terms = study_of(state).terms

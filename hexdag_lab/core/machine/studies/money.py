@@ -72,8 +72,7 @@ def _cost_of_verdict(study: StudyState) -> Fraction:
     """The search must leave money for the fits of both sides, or the best experiment could get no verdict."""
     terms = study.terms
     is_faithful = study.control is not None and study.control.outcome == "faithful"
-    fits = 3 if is_faithful else 1 + 2 * terms.repeats
-    return terms.calls.experiment_cost + fits * terms.calls.holdout_cost
+    return terms.calls.verdict_cost(3 if is_faithful else 1 + 2 * terms.repeats)
 
 
 def why_out_of_money(state: RunState) -> str:

@@ -26,6 +26,7 @@ from ...node import SOURCE, NodeSpec
 from ..identity.imported_modules import find_module
 from ..own_code import package_of
 from ..packages import spec_of_module
+from ..source.capture import MODEL_CLIENT
 from ..source.definitions import Definition, GlobalName, needed
 from ..source.pieces import identity_of
 from ..source.text_nodes import distinct_sources, full_source, is_text
@@ -116,6 +117,11 @@ def _definitions_to_run(
 def _check_complete(node: str, definitions: Iterable[Definition]) -> None:
     """Raise `SchemaError` if one of the definitions that a text needs was not stored in full."""
     for definition in definitions:
+        if definition.lacks.startswith(MODEL_CLIENT):
+            raise SchemaError(
+                f"{node}: the text needs the model client {definition.name}, which the node's present code does not "
+                "name; call the helper through which that code uses it, or make a client inside the function"
+            )
         if definition.lacks:
             raise SchemaError(
                 f"{node}: the text needs {definition.name}, which is not available to it ({definition.lacks}); "
