@@ -22,9 +22,8 @@ def calls_for(state: RunState, terms: StudyTerms, limit: Fraction) -> StudyCalls
     if not state.ledger.routes:
         return StudyCalls(limit, has_budget=has_budget)
     experiment = one_pass(state.nodes, chain(state.dag, terms.may_change, terms.objective))
-    holdout = one_pass(
-        state.nodes, chain(state.dag, terms.may_change, terms.holdout_node) if terms.holdout_node else ()
-    )
+    down_to_holdout = chain(state.dag, terms.may_change, terms.holdout_node) if terms.holdout_node else ()
+    holdout = one_pass(state.nodes, down_to_holdout)
     receipts = (entry.receipt for entry in state.ledger.entries.values() if not entry.source.agent)
     unpriced = [
         each.model for each in receipts if each.price is None and state.ledger.models.price_of(each.model) is None
