@@ -360,7 +360,7 @@ class Votes:
         question = ModelQuestion(
             "vote", proposal.id, VOTE, "\n\n".join(prompt), BallotAnswer, partial(state.spending, context.agent),
             called=context.called, look=_look(state, self.mind), matter=matter + read.recording_key,
-            link=context.link,
+            link=_link_of(context),
         )  # fmt: skip
         long_parts = WholeInputs({**results, "the proposal": described})
         answer: BallotAnswer = await _ask_about(self.mind, question, long_parts, _log.warning)
@@ -487,7 +487,7 @@ async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: boo
         partial(state.spending, context.agent),
         objections=lambda answer: _wrong(answer, state, operations, occasion.by),
         called=context.called, look=_look(state, mind),
-        matter="\n".join([*prompt[:2], occasion.text, asked]) + read.recording_key, link=context.link,
+        matter="\n".join([*prompt[:2], occasion.text, asked]) + read.recording_key, link=_link_of(context),
     )  # fmt: skip
     change = change_of(await _ask_about(mind, question, read, _log.warning), state.dag, operations)
     assert isinstance(change, Changeset)
@@ -531,6 +531,11 @@ class Runs:
             link=None if ctx is None else AgentLink.in_node(ctx.task.proposer),
         )  # fmt: skip
         return await _ask_about(self.mind, question, given, warn)
+
+
+def _link_of(context: Context) -> AgentLink | None:
+    """Users' tests pass stand-ins for a context, which have only its documented fields."""
+    return getattr(context, "link", None)
 
 
 def _ignore(call: Any) -> None:

@@ -22,7 +22,7 @@ from pathlib import Path
 
 from tests.benchmarks.page import command, machine
 
-RELEASE, NODES = "17acb25", 1_000
+RELEASE, NODES = "b266439c", 1_000
 ROOT = Path(__file__).parents[2]
 GRAPHS = {"wide": "beside each other", "layered": "in layers of 100", "chain": "in a chain"}
 #: runs a graph for each line that it reads, and prints the seconds
