@@ -29,8 +29,7 @@ def add_options(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--reviewer", action="append", default=[], metavar="MODEL", help=text)
     group.add_argument("--url", help="an OpenAI-compatible server that has the models")
     group.add_argument("--key", metavar="VARIABLE", help="the environment variable with the key for --url")
-    limit = "the limit of each paid agent, and of experiments' calls"
-    group.add_argument("--cost", type=float, metavar="AMOUNT", help=limit)
+    group.add_argument("--cost", type=float, metavar="AMOUNT", help="the limit of each paid agent, and of experiments")
 
 
 def _built_in_choices() -> str:

@@ -14,11 +14,11 @@ import random
 import statistics
 import subprocess
 import sys
-import tarfile
 import tempfile
 from contextlib import ExitStack
 from io import BytesIO
 from pathlib import Path
+from zipfile import ZipFile
 
 from tests.benchmarks.page import command, machine
 
@@ -87,9 +87,11 @@ def table(rounds: int) -> str:
     load = os.getloadavg()[0]
     with tempfile.TemporaryDirectory() as home:
         release, script = Path(home).resolve() / "release", Path(home) / "side.py"
-        packed = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, capture_output=True, check=True).stdout
-        with tarfile.open(fileobj=BytesIO(packed)) as files:
-            files.extractall(release, filter="data")
+        packed = subprocess.run(
+            ["git", "archive", "--format=zip", RELEASE], cwd=ROOT, capture_output=True, check=True
+        ).stdout
+        with ZipFile(BytesIO(packed)) as files:
+            files.extractall(release)
         script.write_text(SIDE)
         rows = [compared(release, script, graph, rounds) for graph in GRAPHS]
     head = [

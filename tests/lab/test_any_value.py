@@ -22,6 +22,7 @@ from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution.attempts import NOTHING
+from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
 from hexdag_lab.core.runs.run import Bookmark, Failure
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
@@ -275,6 +276,9 @@ def messages(lab, run, proposal):
     change = lab.shipping.changeset(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("two", lambda: 2)))
     start = ms.StartRun(now, run.id, run.dag, FrozenDict(), lab.policy, (), "dana", "dana")
     terms = StudyTerms(f"{run.id}~s1", "asks", "", "min", ("held",), Measure(1.0), 1, FrozenDict())
+    intent = CallIntent("c1", "gpt-4o", "127.0.0.1", Fraction(1, 10))
+    receipt = CallReceipt("c1", "gpt-4o", "127.0.0.1", input_tokens=3, output_tokens=2, price=Fraction(1, 100))
+    reported = ms.CallsReported(now, *attempt, -1, CallReport((intent,), (receipt,)), "inline")
     return [
         start,
         ms.StartStudy(now, start, terms, proposal),
@@ -331,6 +335,11 @@ def messages(lab, run, proposal):
         ms.Called(now, "other", CALL),
         ms.Reviewed(now, proposal, "other", "approve", "why"),
         ms.ChargeExperimenter(now, "other", 1.0),
+        ms.SetModels(now, "dana", hx.Models(prices={"llama": (1, 2)})),
+        ms.ReserveCall(now, replace(intent, agent="other")),
+        reported,
+        ms.AskRoom(now, terms.id, reported),
+        ms.ChargeStudy(now, terms.id, Fraction(1), Fraction(1, 2)),
         ms.Slept(now, 1.0),
         ms.Tick(now),
         ms.Dispatch(now),
