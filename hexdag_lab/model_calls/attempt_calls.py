@@ -13,7 +13,7 @@ import os
 import secrets
 import threading
 import time
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from concurrent import futures
 from concurrent.futures import Future
@@ -78,8 +78,8 @@ class CallScope:
     def __init__(self, attempt: AttemptCalls, item: Any = None, item_id: str = "", failures: int = 0) -> None:
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
         self.refusal, self.has_priced_calls = "", False
-        self.refusals = Counter[str]()
-        self._counts = defaultdict[str, set[int]](set)
+        self.refusals: dict[str, int] = defaultdict(int)
+        self._counts: dict[str, set[int]] = defaultdict(set)
 
     def of_item(self, item: Any, item_id: str, failures: int) -> CallScope:
         return CallScope(self.attempt, item, item_id, failures)
@@ -174,7 +174,7 @@ class AttemptCalls:
         self.scope = CallScope(self)
         self.pid = os.getpid()
         self._is_private, self._notes_routes = is_private, notes_routes
-        self._news = SimpleQueue[_News]()
+        self._news: SimpleQueue[_News] = SimpleQueue()
         self._waiting: list[AttemptTicket] = []
         self._known_routes: set[tuple[str, ...]] = set()
         self._complaints: set[str] = set()
