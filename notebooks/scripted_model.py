@@ -29,8 +29,6 @@ class ScriptedModel:
 
     def slow_down(self) -> None:
         """Keep the answer about one paper back until `go_on`, so that there is time to kill a worker."""
-        self.readings.clear()
-        self._is_reading.clear()
         self._may_answer.clear()
 
     def wait_until_slow(self) -> None:
