@@ -32,6 +32,7 @@ ONLY_FOR_PEOPLE = (
     "lab/connection/service.py",
     "lab/drafts/",
     "lab/history/",
+    "lab/lab.py::__init__",
     "lab/lab.py::delete",
     "lab/lab.py::lab_of",
     "lab/lab.py::notify",
