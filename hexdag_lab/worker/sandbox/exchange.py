@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import codecs
 import json
-import os
 import selectors
 import socket
 import time
@@ -73,8 +72,11 @@ def exchange(
     called often, with what the child has printed since. The `door` leads to the attempt's broker, if it has one."""
     with ExitStack() as stack:
         pairs = [tuple(map(stack.enter_context, socket.socketpair())) for _ in range(DESCRIPTORS - 1)]
-        door_or_null = door or stack.enter_context(Path(os.devnull).open("rb"))
-        server.request(seconds, memory, imports, [*(theirs.fileno() for _, theirs in pairs), door_or_null.fileno()])
+        if door is None:
+            nobody, door = socket.socketpair()
+            nobody.close()
+            stack.enter_context(door)
+        server.request(seconds, memory, imports, [*(theirs.fileno() for _, theirs in pairs), door.fileno()])
         for ours, _ in pairs:
             ours.setblocking(False)
         conversation = _Conversation(server, job, [ours for ours, _ in pairs], [theirs for _, theirs in pairs])
