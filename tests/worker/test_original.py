@@ -5,6 +5,7 @@ The same on pools is in `tests/runtime/test_pools.py`.
 
 from __future__ import annotations
 
+import asyncio
 import pickle
 import sys
 from collections import deque
@@ -139,6 +140,18 @@ def test_an_array_that_nobody_else_has_is_copied_for_its_readers_only(fn, timeou
     assert len(copied) == len(ups)
     outcome.read()
     assert len(copied) == len(ups) + len(outcome.original.buffers)
+
+
+def test_an_awaited_array_is_not_copied_though_its_task_is_still_held(monkeypatch):
+    async def leaves_its_task():
+        sys.kept = asyncio.current_task()
+        return np.arange(20_000.0)
+
+    copied = []
+    monkeypatch.setattr(sys, "kept", None, raising=False)
+    monkeypatch.setattr("hexdag_lab.worker.results.original._copied", copied.append)
+    assert attempt(leaves_its_task).outcome.ok
+    assert copied == []
 
 
 def test_what_cannot_be_copied_is_shared_by_the_readers_of_a_process():

@@ -143,6 +143,7 @@ class LoopCall:
         self._closing: set[asyncio.Task[None]] = set()  # the tasks that close those
         self._executor: ThreadPoolExecutor | None = None
         self._main: asyncio.Task[Any] | None = None
+        self._value: Any = None  # not the task's result: the loop may hold a task a little longer than the call lasts
         self._context: Context | None = None
         self._exit: BaseException | None = None  # what a step has raised past its task, such as SystemExit
         self._steps = SimpleQueue[TaskStep | None]()  # to the attempt's thread; None: it needs a loop of its own
@@ -186,11 +187,12 @@ class LoopCall:
                 self._run_step(self._steps.get())
         if self._executor is not None:
             self._executor.shutdown()
-        main = self._main
-        self._main = self._context = None  # connections refer to this call, and must not keep its result
+        main, value = self._main, self._value
+        self._main = self._value = self._context = None  # connections refer to this call, and must not keep its result
         assert main is not None
         if self._exit is None:
-            return main.result()
+            main.result()  # raises what the awaitable has raised
+            return value
         if not main.cancelled():
             main.exception()  # or asyncio would log it
         raise self._exit
@@ -253,11 +255,11 @@ class LoopCall:
 
     # -- as tasks
 
-    async def _await(self, awaitable: Awaitable[Any]) -> Any:
+    async def _await(self, awaitable: Awaitable[Any]) -> None:
         if not self._has_begun:
-            return None
+            return
         try:
-            return await awaitable
+            self._value = await awaitable
         finally:
             await self._clean_up()
 
