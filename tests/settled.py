@@ -1,8 +1,8 @@
 """The slow tests of some parts rest in CI while those parts are as in a commit on which all these tests have passed.
 
 For the server stores, imports are followed name by name, because nearly every module imports one that has gained an
-unrelated function. The other parts stand on the whole engine, so only their own files count. Their wiring with the
-engine is tested in every run: by the released programs, the manual, the tutorials and the first day in a browser.
+unrelated function. The parts about files stand on the whole engine, so only their own files count. Their wiring with
+the engine is tested in every run: by the released programs, the manual, the tutorials and the first day in a browser.
 """
 
 from __future__ import annotations
@@ -43,6 +43,18 @@ _FILE_SCREENS = """model/cell_waves* model/file_* model/report_cell.py session/f
 session/study_cell.py notebook/history_outputs.py notebook/study_outputs.py notebook/version_offers.py static/file/*
 static/waves/* static/study/cell.tsx static/study/find_notebook.ts static/study/merged_edits.ts static/study/report.tsx
 static/study/update.tsx"""
+_ENGINE_FOLDERS = "agents core lab model_calls pickling runtime testing worker"
+_ENGINE_MODULES = "__init__ blobs import_hooks json_text ports standard_types text_files"
+_ENGINE = (
+    *(f"hexdag_lab/{folder}/*" for folder in _ENGINE_FOLDERS.split()),
+    *(f"hexdag_lab/{module}.py" for module in _ENGINE_MODULES.split()),
+)
+# A test of the code above the stores still runs on SQLite and Redis.
+_TESTS_OF_SERVER_STORES = (
+    r"tests/runtime/stores/test_(server_faults|answers_lost)"
+    r"|tests/(conformance|runtime|lab)/.*[\[-](valkey|etcd|consul)\b"
+)
+_TESTS_OF_FILE_SCREENS = r"tests/browser/test_(check_cell|history|one_cell|parts)\.py"
 
 PARTS = (
     SettledPart(
@@ -54,9 +66,7 @@ PARTS = (
             "tests/runtime/stores/load.py",
             "tests/servers.py",
         ),
-        # A test of the code above the stores still runs on SQLite and Redis.
-        tests=r"tests/runtime/stores/test_(server_faults|answers_lost)"
-        r"|tests/(conformance|runtime|lab)/.*[\[-](valkey|etcd|consul)\b",
+        tests=_TESTS_OF_SERVER_STORES,
         follows_imports=True,
     ),
     SettledPart(
@@ -74,7 +84,19 @@ PARTS = (
         name="the screens of files",
         commit="ec3c6c02",
         files=(*(f"hexdag_lab/views/{name}" for name in _FILE_SCREENS.split()), "extensions/jupyterlab/src/*"),
-        tests=r"tests/browser/test_(check_cell|history|one_cell|parts)\.py",
+        tests=_TESTS_OF_FILE_SCREENS,
+    ),
+    SettledPart(
+        name="the core, the lab and the workers",
+        commit="156158e4",
+        files=_ENGINE,
+        tests=rf"(?!{_TESTS_OF_SERVER_STORES})tests/(core|lab|runtime|simulation|worker)/",
+    ),
+    SettledPart(
+        name="the screens of runs",
+        commit="156158e4",
+        files=(*_ENGINE, "hexdag_lab/views/*", "hexdag_lab/widgets/*", "extensions/*"),
+        tests=rf"(?!{_TESTS_OF_FILE_SCREENS})tests/browser/(?!test_first_day)",
     ),
 )
 

@@ -75,3 +75,17 @@ def test_the_files_of_a_part_differ_if_one_is_edited_new_or_gone(project):
 @pytest.mark.parametrize("part", PARTS, ids=lambda part: part.name)
 def test_the_released_programs_never_rest(part):
     assert not re.match(part.tests, "tests/released/test_released.py::test_a_program_prints_what_it_printed[etcd]")
+
+
+@pytest.mark.parametrize(
+    ("test", "names"),
+    [
+        ("tests/lab/test_rest.py::test_it[etcd]", ["the server stores"]),
+        ("tests/lab/test_rest.py::test_it[sqlite]", ["the core, the lab and the workers"]),
+        ("tests/browser/test_history.py::test_it", ["the screens of files"]),
+        ("tests/browser/test_review.py::test_it", ["the screens of runs"]),
+        ("tests/browser/test_first_day.py::test_it", []),
+    ],
+)
+def test_no_other_part_keeps_a_woken_test_at_rest(test, names):
+    assert [part.name for part in PARTS if re.match(part.tests, test)] == names
