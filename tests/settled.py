@@ -1,8 +1,9 @@
 """The slow tests of some parts rest in CI while those parts are as in a commit on which all these tests have passed.
 
 For the server stores, imports are followed name by name, because nearly every module imports one that has gained an
-unrelated function. The parts about files stand on the whole engine, so only their own files count. Their wiring with
-the engine is tested in every run: by the released programs, the manual, the tutorials and the first day in a browser.
+unrelated function. `check`, `improve` and their screens import most of the engine, so only a change in their own
+files wakes their tests. Every run still tests them with the engine: in the released programs, the manual, the
+tutorials and the first day in a browser.
 """
 
 from __future__ import annotations
