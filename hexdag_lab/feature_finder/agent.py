@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from difflib import ndiff
 from typing import Any
@@ -14,11 +14,13 @@ from ..core.dag.cells import CELLS
 from ..core.dag.regions import regions_in
 from ..core.machine.studies.evolve_studies import study_of
 from ..core.machine.studies.team import MAX_TEXT_LENGTH
+from ..core.runs.change_summary import FeatureChange
 from ..core.runs.experiment import STOPPED
 from ..core.runs.run import NodeState
 from ..core.votes.file_plan import FilePlan
 from ..lab.study.built_in import BuiltInExperiments, time_budget
 from ..lab.study.experiment import Experiment
+from ..lab.study.step_writer import KeptStep, RegionTexts
 from ..lab.study.study import Study
 from ..lab.study.turns import built_in_teammates
 from ..tuner.families import BY_CLASS
@@ -64,6 +66,17 @@ class FeatureFinding(BuiltInExperiments):
     title = "the feature finder"
     goes_second = True
     works_one_at_a_time = True
+
+    def write_again(self, step: KeptStep, regions: RegionTexts) -> RegionTexts | None:
+        """Write the features that remain of a step. Their recipe is in the search before it."""
+        if not isinstance(step.summary, FeatureChange) or step.search is None:
+            return None
+        names = [feature.name for feature in step.summary.features]
+        recipe = _recipe_of(step.search)
+        features = tuple(feature for feature in recipe.features if feature.name in names)
+        if len(features) != len(names):
+            return None
+        return write_recipe(regions, recipe._replace(features=features))
 
     def __call__(self, study: Study) -> dict[str, Any] | None:
         plan = study.plan
@@ -116,13 +129,6 @@ def _recipe_of(search: Experiment) -> FeatureRecipe:
         return FeatureRecipe.from_json(search.output.strip().rpartition("\n")[2])
     except (ValueError, TypeError):  # it has failed, or was stopped
         return FeatureRecipe()
-
-
-def write_features(search: Experiment, regions: Regions, names: Collection[str]) -> Regions | None:
-    """Return the regions with some of the features that a search has found; None if they no longer fit."""
-    recipe = _recipe_of(search)
-    features = tuple(feature for feature in recipe.features if feature.name in names)
-    return write_recipe(regions, recipe._replace(features=features)) if len(features) == len(names) else None
 
 
 def _report_obstacle(study: Study, search: Experiment) -> None:

@@ -22,6 +22,7 @@ from ..core.dag.code.syntax import Function, written_defaults
 from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec, part_of
 from ..core.dag.tidying import Tidying
+from ..core.runs.change_summary import ModelChange
 from ..core.votes.file_plan import FilePlan
 from ..core.votes.plan_parts import ModelInput
 from ..core.votes.study import StudyTerms
@@ -30,6 +31,7 @@ from ..lab.source_change import source_of
 from ..lab.study.built_in import BuiltInExperiments, time_budget
 from ..lab.study.changes import offered_names
 from ..lab.study.experiment import Experiment
+from ..lab.study.step_writer import KeptStep, RegionTexts
 from ..lab.study.study import Study
 from ..lab.tidying.tidy import loses_member, tidy
 from ..runtime.artifacts.shipping import Shipping
@@ -73,6 +75,12 @@ class Tuning(BuiltInExperiments):
 
     name = "tuner"
     title = "the tuner"
+
+    def write_again(self, step: KeptStep, regions: RegionTexts) -> RegionTexts | None:
+        """Write the model of a step, with its settings."""
+        if not isinstance(step.summary, ModelChange):
+            return None
+        return _write_model(step.plan, step.user_code, step.before, step.after, regions)
 
     def warnings(self, dag: Dag, terms: StudyTerms, shipping: Shipping) -> Iterator[str]:
         """Say before a study opens that it has nothing to tune, or why it has few models to try."""
@@ -194,7 +202,7 @@ def _nothing_to_tune(space: SearchSpace, plan: FilePlan | None, nodes: Sequence[
     return f"The tuner finds nothing to tune: {lack}. Let other code change, or add an agent that writes code."
 
 
-def write_model(
+def _write_model(
     plan: FilePlan, hers: _CodeTexts, before: _CodeTexts, after: _CodeTexts, texts: _CodeTexts
 ) -> _CodeTexts | None:
     """Return `texts` with the model and settings that the tuner has written from `before` to `after`.

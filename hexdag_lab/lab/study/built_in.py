@@ -15,6 +15,7 @@ from ...core.machine.studies.pacing import allowed_seconds
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.study import StudyTerms
 from ...runtime.artifacts.shipping import Shipping
+from .step_writer import KeptStep, RegionTexts
 from .study import Study
 
 
@@ -70,6 +71,10 @@ class BuiltInExperiments(ABC):
     def warnings_for_file(self, plan: FilePlan, cells: Mapping[int, str]) -> Iterator[str]:
         """Yield those of its `warnings` that are known as soon as a file has its plan."""
         return iter(())
+
+    def write_again(self, step: KeptStep, regions: RegionTexts) -> RegionTexts | None:
+        """Return `regions` with the change of a step, for a smaller proposal; None if it cannot write that."""
+        return None
 
     def as_agent(self) -> Agent:
         """Return the agent that has this function."""

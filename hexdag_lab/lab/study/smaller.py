@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from importlib import import_module
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from ...core.base.errors import DagError, Refused
@@ -12,16 +11,15 @@ from ...core.dag.cells import CELLS
 from ...core.dag.regions import RegionKey, edited_regions, regions_in
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.runs.change_summary import FeatureChange, ModelChange
+from ...core.runs.change_summary import ChangeSummary, FeatureChange, ModelChange
 from ...core.runs.experiment import BASELINE, ExperimentRecord, RebuiltStep
-from ...core.votes.file_plan import FilePlan
 from ...core.votes.proposed_parts import ProposedPart
 from ..connection.connection import Connection
 from ..pull.region_merge import carry_over
 from .cell_changes import cell_change
 from .experiment import Experiment
+from .step_writer import KeptStep, RegionTexts, write_again
 
-_Texts = Mapping[RegionKey, str]
 DEPENDS = "leave out what depends on it too, or keep it"
 
 
@@ -41,25 +39,24 @@ def rebuild(connection: Connection, state: RunState, proposed: str, gone: Sequen
     touched = {id_ for part in gone for id_ in part.experiments}
     first = next(index for index, record in enumerate(lineage) if record.id in touched)
     base = lineage[first].parent
-    regions: _Texts = _regions(state, base)
+    regions: RegionTexts = _regions(state, base)
     steps: list[RebuiltStep] = []
     for record in lineage[first:]:
         summary, reason = record.summary, record.reason
-        new: _Texts | None = None
+        new: RegionTexts | None = None
         if isinstance(summary, FeatureChange):
             names = {part.feature for part in gone if record.id in part.experiments}
             summary = FeatureChange(tuple(feature for feature in summary.features if feature.name not in names))
             if not summary.features:
                 continue
-            kept = [feature.name for feature in summary.features]
-            reason = f"Add {listed(kept)}"
-            new = _with_features(connection, state, record, regions, kept)
+            reason = f"Add {listed([feature.name for feature in summary.features])}"
+            new = write_again(_kept_step(connection, state, record, summary), regions)
         elif record.id in touched:
             continue
         if new is None and summary == record.summary:
             new = _merge_edits(state, record, regions)
-        if new is None and isinstance(summary, ModelChange):
-            new = _with_model(state, plan, record, regions)
+        if new is None and isinstance(summary, ModelChange):  # a step that is gone may have wrapped the model's line
+            new = write_again(_kept_step(connection, state, record, summary), regions)
         if new is None:
             text = f"{reason or record.id!r} depends on {listed([repr(part.title) for part in gone])}"
             raise Refused(text, rule="parts", fix=DEPENDS)
@@ -79,13 +76,13 @@ def _regions(state: RunState, experiment: str) -> dict[RegionKey, str]:
     return regions_in(state.dag.apply(study_of(state).experiments[experiment].change).nodes[CELLS])
 
 
-def _split(regions: _Texts) -> tuple[dict[int, str], dict[str, str]]:
+def _split(regions: RegionTexts) -> tuple[dict[int, str], dict[str, str]]:
     cells = {key: text for key, text in regions.items() if isinstance(key, int)}
     files = {key: text for key, text in regions.items() if isinstance(key, str)}
     return cells, files
 
 
-def _merge_edits(state: RunState, record: ExperimentRecord, regions: _Texts) -> _Texts | None:
+def _merge_edits(state: RunState, record: ExperimentRecord, regions: RegionTexts) -> RegionTexts | None:
     """Return the regions with the edits of one experiment; None if these touch lines that are gone."""
     parent = study_of(state).experiments[record.parent]
     old = state.dag.apply(parent.change).nodes[CELLS]
@@ -97,24 +94,12 @@ def _merge_edits(state: RunState, record: ExperimentRecord, regions: _Texts) -> 
     return None if conflicts else merged
 
 
-def _with_features(
-    connection: Connection, state: RunState, record: ExperimentRecord, regions: _Texts, names: Collection[str]
-) -> _Texts | None:
-    """Let the finder write some features of an experiment. It has them from its last search before that."""
+def _kept_step(connection: Connection, state: RunState, record: ExperimentRecord, summary: ChangeSummary) -> KeptStep:
     study = study_of(state)
+    assert study.terms.plan is not None
     origin = study.experiments[record.origin or record.id]
     looks = (study.experiments[f"look{number}"] for number in range(study.looks, 0, -1))
-    search = next((look for look in looks if look.by == origin.by and look.at <= origin.at), None)
-    if search is None:
-        return None
-    finder = import_module("hexdag_lab.feature_finder.agent")  # it stands above the lab, which knows no agent
-    written: _Texts | None = finder.write_features(Experiment(connection, state.run, search.id), regions, names)
-    return written
-
-
-def _with_model(state: RunState, plan: FilePlan, record: ExperimentRecord, regions: _Texts) -> _Texts | None:
-    """Let the tuner write its model again. Its edit does not merge if a step that is gone has wrapped that line."""
-    tuner = import_module("hexdag_lab.tuner.agent")
-    hers, before, after = (_regions(state, id_) for id_ in (BASELINE, record.parent, record.id))
-    written: _Texts | None = tuner.write_model(plan, hers, before, after, regions)
-    return written
+    look = next((look for look in looks if look.by == origin.by and look.at <= origin.at), None)
+    search = None if look is None else Experiment(connection, state.run, look.id)
+    user_code, before, after = (_regions(state, id_) for id_ in (BASELINE, record.parent, record.id))
+    return KeptStep(summary, study.terms.plan, user_code, before, after, search)
