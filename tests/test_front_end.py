@@ -100,6 +100,26 @@ def copy(tmp_path: Path) -> Copy:
     return Copy(tmp_path)
 
 
+@pytest.mark.process
+def test_a_circle_of_imports_is_found_also_among_types(tmp_path: Path) -> None:
+    shutil.copytree(ROOT / "extensions" / "tools", tmp_path / "extensions" / "tools")
+    (tmp_path / "extensions" / "package.json").write_text('{"type": "module"}')
+    scripts = {
+        "a.ts": 'import { b } from "./b.js";\nimport { d } from "./d.ts";',
+        "b.js": '/** @typedef {import("./c").C} C */\nimport { d } from "./d.ts";',
+        "c.d.ts": 'import type { A } from "./a.ts";',
+        "d.ts": 'import { h } from "preact";',
+    }
+    for name, text in scripts.items():
+        (tmp_path / name).write_text(text)
+    code = f"""import {{ circleProblems }} from "./extensions/tools/circles.ts";
+        console.log(circleProblems({json.dumps([*scripts])}).join("\\n"));"""
+    node = Path(sys.executable).with_name("node")
+    done = subprocess.run([node, "--input-type=module", "-e", code], cwd=tmp_path, capture_output=True, check=True)
+    (problem,) = done.stdout.decode().splitlines()
+    assert "a.ts → b.js → c.d.ts → a.ts" in problem
+
+
 #: a new file, its text, and a word of the only problem that it has
 BAD_FILES = [
     (f"{STATIC}/ugly.ts", "export const one =   1\n", "Prettier"),

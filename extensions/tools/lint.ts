@@ -1,4 +1,5 @@
 // Runs Prettier, ESLint and tsc on the repository's scripts and stylesheets, except those in exempt.txt.
+// No script may be in a circle of imports.
 // `--fix` corrects what can be corrected.
 
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
@@ -6,6 +7,7 @@ import path from "node:path";
 import { ESLint } from "eslint";
 import * as prettier from "prettier";
 import ts from "typescript";
+import { circleProblems } from "./circles.ts";
 import { DECLARATIONS, messageProblems } from "./messages.ts";
 import { read, ROOT, STATIC } from "./output.ts";
 
@@ -87,6 +89,7 @@ const problems = [
   ...exempt
     .filter((file) => !sources.includes(file))
     .map((file) => `${file} is gone: remove it from extensions/exempt.txt`),
+  ...circleProblems(sources),
   ...(await eslintProblems(checked)),
   ...(await prettierProblems(checked)),
   ...typeProblems(

@@ -2,6 +2,7 @@
 
 import { html } from "htm/preact";
 import { Internals } from "../file/internals.tsx";
+import { Evidence } from "../review/evidence.tsx";
 import { Changes } from "../review/facts.tsx";
 import { Preview } from "../node/preview.tsx";
 import { short } from "../workbench/format.js";
@@ -11,6 +12,7 @@ import { Sheet } from "../table/sheet.tsx";
 import { PassCost, SideBySide } from "./versions.js";
 
 /** @import { VersionPair } from "./versions.js" */
+/** @import { EvidenceData } from "../messages.d.ts" */
 /** @import { Go } from "./actions" */
 /** @typedef {{ node: string, name: string, before: number | string | null, after: number | string | null }} Change */
 /** @typedef {{ kind: string, metrics: object, curves: object }} Result */
@@ -22,6 +24,7 @@ import { PassCost, SideBySide } from "./versions.js";
  * @property {{ node: string, shown: Result[] }[]} previews
  * @property {string[]} graph
  * @property {string} cost
+ * @property {EvidenceData | null} [evidence]
  * @property {boolean} is_of_file Whether the nodes are ours, and only the diff is of her code.
  * @property {VersionPair | null} picture
  * @property {{ source: string[] | null, unseen: string[] } | null} diff
@@ -73,13 +76,15 @@ function Results({ node, shown, names }) {
 }
 
 /** @param {{ data: ComparePage }} props */
-function Found({ data: { one, two, names, metrics, params, previews, graph, picture, diff, cost, is_of_file } }) {
+function Found({ data }) {
+  const { one, two, names, metrics, params, previews, graph, picture, diff, cost, evidence, is_of_file } = data;
   const hasDiff = Boolean(diff?.source?.length || diff?.unseen.length);
   if (!hasDiff && !cost && [metrics, params, graph, previews].every((found) => found.length === 0)) {
     return html`<${Empty}>${one === two ? "Choose two versions or runs." : "They do not differ."}<//>`;
   }
   const results = previews.filter((each) => each.shown.some(isVisible));
   const values = [
+    evidence && html`<div class="hx-part"><${Evidence} of=${evidence} /></div>`,
     html`<${PassCost} text=${cost} />`,
     html`<${Values} title="Metrics" head="metric" names=${names} changes=${metrics} />`,
     html`<${Values} title="Parameters" head="parameter" names=${names} changes=${params} />`,

@@ -24,9 +24,22 @@ export function Verdict({ of, prefix = "" }: { of: EvidenceData["verdict"]; pref
   );
 }
 
+/** Two versions of a graph are compared without a study, so they have no validation score. */
+const hasSearch = (of: EvidenceData) => of.study !== "";
+
 /** The test score is the headline. The search's own score takes its place only if there is none. */
 export function Evidence({ of }: { of: EvidenceData }) {
   const { holdout, objective } = of;
+  if (!holdout && !hasSearch(of)) {
+    return (
+      <div class="evidence" role="group" aria-label="Evidence">
+        <p>
+          <Verdict of={of.verdict} />
+        </p>
+        <Findings of={of.findings} />
+      </div>
+    );
+  }
   return (
     <div class="evidence" role="group" aria-label="Evidence">
       {of.condition && (
@@ -100,7 +113,7 @@ const chosen = ({ tried, is_best: isBest }: EvidenceData) =>
 const Method = ({ of }: { of: EvidenceData }) => (
   <details class="method">
     <summary class="dim">How it was measured</summary>
-    {of.holdout && (
+    {of.holdout && hasSearch(of) && (
       <p>
         Validation score ({of.objective.name}): <Figure text={of.objective.before_text} /> →{" "}
         <Figure text={of.objective.after_text} />

@@ -3,26 +3,18 @@
 
 import type { ComponentChildren } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
-import { type HistoryBench, HistoryFold } from "../file/history.tsx";
-import type { CellEdit, CellRequest, PlanData, ReviewData, ShownParts, StudyCellData } from "../messages.d.ts";
-import type { Acts, Go } from "../pages/actions.d.ts";
+import { HistoryFold } from "../file/history.tsx";
+import type { PlanData, ReviewData, ShownParts, StudyCellData } from "../messages.d.ts";
 import { Link, Prose, Said } from "../review/controls.tsx";
 import { Findings } from "../review/findings.tsx";
 import { Host } from "../review/host.ts";
 import { Review } from "../review/review.tsx";
-import { Board, type BoardChannel } from "./board.tsx";
+import { Board } from "./board.tsx";
+import type { CellBench } from "./cell_bench.d.ts";
 import { Answer, AskToCompare, DiffFold, HerCells, ModelErrors, ReportFindings } from "./report.tsx";
 import { Story } from "./story.tsx";
 import { NewText, type Update, UpdateOutcome, useUpdate } from "./update.tsx";
 
-export type CellBench = BoardChannel & {
-  go: Go;
-  box: HTMLElement;
-  acts: Acts &
-    ((request: { t: "cell"; ask: "merge"; cells: string[]; proposal: string }) => Promise<CellEdit[] | string>) &
-    HistoryBench["acts"] &
-    ((request: Omit<CellRequest, "n">) => Promise<string>);
-};
 type Props = { bench: CellBench; parts: ShownParts };
 type StudyProps = Props & { data: StudyCellData };
 type Start = (ask: "search" | "search_again" | "check_again" | "compare") => Promise<void>;

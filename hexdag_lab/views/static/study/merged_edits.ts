@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { CellEdit, StudyCellData } from "../messages.d.ts";
-import type { CellBench } from "./cell.tsx";
+import type { CellBench } from "./cell_bench.d.ts";
 import type { EditState, OpenNotebook } from "./notebook.d.ts";
 
 const TYPING_PAUSE = 400; // milliseconds

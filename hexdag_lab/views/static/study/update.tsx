@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { CellEdit, StudyCellData } from "../messages.d.ts";
 import type { Acts } from "../pages/actions.d.ts";
 import { Doubts, Link } from "../review/controls.tsx";
-import type { CellBench } from "./cell.tsx";
+import type { CellBench } from "./cell_bench.d.ts";
 import { findNotebook } from "./find_notebook.ts";
 import { useMergedEdits } from "./merged_edits.ts";
 import type { NotebookRequest, OpenNotebook } from "./notebook.d.ts";

@@ -5,13 +5,8 @@ import { connected, rememberKernel } from "./kernel.js";
 import { VIEWS } from "./views.js";
 import STYLE from "./widgets.css";
 
+/** @import { Listener, Model } from "./kernel.js" */
 /**
- * @typedef {(message: unknown) => void} Listener
- * @typedef {object} Model The part of anywidget's model that the workbench uses.
- * @property {(name: string) => unknown} get
- * @property {(message: object) => void} send
- * @property {(event: string, listener: Listener) => void} on
- * @property {(event: string, listener: Listener) => void} off
  * @typedef {object} PanelModel
  * @property {{ kind: string }} esm_constants
  * @property {(message: object) => void} send_msg

@@ -3,8 +3,12 @@
 // - When a notebook's tab is closed and opened again, JupyterLab gives the widget the model of the closed tab.
 
 /**
- * @typedef {import("./hosts.js").Model} Model
- * @typedef {import("./hosts.js").Listener} Listener
+ * @typedef {(message: unknown) => void} Listener
+ * @typedef {object} Model The part of anywidget's model that the workbench uses.
+ * @property {(name: string) => unknown} get
+ * @property {(message: object) => void} send
+ * @property {(event: string, listener: Listener) => void} on
+ * @property {(event: string, listener: Listener) => void} off
  * @typedef {{ comm_id?: string, data?: { method?: string, content?: unknown } }} CommContent
  * @typedef {(kernel: Kernel, event: { direction: string, msg: { content: CommContent } }) => void} Slot
  * @typedef {{ connect: (slot: () => void) => void, disconnect: (slot: () => void) => void }} Signal

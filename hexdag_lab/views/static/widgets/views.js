@@ -16,7 +16,7 @@ import { Empty } from "../workbench/parts.js";
 import { Graph, Header } from "../workbench/workbench.js";
 
 /**
- * @typedef {import("../study/cell.tsx").CellBench} Bench
+ * @typedef {import("../study/cell_bench.d.ts").CellBench} Bench
  * @typedef {{ bench: Bench, parts: import("../messages.js").ShownParts }} Props
  */
 
