@@ -4,6 +4,12 @@
 130 interrupted.
 """
 
-from .main import main
+import sys
+
+from .head_start import give_head_start
+
+give_head_start(sys.argv)
+
+from .main import main  # noqa: E402
 
 __all__ = ["main"]

@@ -16,13 +16,12 @@ import io
 import tempfile
 from collections import Counter
 from collections.abc import Callable
-from contextlib import chdir, closing, redirect_stdout
+from contextlib import chdir, redirect_stdout
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from statistics import fmean
 from typing import Any, NamedTuple
-from unittest import mock
 
 import numpy as np
 import pandas as pd
@@ -34,7 +33,6 @@ from sklearn.tree import DecisionTreeRegressor, ExtraTreeRegressor
 import hexdag_lab as hx
 from hexdag_lab.plain_files.comparison.verdict import FIRST_LOOK, PairedScores, judge
 from tests.benchmarks.page import command
-from tests.plain_files.warm_start import ForkServer
 
 ROWS, TEST_ROWS = 600, 150
 SERIES_LENGTH = 20
@@ -183,11 +181,7 @@ def table_of_series(count: int) -> list[str]:
 
 
 def tables(edits: int) -> str:
-    with (
-        closing(ForkServer()) as server,
-        mock.patch("hexdag_lab.plain_files.confinement.child.start_process", server.start_process),
-    ):
-        checks = table_of_checks(edits)
+    checks = table_of_checks(edits)
     return "\n".join([*checks, "", *table_of_series(edits)])
 
 

@@ -20,16 +20,14 @@ import multiprocessing
 import tempfile
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
-from contextlib import chdir, closing, redirect_stdout
+from contextlib import chdir, redirect_stdout
 from pathlib import Path
-from unittest.mock import patch
 
 import numpy as np
 import pandas as pd
 
 import hexdag_lab as hx
 from hexdag_lab.built_in_agents import default_agents
-from tests.plain_files.warm_start import ForkServer
 
 ROWS = 600
 SHOPS = 250
@@ -95,8 +93,6 @@ def run_studies(path, seeds, experiments):
         path.open("a") as file,
         tempfile.TemporaryDirectory() as home,
         chdir(home),
-        closing(ForkServer()) as server,
-        patch("hexdag_lab.plain_files.confinement.child.start_process", server.start_process),
         hx.Lab(pool="inline", store="memory://") as lab,
     ):
         for seed in seeds:

@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import signal
+from contextlib import suppress
 
 import psutil
 import pytest
@@ -138,11 +139,17 @@ def test_a_model_that_nothing_beats_is_said_to_be_so(shell):
     assert all(part in done.stdout for part in ("Tried in 1 experiment", "perfect already"))
 
 
+def names_below(process):
+    with suppress(psutil.NoSuchProcess):
+        return [child.name() for child in process.children(recursive=True)]
+    return []
+
+
 def test_ctrl_c_during_the_plain_run_leaves_no_process(shell):
     write_notebook(shell.home, ["import subprocess\nsubprocess.run(['sleep', '600'])"])
     child = shell.start("improve", "circle.ipynb", "--yes")
     command = psutil.Process(child.pid)
-    until(lambda: any(process.children() for process in command.children() if process.num_threads() > 1), 100)
+    until(lambda: "sleep" in names_below(command), 100)
     processes = command.children(recursive=True)
     child.send_signal(signal.SIGINT)
     assert "circle.ipynb is unchanged" in child.communicate(timeout=100)[0]

@@ -22,13 +22,16 @@ from typing import IO, Any, NamedTuple
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe
 from ...core.base.speedups import in_bulk
+from ...new_interpreter import command
 from ...runtime.temporary_folders import CELLS_PREFIX, owned, remove_abandoned_cells, remove_folder
-from ...worker.sandbox.confine import command
+from .preloading import Imports, run_prologue
+from .warm_parent import HEADLESS, Fork, warm_parent
 
 INSIDE = "HEXDAG_RUNS_CELLS"  #: the variable that tells `hx.improve` that its own file is being run
 LAST_LINES = 12  #: of the cells' output, which a refusal shows
 MAX_OUTPUT_BYTES = 2**20
 Sender = Callable[[object], None]
+_NO_IMPORTS = Imports()
 
 
 class CellProgress(NamedTuple):
@@ -65,7 +68,7 @@ def _plain_refusal(_kind: object, message: object, rule: object, fix: object) ->
 class CellProcess:
     """A running child. `cell_process` starts one."""
 
-    def __init__(self, process: subprocess.Popen[bytes], output: Path) -> None:
+    def __init__(self, process: subprocess.Popen[bytes] | Fork, output: Path) -> None:
         self._process, self._output, self._now = process, output, "its first cell"
         self.folder = output.parent  # it is removed with the process
 
@@ -107,39 +110,44 @@ class CellProcess:
 
 
 @contextmanager
-def cell_process(enter: Callable[[Path], object], work: Callable[..., None], *arguments: Any) -> Iterator[CellProcess]:
+def cell_process(
+    enter: Callable[[Path], object], work: Callable[..., None], *arguments: Any, imports: Imports = _NO_IMPORTS
+) -> Iterator[CellProcess]:
     """Call `work(send, enter(scratch), *arguments)` in a new process. It ends with this block, with all its children.
 
-    `enter` runs while the process has one thread, and gets a folder that is removed afterwards."""
+    `enter` runs while the process has one thread, and gets a folder that is removed afterwards. `imports` are those of
+    the code that it is to run."""
     remove_abandoned_cells()
     with ExitStack() as stack:
         folder = owned(tempfile.mkdtemp(prefix=CELLS_PREFIX)).resolve()
         stack.callback(remove_folder, folder)
         temporary = folder / "scratch" / "tmp"
         temporary.mkdir(parents=True)
-        variables = {INSIDE: "1", "TMPDIR": str(temporary), "MPLBACKEND": "agg", "PLOTLY_RENDERER": "json"}
-        variables["QT_QPA_PLATFORM"] = "offscreen"  # without a screen, Qt aborts the process
-        environment = {**os.environ, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
+        environment = {**os.environ, **HEADLESS, INSIDE: "1", "TMPDIR": str(temporary), "PYTHONDONTWRITEBYTECODE": "1"}
         with (folder / "output").open("w+b") as log:
-            process = start_process(command(__name__, "main"), environment, log)
+            process = start_process(imports, environment, log)
         stack.callback(_end, process)
         assert process.stdin is not None
         with suppress(BrokenPipeError):  # `receive` says so
-            pickle.dump((enter, temporary.parent), process.stdin, protocol=5)
+            pickle.dump((enter, temporary.parent, imports.prologue), process.stdin, protocol=5)
             pickle.dump((work, arguments), process.stdin, protocol=5)
             process.stdin.flush()
         del arguments  # they may hold her table
         yield CellProcess(process, folder / "output")
 
 
-def start_process(arguments: list[str], environment: dict[str, str], log: IO[bytes]) -> subprocess.Popen[bytes]:
-    """Start a child in a session of its own, so that its children can be ended with it."""
+def start_process(imports: Imports, environment: dict[str, str], log: IO[bytes]) -> subprocess.Popen[bytes] | Fork:
+    """Start a child in a session of its own, so that its children can be ended with it. If possible, it is a fork."""
+    parent = None if imports.needs_cold_start else warm_parent()
+    if parent is not None and (fork := parent.fork(imports, environment, log)) is not None:
+        return fork
+    arguments = command(__name__, "main")
     return subprocess.Popen(
         arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, env=environment, start_new_session=True
     )
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
+def _end(process: subprocess.Popen[bytes] | Fork) -> None:
     assert process.stdin is not None
     assert process.stdout is not None
     with suppress(ProcessLookupError, PermissionError):
@@ -170,8 +178,9 @@ def main() -> None:
         write_message(message, answers)
 
     try:
-        enter, scratch = pickle.load(requests)
+        enter, scratch, prologue = pickle.load(requests)
         surroundings = enter(scratch)
+        in_bulk(run_prologue)(prologue)
         work, arguments = in_bulk(pickle.load)(requests)  # only now, because NumPy starts threads at its import
         threading.Thread(target=_end_with_parent, args=(requests,), daemon=True).start()
         work(send, surroundings, *arguments)

@@ -29,6 +29,7 @@ from ..confinement.child import CellProcess, CellProgress, Sender, cell_process
 from ..confinement.isolation import isolate, seen_from
 from ..confinement.outside_folders import outside_folders
 from ..confinement.private_copy import PrivateCopy, enter_private_copy, project_folders
+from ..execution.file_imports import file_imports
 from ..step1_source.ignoring import is_silenced
 from ..step1_source.living_graph import refuse_pure_graph
 from ..step1_source.request import FileRequest
@@ -225,9 +226,10 @@ def check_file(
     began = time.time_ns()
     outside = outside_folders(Path(request.directory), "\n".join([request.file.text(), *request.args]))
     enter_copy = partial(enter_private_copy, folders, request.directory, outside=outside)
+    start = partial(cell_process, imports=file_imports(request.file, Path(request.path).parent))
     with ExitStack() as stack:
         with ExitStack() as measuring:
-            with cell_process(enter_copy, _run_first, request, will_rerun, will_rerun or measures) as process:
+            with start(enter_copy, _run_first, request, will_rerun, will_rerun or measures) as process:
                 checked = _receive_checks(process, request, sandbox, report, on_result, on_cell)
                 inputs = checked.result.inputs
                 if inputs.is_complete:
@@ -319,7 +321,8 @@ def _plan_study(
 
     program = drafts[0].program
     enter = partial(isolate, program.sandbox, drafts[0].plan.directory, program.all_text(), not obstacle())
-    process = stack.enter_context(cell_process(enter, prepare, drafts.pop()))
+    imports = file_imports(request.file, Path(request.path).parent, program.module_texts())
+    process = stack.enter_context(cell_process(enter, prepare, drafts.pop(), imports=imports))
     try:
         return PlannedFile(request, _receive(process, "Checking for leaks", report), process)
     except Refused as refused:

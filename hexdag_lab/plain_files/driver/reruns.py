@@ -18,6 +18,7 @@ from ..checks.result import CheckOutcome
 from ..checks.variant import Variant
 from ..confinement.child import CellProcess, cell_process
 from ..confinement.isolation import isolate, seen_from
+from ..execution.file_imports import file_imports
 
 MAX_ALLOWED_FILES = 200  #: of more, such as images, their folders are allowed instead
 
@@ -66,7 +67,9 @@ class Reruns:
         code = "\n".join([*cells.values(), *self.recorded.module_texts.values(), *variant.modules.values()])
         sandbox = replace(self._sandbox, read=(*self._sandbox.read, *_readable(files)))
         enter = partial(isolate, sandbox, request.directory, "\n".join([code, *request.args]), not obstacle())
-        with cell_process(enter, work, self.recorded, variant, *arguments) as process:
+        modules = {**self.recorded.module_texts, **variant.modules}.values()
+        imports = file_imports(request.file._replace(texts=cells), Path(request.path).parent, modules)
+        with cell_process(enter, work, self.recorded, variant, *arguments, imports=imports) as process:
             self._running.add(process)
             try:
                 yield process

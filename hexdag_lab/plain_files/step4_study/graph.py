@@ -30,6 +30,7 @@ from ...worker.scores.score import ordered_score, rough_score
 from ...worker.scores.score import score as score_with_interval
 from ..confinement.child import Sender, cell_process
 from ..confinement.isolation import Isolation, isolate
+from ..execution.file_imports import file_imports
 from ..step5_experiments.attempts import enter_attempt, seed_of
 from ..step5_experiments.experiment import FileExperiment, Result
 from ..step5_experiments.inputs import FitsInput, LabelsInput, ProgramInput
@@ -163,7 +164,8 @@ def _run(work: ExperimentMethod, cells: Result, given: ProgramInput, rows: FitsI
         return {"predictions": list(rows.predictions)}
     # A worker's own process is shared, and has the owner's files.
     enter = partial(isolate, program.sandbox, program.directory, code, not obstacle())
-    with cell_process(enter, _run_apart, work, cells, given, rows) as process:
+    imports = file_imports(program.file, program.directory, [*texts.values(), *program.module_texts()])
+    with cell_process(enter, _run_apart, work, cells, given, rows, imports=imports) as process:
         return process.receive()
 
 

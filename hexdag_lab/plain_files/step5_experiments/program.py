@@ -130,7 +130,11 @@ class FileProgram(NamedTuple):
 
     def all_text(self) -> str:
         """Return the text of her file and her modules."""
-        return "\n".join([*self.file.texts.values(), *(module.text for module in self.modules.values())])
+        return "\n".join([*self.file.texts.values(), *self.module_texts()])
+
+    def module_texts(self) -> list[str]:
+        """Return the texts of the user's modules."""
+        return [module.text for module in self.modules.values()]
 
     def edit(self, texts: Mapping[int, str], files: Mapping[str, str]) -> EditedProgram:
         """Return her code with other text in some cells and modules."""

@@ -16,8 +16,8 @@ from itertools import islice
 from pathlib import Path
 
 from ...core.runs.sandbox import Sandbox
+from ...new_interpreter import PACKAGE, is_installation
 from ..files.stamps import is_below
-from .confine import PACKAGE, is_installation
 from .landlock import LIST, READ, WRITE, WRITE_FILES, PathRule
 from .servers import PREFIX
 

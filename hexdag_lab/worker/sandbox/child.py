@@ -35,6 +35,7 @@ from ...core.runs.value import Kept
 from ...model_calls import tap
 from ...model_calls.broker.client import BrokerClient
 from ...model_calls.broker.server import WITHHELD_KEY
+from ...new_interpreter import PACKAGE
 from ...pickling import clients
 from ...pickling.ship import Loaded, RunCode, run_code, source_in
 from ..execute import Services, execute
@@ -49,7 +50,7 @@ from ..surroundings.settings import WorkerSettings
 from ..unnamed_code import compile_without_files
 from . import landlock, libraries, private_folders, seccomp
 from .access import EditableFinder, path_rules
-from .confine import PACKAGE, confine_files
+from .confine import confine_files
 from .job import CRASH, REQUESTS, SIZES, SMALL, Job, SharedInputs
 from .landlock import WRITE, PathRule
 from .libc import PR_SET_PDEATHSIG, prctl

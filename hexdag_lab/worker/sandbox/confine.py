@@ -7,16 +7,14 @@ import platform
 import struct
 import subprocess
 import sys
-import sysconfig
 from collections.abc import Iterable
 from functools import cache
-from pathlib import Path
 
+from ...new_interpreter import PACKAGE, command
 from . import landlock, seccomp
 from .landlock import PathRule
 from .libc import PR_SET_NO_NEW_PRIVS, call, prctl
 
-PACKAGE = Path(__file__).parents[2]
 _OTHERWISE = "or pass sandbox=False to run the code unconfined"
 _CAPABILITIES_V3 = 0x20080522
 
@@ -57,27 +55,6 @@ def obstacle() -> str:
         said = tried.stderr.strip().rpartition("\n")[2] or f"exit code {tried.returncode}"
         return f"a process cannot confine itself here ({said}); allow Landlock and seccomp filters, {_OTHERWISE}"
     return ""
-
-
-def command(module: str, function: str, *arguments: str, first: str = "pass") -> list[str]:
-    """Return the command that calls a function of this very package in a new interpreter, after the code `first`.
-
-    That interpreter finds the standard library, and then the packages that this one has."""
-    standard = [entry for entry in sys.path if Path(entry).is_relative_to(sysconfig.get_path("stdlib"))]
-    packages = [str(Path(entry).absolute()) for entry in sys.path if is_installation(entry)]
-    path = [entry for entry in standard if entry not in packages] + packages
-    steps = [
-        f"import sys; sys.path[:] = dict.fromkeys({path!r} + sys.path)",
-        first,
-        f"sys.path.insert(0, {str(PACKAGE.parent)!r}); import {PACKAGE.name}; del sys.path[0]",
-        f"from {module} import {function}; {function}()",
-    ]
-    return [sys.executable, "-P", "-c", "; ".join(steps), *arguments]
-
-
-def is_installation(entry: str) -> bool:
-    """Whether an entry of `sys.path` is a folder of installed packages, and not a project."""
-    return Path(entry).name in ("site-packages", "dist-packages") or any(Path(entry).glob("*.dist-info"))
 
 
 def _try() -> None:

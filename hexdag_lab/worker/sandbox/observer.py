@@ -22,10 +22,10 @@ from types import FrameType
 from typing import Any, Literal
 
 from ...core.dag.code.own_code import is_library_file
+from ...new_interpreter import PACKAGE
 from ..files.audit_hook import package_of_frame
 from ..files.stamps import is_below, is_ignored
 from .access import Readable
-from .confine import PACKAGE
 from .stand_in import StandInFolder
 
 #: "probe" asks whether a file is there, or lists a folder. "wrote" is a file that the code has left. "set" is a

@@ -22,9 +22,9 @@ from ...core.runs.early_stop import StopCause
 from ...core.runs.files import StampKind
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import GB, Sandbox
+from ...new_interpreter import PACKAGE
 from ..failures import FRAME, MAX_DETAIL, MAX_DETAILS, MAX_MESSAGE, MAX_TRACE
 from . import limits
-from .confine import PACKAGE
 from .displays import Checked, SafeText
 from .exchange import Exchanged
 from .job import SIZES

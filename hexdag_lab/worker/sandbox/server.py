@@ -21,8 +21,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from ...new_interpreter import command
 from . import child, libraries, private_folders, seccomp
-from .confine import command
 from .job import REQUESTS
 from .libc import PR_SET_CHILD_SUBREAPER, prctl
 from .limits import INTERVAL, GroupUsage, Limit

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ...core.runs.sandbox import Sandbox
-from .confine import command
+from ...new_interpreter import command
 
 REQUEST = "dQ1024s"  #: the seconds (0: no limit) and the bytes of memory of an attempt, and modules to import first
 DESCRIPTORS = 5  #: of a request: to the server, to the child, the child's stdout and stderr, and its door to the broker
