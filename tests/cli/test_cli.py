@@ -84,6 +84,12 @@ def test_a_graph_of_a_file_runs_and_prints_its_results(pipeline: Shell) -> None:
 
 
 @pytest.mark.slow
+def test_the_list_of_runs_does_not_count_a_failed_node_as_done(pipeline: Shell) -> None:
+    pipeline(*run("seed=null"), code=1)  # `held` cannot multiply it
+    assert re.search(r"FAILED\W+v1\W+1/3", pipeline("runs"))
+
+
+@pytest.mark.slow
 def test_inputs_are_json_or_text(pipeline: Shell) -> None:
     assert "load = [1, 2]\n" in pipeline(*run("load.seed=[1, 2]", target="pipeline.py:dag"))
     assert "load = 'x=y'\n" in pipeline(*run("seed=x=y"))

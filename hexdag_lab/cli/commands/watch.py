@@ -15,8 +15,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
+from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
+from ...core.runs.run import RunStatus
 from ...core.votes.proposal import ProposalState, run_of
 from ...core.votes.study import parent_of
 from ...lab import Lab
@@ -89,10 +91,11 @@ def _runs(options: argparse.Namespace) -> None:
         rows, survives = lab.runs(), lab.durability.words
         studies = lab.open_studies()
         histories = file_histories(lab)
-    of_files = {run for history in histories for run in history.runs}
+        of_files = {run for history in histories for run in history.runs}
+        passed = {row.id: _count_passed(lab, row) for row in rows if row.id not in of_files}
     for row in rows:
         # A file's run has our nodes, and its versions are not those of her file.
-        progress = ("", "") if row.id in of_files else (f"v{row.version}", f"{row.done}/{row.nodes}")
+        progress = ("", "") if row.id in of_files else (f"v{row.version}", f"{passed[row.id]}/{row.nodes}")
         table.add_row(row.id, _status(row), *progress, str(row.open), row.by)
     screen().print(table if rows else f"no runs in {where(options.store)}")
     for history in histories:
@@ -105,6 +108,16 @@ def _runs(options: argparse.Namespace) -> None:
         how = f": hexdag-lab experiments {run}" if study.led else f", but paused: hexdag-lab attach {run}"
         screen().print(f"study {study.id} is open{how}", soft_wrap=True)
     screen().print(f"saved data survives {survives}", style="dim")
+
+
+def _count_passed(lab: Lab, row: RunRow) -> int:
+    """`row.done` also counts failed, blocked and cancelled nodes, so a run that ended badly would look complete."""
+    if row.status not in (RunStatus.FAILED, RunStatus.CANCELLED):
+        return row.done
+    try:
+        return sum(record.passed for record in connection_of(lab).read(row.id).nodes.values())
+    except HexdagError:  # a damaged run hides no other
+        return row.done
 
 
 def _serve(options: argparse.Namespace) -> None:
