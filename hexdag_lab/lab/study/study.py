@@ -60,6 +60,7 @@ from .short_search import seconds_to_add
 from .smaller import DEPENDS, rebuild
 from .study_calls import calls_in_study
 
+NOTHING_BETTER = "it has found nothing better since its last proposal"
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
 _FIX = "change that, and submit it again"
 
@@ -686,7 +687,7 @@ class Study:
             study = study_of(self._started())
         stands = last is not None and _stands(last)
         if last is not None and stands and not study.ended and self.experiment(chosen) == study.proposed[-1][0]:
-            self.stop(by)  # it has found nothing better since
+            self._command(ms.EndStudy(time.time(), name_of(by or self._by), why=NOTHING_BETTER))
             if study.was_asked and (by or self._by) == self._connection.owner.id:
                 print(safe_line(answer_of(self._started())))
             return last

@@ -3,6 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.lab.study.study import NOTHING_BETTER
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.runtime.agents.notices import notices
 from hexdag_lab.views.render import terminal
@@ -49,6 +50,14 @@ def test_an_extension_wakes_the_agents_and_the_next_proposal_replaces_the_open_o
     run.wait(30)
     with pytest.raises(hx.Refused, match="has left the study's baseline"):
         study.extend(experiments=1)
+
+
+def test_an_extension_without_a_gain_is_not_said_to_be_stopped(study):
+    study.submit(**slope(3.0)).wait(30)
+    first = study.propose()
+    study.extend(experiments=1)
+    assert study.propose().id == first.id
+    assert (study.open, study.state.ended) == (False, NOTHING_BETTER)
 
 
 def test_an_extension_waits_for_the_policy_also_over_a_restart(tmp_path):
