@@ -17,11 +17,12 @@ from ..lab import Lab
 from ..lab.histories import store_of_history
 from ..lab.lab import DEFAULT_STORE
 from ..plain_files.check import CheckOptions, CheckScreen, check_request
+from ..plain_files.first_answer import FirstAnswer
 from ..plain_files.report import Report
 from ..plain_files.report_text import refusal_in_markdown
 from ..plain_files.step1_source.reading import file_request
 from ..plain_files.step1_source.request import with_options
-from ..views.render.terminal_report import print_report
+from ..views.render.terminal_report import first_answer_rows, print_report
 from .fix_file import NO_FIX, has_fix, offer_fix
 from .parser import screen
 from .progress_line import ProgressLine
@@ -59,11 +60,25 @@ def _check(options: argparse.Namespace) -> Report:
     request = with_options(file_request(options.file, options.score, None), options.script_args, None, ())
     options.store = store_of_history(options.store, request.path)  # a fix belongs to that history
     asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store)
-    with ProgressLine() as progress:
-        shown = CheckScreen(progress.show)
-        if not options.json:  # a program that reads the JSON cannot answer
-            shown = shown._replace(agrees=partial(_agrees, progress))
-        return check_request(request, None, asked, shown)
+    progress = ProgressLine()
+    first_answer: FirstAnswer | None = None
+
+    def show_answer(answer: FirstAnswer) -> None:
+        nonlocal first_answer
+        first_answer = answer
+        progress.show_above(first_answer_rows(progress.console, answer))
+
+    shown = CheckScreen(progress.show, show_answer)
+    if not options.json:  # a program that reads the JSON cannot answer
+        shown = shown._replace(agrees=partial(_agrees, progress))
+    try:
+        with progress:
+            return check_request(request, None, asked, shown)
+    except KeyboardInterrupt:
+        if first_answer is not None:
+            stream = sys.stderr if options.json or options.markdown else sys.stdout  # these two are whole or absent
+            print("\n".join(first_answer.lines_after_interrupt("terminal")), file=stream, flush=True)
+        raise
 
 
 def _agrees(progress: ProgressLine, obstacle: str) -> bool:

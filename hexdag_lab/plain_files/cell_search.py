@@ -157,9 +157,11 @@ class Search(RunProgress):
         outputs = self._show()
         try:
             return self.check_again()
-        except BaseException:
+        except BaseException as error:
             if outputs is not None:
                 outputs.remove()
+            if isinstance(error, KeyboardInterrupt) and self.first_answer is not None:
+                print("\n".join(self.first_answer.lines_after_interrupt("python")))
             raise
 
     def check_again(self, *, may_go_unconfined: bool = False) -> Report:
@@ -167,9 +169,11 @@ class Search(RunProgress):
         assert self._check is not None
         with self._starting:
             self.may_go_unconfined = may_go_unconfined
+            self.first_answer = None
             self.show_step("Starting")
             try:
                 self.report = self._check(self)
+                self.first_answer = None
             finally:
                 self.show_step("")
         return self.report

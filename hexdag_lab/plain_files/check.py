@@ -20,6 +20,7 @@ from .cell_search import Search
 from .confinement.child import INSIDE
 from .driver.first_stage import CellReporter, CheckedFile, Reporter, check_file
 from .execution.running import NestedImprove
+from .first_answer import FirstAnswer
 from .report import Report, RunAgain
 from .step1_source.reading import file_request
 from .step1_source.request import FileRequest, with_options
@@ -87,7 +88,7 @@ def check(
         search.show_file(request)
         progress = search.show_step if search.is_shown else None
         options = CheckOptions(base, in_place, may_go_unconfined=search.may_go_unconfined or not sandbox)
-        return check_request(request, lab, options, CheckScreen(progress, search.show_result, search.show_cell))
+        return check_request(request, lab, options, CheckScreen(progress, search.show_answer, search.show_cell))
 
     with short_refusals():
         return check_in_cell(read, check_for, lab, in_place=in_place)
@@ -103,14 +104,15 @@ class CheckOptions(NamedTuple):
 
 
 class CheckScreen(NamedTuple):
-    """Where a check tells how far it has come. All but the last are as for `check_file`.
+    """Where a check tells how far it has come. `progress` and `on_cell` are as for `check_file`.
 
     Attributes:
+        on_answer: Gets the first answer, as soon as the file has run once.
         agrees: Asks whether the base may run without the sandbox, and gets the reason why there is none.
     """
 
     progress: Reporter | None = None
-    on_result: Callable[[CheckOutcome], None] | None = None
+    on_answer: Callable[[FirstAnswer], None] = lambda answer: None
     on_cell: CellReporter | None = None
     agrees: Callable[[str], bool] = lambda obstacle: False
 
@@ -121,8 +123,14 @@ def check_request(request: FileRequest, lab: Lab | None, options: CheckOptions, 
     # In place, she wants what the file writes.
     if not options.in_place and (earlier := judge.earlier_result()) is not None:
         return Report(RunAgain(request, partial(_run_and_close, request, options)), lab, earlier)
-    with _run(request, options, screen, will_rerun=judge.base is not None) as checked:  # it goes on to its folds
-        if judge.base is not None and checked.obstacle and screen.agrees(checked.obstacle):
+
+    def show_first_answer(outcome: CheckOutcome) -> None:
+        if outcome.failure is None:  # else the file is about to be refused
+            screen.on_answer(judge.first_answer(outcome))
+
+    has_base = judge.base is not None
+    with _run(request, options, screen, show_first_answer, will_rerun=has_base) as checked:  # it goes on to its folds
+        if has_base and checked.obstacle and screen.agrees(checked.obstacle):
             checked.allow_unconfined()
             checked.measure()
         return Report(checked, lab, judge.judge(checked, is_final=True, report=screen.progress))
@@ -135,7 +143,12 @@ def _run_and_close(request: FileRequest, options: CheckOptions) -> CheckedFile:
 
 @contextmanager
 def _run(
-    request: FileRequest, options: CheckOptions, screen: CheckScreen, *, will_rerun: bool = False
+    request: FileRequest,
+    options: CheckOptions,
+    screen: CheckScreen,
+    on_result: Callable[[CheckOutcome], None] | None = None,
+    *,
+    will_rerun: bool = False,
 ) -> Iterator[CheckedFile]:
     is_unconfined = options.may_go_unconfined and bool(obstacle())  # where there is a sandbox, it costs nothing
     with check_file(
@@ -143,7 +156,7 @@ def _run(
         None if is_unconfined else Sandbox(),
         in_place=options.in_place,
         report=screen.progress,
-        on_result=screen.on_result,
+        on_result=on_result,
         on_cell=screen.on_cell,
         measures=True,
         will_rerun=will_rerun,

@@ -28,7 +28,6 @@ from ..lab.history.version import FileVersion
 from ..lab.kernel import in_main_thread, public_names
 from ..lab.tracebacks import short_refusals
 from ..runtime.publish.call_list import CallList
-from .checks.heard_calls import list_calls
 from .driver.first_stage import CheckedFile
 from .edit_text import EditText
 from .fix_run import propose_fix, run_of_file
@@ -112,6 +111,8 @@ class Report:
     @property
     def calls(self) -> CallList:
         """The calls of language models that the file has made; none if an earlier result has spared its run."""
+        from .checks.heard_calls import list_calls  # the checks load pandas, which a stored report does not need
+
         heard = () if isinstance(self._checked, RunAgain) else self._checked.result.calls
         return list_calls(heard, Models() if self._lab is None else self._lab.models)
 

@@ -6,8 +6,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..core.votes.file_check import FileCheck
+from ..core.votes.file_check import FileCheck, MainScore
 from ..core.votes.finding import Finding
+from .first_answer import FirstAnswer
 from .step1_source.request import FileRequest
 from .waves.marks import MarkedCells, mark_cells
 
@@ -23,6 +24,7 @@ class RunProgress:
         cells: Her cells, from the start of the run.
         running_cell: The position of the one that runs now; 0 before the first, and None if none runs.
         first_findings: The problems that the run alone has shown.
+        first_answer: Those with the scores, in a check. It outlasts an interrupt.
         is_shown: Whether a cell shows it. If not, the plan is printed.
         observers: They are called after each change.
     """
@@ -32,6 +34,7 @@ class RunProgress:
         self.cells: MarkedCells | None = None
         self.running_cell: int | None = None
         self.first_findings: tuple[Finding, ...] = ()
+        self.first_answer: FirstAnswer | None = None
         self.is_shown = False
         self.observers: list[Callable[[], None]] = []
         self._request: FileRequest | None = None
@@ -61,8 +64,16 @@ class RunProgress:
 
     def show_result(self, result: CheckOutcome) -> None:
         """Show the problems of the file's run at once. The report also needs further runs."""
-        self.first_findings = tuple(finding for finding in result.findings if finding.is_problem)
-        self._mark_cells(FileCheck(result.score, self.first_findings))
+        self._show_problems(result.score, tuple(finding for finding in result.findings if finding.is_problem))
+
+    def show_answer(self, answer: FirstAnswer) -> None:
+        """Show the first answer of a check."""
+        self.first_answer = answer
+        self._show_problems(answer.score, answer.problems)
+
+    def _show_problems(self, score: MainScore | None, problems: tuple[Finding, ...]) -> None:
+        self.first_findings = problems
+        self._mark_cells(FileCheck(score, problems))
         self._tell_observers()
 
     def _tell_observers(self) -> None:

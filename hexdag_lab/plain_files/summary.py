@@ -26,6 +26,7 @@ def summarize(checked: CheckedFile) -> FileCheck:
         errors=checked.result.errors,
         misfit=str(checked.study) if isinstance(checked.study, Refused) else "",
         sources=checked.sources,
+        prompts=checked.request.file.prompts,
     )
 
 

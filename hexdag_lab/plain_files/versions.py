@@ -6,12 +6,12 @@ import socket
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..core.base.errors import HexdagError
 from ..core.runs.files import Site
-from ..core.votes.file_check import BaseComparison, FileCheck
-from ..core.votes.finding import Finding, remark
+from ..core.votes.file_check import BaseComparison, FileCheck, MainScore
+from ..core.votes.finding import Finding, remark, worst_first
 from ..lab import Lab
 from ..lab.histories import history_lab, open_history, store_of_history
 from ..lab.history.code import FileCode, is_same_version
@@ -25,8 +25,13 @@ from .bases.choosing import BaseName, choose_base
 from .check_key import check_key
 from .comparison.base import BaseCode, Compared
 from .driver.first_stage import CheckedFile, Reporter
+from .first_answer import BaseScore, FirstAnswer
+from .renumbering import with_prompts
 from .step1_source.request import FileRequest
-from .summary import summarize
+from .summary import once_for_each_place, summarize
+
+if TYPE_CHECKING:
+    from .checks.result import CheckOutcome
 
 _STORE_ERRORS = (HexdagError, OSError)
 
@@ -83,19 +88,46 @@ class VersionJudge:
             return None
         version = self._history[-1]
         result = version.check
-        if result is None or result.sources is None or result.key != self._key():
+        if result is None or result.sources is None:
+            return None
+        if result.key not in (self._key(None), self._key(result.score)):
             return None
         if not is_same_version(version.code, self._code):  # she has edited below the cell that asks
             return None
         if Disk(Site(socket.gethostname())).change(result.sources) != "":
             return None
+        result = with_prompts(result, self._request.file.name, self._request.file.prompts)
         return JudgedVersion(self._code, result, self._history, version, self.base)
+
+    def first_answer(self, outcome: CheckOutcome) -> FirstAnswer:
+        """Return what the run alone shows, beside the score that the history has of the base."""
+        problems = worst_first(finding for finding in outcome.findings if finding.is_problem)
+        base = None if outcome.score is None else self._score_of_base(outcome.score.metric)
+        return FirstAnswer(self._request.file.name, outcome.score, tuple(once_for_each_place(problems)), base)
+
+    def _score_of_base(self, metric: str) -> BaseScore | None:
+        version = self._version_of_base()
+        if self.base is None or version is None or version.value is None or version.score.metric != metric:
+            return None
+        return BaseScore(self.base.name, version.value)
+
+    def _version_of_base(self) -> FileVersion | None:
+        """A commit or another file may have the code of a version too."""
+        if self._base is None:
+            return None
+        if self._base.version is not None:
+            return self._base.version
+        code = FileCode(self._code.path, self._base.code.cells, self._base.code.modules)
+        for version in reversed(self._history or []):
+            if version.stored_code is not None and is_same_version(version.stored_code, code):
+                return version
+        return None
 
     def judge(self, checked: CheckedFile, *, is_final: bool, report: Reporter | None = None) -> JudgedVersion:
         """Record a file that has run, and compare it. `is_final`: a later check may return this result."""
         from .comparison.compare import compare  # pandas is loaded only if something has to run
 
-        key = self._key()
+        key = self._key(checked.result.score if checked.result.inputs.has_saved_output else None)
         modules = {**self._code.modules, **checked.result.inputs.modules}  # the run knows of computed imports
         code = self._code._replace(modules=modules)
         version = self._record(code)
@@ -109,9 +141,10 @@ class VersionJudge:
             self._record_check(version, result, compared.results)
         return JudgedVersion(code, result, self._history, version, self.base, tuple(self._remarks))
 
-    def _key(self) -> str:
+    def _key(self, saved_score: MainScore | None) -> str:
         revision = None if self._base is None else self._base.revision
-        return check_key(self._request, self._code, self.base, "" if revision is None else revision.commit)
+        commit = "" if revision is None else revision.commit
+        return check_key(self._request, self._code, self.base, commit, saved_score)
 
     def _base_to_run(self, checked: CheckedFile) -> BaseCode | None:
         """A cell checks only the cells above it, so the base must end at the same place."""

@@ -7,9 +7,18 @@ import pytest
 
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.core.votes.file_check import MainScore
+from hexdag_lab.core.votes.finding import failed
+from hexdag_lab.plain_files.first_answer import BaseScore, FirstAnswer
 
 ERASE_LINE = "\x1b[2K"
 SHOW_CURSOR = "\x1b[?25h"
+ANSWER = FirstAnswer(
+    "job.py",
+    MainScore("f1", 0.85, "max", "", "", 900),
+    (failed("overlap", "Rows are shared", "split"),),
+    BaseScore("v2", 0.837),
+)
 
 
 class Terminal(io.StringIO):
@@ -19,10 +28,11 @@ class Terminal(io.StringIO):
 
 @pytest.fixture
 def check_with(tmp_path, monkeypatch, capsys):
-    """Runs the command with a check that has one step, asks its question, and is refused."""
+    """Runs the command with a check that has one step and a first answer, asks its question, and is refused."""
 
     def check_request(request, lab, options, screen):
         screen.progress("Running [b]v2\x1b[2J")
+        screen.on_answer(ANSWER)
         assert screen.agrees("no namespaces")
         raise Refused("it ends here", rule="cell-fails", fix="fix it")
 
@@ -49,6 +59,8 @@ def check_with(tmp_path, monkeypatch, capsys):
 def test_a_terminal_shows_the_step_and_erases_it_before_a_question_and_at_the_end(check_with):
     before, after = check_with(Terminal()).split("QUESTION")
     assert "Running [b]v2" in before
+    assert "First answer, being confirmed: f1 0.850 on 900 rows; v2 had 0.837" in before
+    assert "Rows are shared" in before
     assert "\x1b[2J" not in before
     assert before.endswith(ERASE_LINE)
     assert "it ends here" in after.rpartition(SHOW_CURSOR)[2]
@@ -58,3 +70,17 @@ def test_a_pipe_gets_no_progress(check_with):
     shown = check_with(io.StringIO())
     assert shown.startswith("QUESTION")
     assert "\x1b" not in shown
+    assert "First answer" not in shown
+
+
+@pytest.mark.parametrize("flags", [[], ["--json"], ["--markdown"]])
+def test_an_interrupt_leaves_the_first_answer_but_no_json_or_markdown(check_with, monkeypatch, capsys, flags):
+    def check_request(request, lab, options, screen):
+        screen.on_answer(ANSWER)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("hexdag_lab.cli.check_file.check_request", check_request)
+    assert main(["check", "job.py", "--store", "memory://", *flags]) == 130
+    out, err = capsys.readouterr()
+    assert (err if flags else out).startswith("First answer, not confirmed: f1 0.850 on 900 rows; v2 had 0.837\n✕ Rows")
+    assert bool(out) != bool(flags)

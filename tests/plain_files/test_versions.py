@@ -1,5 +1,7 @@
 """`hx.check` records versions, and runs nothing whose result still holds."""
 
+import json
+
 import pytest
 
 import hexdag_lab as hx
@@ -32,6 +34,53 @@ def test_an_unchanged_file_gets_its_last_report_and_runs_only_for_its_fix(tmp_pa
     assert (str(again), again.to_dict(), again.waves) == (str(first), first.to_dict(), first.waves)
     assert len(first_runs) == 1
     assert "scaler.transform(X_test)" in str(again.propose(again.problems[0]).diff)
+
+
+def run_all(file, first, printed):
+    """Save a notebook with other execution counts, and with what its last cell prints."""
+    notebook = json.loads(file.read_text())
+    for count, cell in enumerate(notebook["cells"], first):
+        cell.update(execution_count=count, metadata={"ExecuteTime": first})
+        cell["outputs"][0]["text"] = [f"it took {first}.5 s\n"]
+    notebook["cells"][-1]["outputs"][0]["text"].append(printed)
+    file.write_text(json.dumps(notebook))
+
+
+def test_run_all_runs_nothing_and_findings_get_the_new_execution_counts(tmp_path, lab, first_runs):
+    file = write_notebook(tmp_path, REFITTED)
+    first = hx.check(file, lab=lab)
+    run_all(file, 11, f"accuracy {first.value}\n")
+    first = hx.check(file, lab=lab)
+    runs = len(first_runs)
+    run_all(file, 21, f"accuracy {first.value}\n")
+    again = hx.check(file, lab=lab)
+    assert len(first_runs) == runs
+    assert (first.problems[0].prompt, again.problems[0].prompt, again.fixable[0].prompt) == (14, 24, 24)
+    assert "[14]" not in str(again)
+
+
+def test_a_saved_score_that_no_run_gives_is_still_found_and_its_warning_goes_with_it(tmp_path, lab):
+    file = write_notebook(tmp_path, HONEST)
+    value = hx.check(file, lab=lab).value
+    for printed, is_warned in ((0.99, True), (value, False)):
+        run_all(file, 1, f"accuracy {printed}\n")
+        assert ("repeatable" in [finding.check for finding in hx.check(file, lab=lab).problems]) == is_warned
+
+
+def test_an_interrupt_leaves_the_findings_and_both_scores(tmp_path, lab, monkeypatch, capsys):
+    def interrupt(*_args, **_keywords):
+        raise KeyboardInterrupt
+
+    file = write_notebook(tmp_path, HONEST)
+    before = hx.check(file, lab=lab).value
+    file.write_text(notebook_text([*REFITTED[:-1], NEIGHBOURS]))
+    monkeypatch.setattr(first_stage, "CheckedFile", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        hx.check(file, lab=lab)
+    headline, problem, *_ = capsys.readouterr().out.splitlines()
+    assert headline.startswith("First answer, not confirmed: accuracy_score 0.")
+    assert headline.endswith(f"on 160 rows; v1 had {before:.3f}")
+    assert problem.endswith("[refitted_on_test]")
 
 
 def test_new_rows_a_variable_or_a_comment_that_silences_make_a_new_run_but_no_version(

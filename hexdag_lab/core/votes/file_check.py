@@ -6,6 +6,7 @@ from math import isfinite
 from typing import Any
 
 from ..base.codec import record
+from ..dag.cells import Prompts
 from ..runs.files import Files
 from ..runs.metrics import Direction
 from ..runs.model_errors import ModelErrors
@@ -97,6 +98,7 @@ class FileCheck:
         test_rows: Identifies the scored rows with their labels; empty if they are not known.
         key: Identifies all but the data that the run depends on: the exact texts, the options and the libraries.
         sources: The files that it has read; None if it has read something that cannot be watched.
+        prompts: The execution counts by which its findings name the cells.
     """
 
     score: MainScore | None = None
@@ -110,6 +112,7 @@ class FileCheck:
     test_rows: str = ""
     key: str = ""
     sources: Files | None = None
+    prompts: Prompts = ()
 
 
 def finite(value: float | None) -> float | None:

@@ -14,7 +14,6 @@ from ...core.dag.regions import changed_regions
 from ...core.machine.state import RunState, Version
 from ...core.votes.file_history import VersionOrigin
 from ..pull.commit_subject import authors_of
-from ..pull.pull import versions_to_pull
 from .code import FileCode, code_lines, is_prose
 from .log import HistoryLog
 from .old_runs import state_of
@@ -49,7 +48,7 @@ def credit_for(log: HistoryLog, old: FileCode, new: FileCode) -> Credit:
     """Return who has made an edit: the owner, the authors of an approved change that it brings, or both."""
     edit = _ChangedLines.between(_lines_of_file(old), _lines_of_file(new))
     for state in _recent_runs(log):
-        base, *versions = versions_to_pull(state)
+        base, *versions = _versions_to_pull(state)
         for start, before in enumerate([base, *versions[:-1]] if versions else []):
             change = _change_between(before, versions[-1])
             if edit == change and any(change):
@@ -61,9 +60,15 @@ def credit_for(log: HistoryLog, old: FileCode, new: FileCode) -> Credit:
     return Credit(log.owner)
 
 
+def _versions_to_pull(state: RunState) -> Sequence[Version]:
+    from ..pull.pull import versions_to_pull  # libcst is slow to load
+
+    return versions_to_pull(state)
+
+
 def versions_missing_in(code: FileCode, state: RunState) -> Sequence[Version]:
     """Return the versions of a run that a pull brings: not those that an earlier pull has brought."""
-    versions = versions_to_pull(state)
+    versions = _versions_to_pull(state)
     lines = _lines_of_file(code)
     for index in reversed(range(1, len(versions) - 1)):
         added = _change_between(versions[0], versions[index]).added

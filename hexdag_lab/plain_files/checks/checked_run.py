@@ -57,6 +57,7 @@ class CheckedRun:
         chosen: The score that a study would improve; None if there is none.
         modules: The paths of her modules, from the file's folder.
         named: The scores that her `score=` names, if none of them fits a study.
+        has_read_saved_output: Whether a check has compared the score with what the saved notebook shows.
     """
 
     def __init__(
@@ -73,6 +74,7 @@ class CheckedRun:
         self.chosen = chosen
         self.modules = modules
         self.named = named
+        self.has_read_saved_output = False
         self.trace.flow.forget_changed()
 
     def locate(self, site: CallSite) -> Place:

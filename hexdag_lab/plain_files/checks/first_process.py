@@ -40,9 +40,9 @@ def run_first(
     will_rerun: bool,
     describe: Callable[[CheckedRun, list[str]], object] | None = None,
 ) -> None:
-    """Send the `CheckOutcome`, the `RecordedRun` or None, and then the `PlanDraft` or why there is none.
+    """Send the `CheckOutcome`, the `RecordedRun` or None, the `ModelErrors` or None, and then the `PlanDraft`.
 
-    `describe` gets the run and the names of her modules, for a comparison. Its result is sent before the draft.
+    `describe` gets the run and the names of her modules, for a comparison. Its result is sent before the errors.
     Raises `FailedCell` if the file fails."""
     path = copy.twin(request.path)
     names: Names = {} if is_notebook(path) else {"__file__": path}
@@ -58,11 +58,13 @@ def run_first(
     paths = [module.path for module in modules.values()]
 
     def send_checks(checked: CheckedRun) -> None:
-        result = run_checks(checked)._replace(errors=find_errors(checked), failure=_failure_above_score(run, choice))
-        send(result._replace(inputs=watch.inputs_of(run, modules), calls=calls_heard_by(listener)))
+        result = run_checks(checked)._replace(failure=_failure_above_score(run, choice))
+        inputs = watch.inputs_of(run, modules)._replace(has_saved_output=checked.has_read_saved_output)
+        send(result._replace(inputs=inputs, calls=calls_heard_by(listener)))
         # It has her data, which the parent would hold for nothing if no further run can follow.
         send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
         send(describe and describe(checked, list(modules)))
+        send(find_errors(checked))  # it takes a fit, for which neither the first answer nor a further run waits
 
     try:
         chosen = choice.choose(request.cell, request.metric)

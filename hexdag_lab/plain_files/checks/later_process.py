@@ -34,6 +34,7 @@ from ..step5_experiments.program import statement_keys
 from ..step5_experiments.replay import prepare_process
 from ..tracing.following import OwnerCall
 from ..tracing.hooks import AnyFunction, CallSite, RawSite
+from ..tracing.loads import Load, loads_within
 from ..tracing.own_modules import OwnModule, module_finder
 from ..tracing.readers import ReadKey, read_key
 from ..tracing.trace import SeenScore
@@ -89,11 +90,27 @@ class VariantRun(PlainRun):
         self._variant = variant
         self._keys = statement_keys(self.statements)
         self._denied: BaseException | None = None
-        self._recorder = self._make_recorder(root)
+        self._recorder = self._replayer = self._make_recorder(root)
         self.trace = self._recorder.trace
+        self._known_loads = self._loads_to_replay()
 
-    def _make_recorder(self, root: str) -> Recorder:
+    def _make_recorder(self, root: str) -> ReplayingRecorder:
         return ReplayingRecorder(self._recorded, root, self.writer_of, self._rows_to_fit)
+
+    def _loads_to_replay(self) -> dict[int, Load]:
+        # Without cells of its own, it repeats the recorded run, and so has the settings of that.
+        has_other_settings = self._variant.cells is not None and bool(self._variant.settings)
+        if has_other_settings or self.modules != self._recorded.modules:
+            return {}
+        return loads_within([statement.node for statement in self.statements], self._recorded.loads, self.modules)
+
+    def _execute(self, index: int) -> BaseException | None:
+        load = self._known_loads.get(index)
+        if load is None or not self._replayer.may_replay(load):
+            return super()._execute(index)
+        self._names.update(self._replayer.replay_load(load))
+        self.loads[index] = load
+        return None
 
     def imported_modules(self) -> dict[str, OwnModule]:
         """Return those of her modules that it has imported, by name."""
@@ -234,6 +251,24 @@ class ReplayingRecorder(Recorder):
             with suppress(OSError, EOFError):  # a shell line has made it
                 return call.run()
         return read.value.load()
+
+    def may_replay(self, load: Load) -> bool:
+        """Return whether the record of a slow load has what its statement would give in this run."""
+        return True
+
+    def replay_load(self, load: Load) -> Names:
+        """Return the variables of a slow load, and trace it as if it had run."""
+        print(load.printed, end="")
+        began = self._clock
+        for file, name in load.functions:
+            self.on_function(file, name)
+        for result in load.results:
+            self._times_read[result.key] += 1
+            moment = result.moment._replace(clock=self._tick()[0], statement=self.statement)
+            self.trace.results.append(result._replace(moment=moment, began=began if result.is_own else moment.clock))
+        if load.values is not None:
+            return dict(load.values.load())
+        return {load.name: next(result for result in load.results if result.key == load.read).value.load()}
 
     def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
         """Return what is called in place of a function."""

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ..execution.namespace import PickledValue
 from ..step1_source.request import FileRequest
 from ..step5_experiments.program import SideStatement, statement_keys
+from ..tracing.loads import Load
 from ..tracing.own_modules import OwnModule
 from ..tracing.readers import ReadKey
 from ..values.labels import Array
@@ -43,6 +44,7 @@ class RecordedRun(NamedTuple):
         scores: The number of its scores.
         main: The position among them of the one that the report is about; None without a score.
         arguments: What its metric has got.
+        loads: Its slow loads.
     """
 
     request: FileRequest
@@ -59,6 +61,7 @@ class RecordedRun(NamedTuple):
     scores: int
     main: int | None
     arguments: tuple[Array, ...]
+    loads: tuple[Load, ...] = ()
 
     @property
     def module_texts(self) -> dict[str, str]:
@@ -94,6 +97,7 @@ def record_run(request: FileRequest, checked: CheckedRun, modules: Mapping[str, 
         scores=len(trace.scores),
         main=None if checked.main is None else trace.scores.index(checked.main.score),
         arguments=() if checked.main is None else checked.main.score.call.arguments,
+        loads=tuple(run.recorded_loads(modules).values()),
     )
 
 

@@ -37,12 +37,14 @@ class RunInputs(NamedTuple):
         reads: The files and folders that it has read, with her modules.
         is_complete: False if it has also read what cannot be watched, such as a server.
         is_copied: Whether it ran in a private copy, so that it has written none of those files itself.
+        has_saved_output: Whether a check has compared the score with what the saved notebook shows.
     """
 
     modules: Mapping[str, str] = {}
     reads: tuple[tuple[str, StampKind], ...] = ()
     is_complete: bool = False
     is_copied: bool = True
+    has_saved_output: bool = False
 
 
 class CheckOutcome(NamedTuple):

@@ -3,40 +3,36 @@
 from __future__ import annotations
 
 import ast
-import json
 import re
 from collections.abc import Iterator
 from math import floor, inf, log10
-from typing import Any
 
 from ...core.dag.cells import is_notebook
 from ...core.votes.digits import rounded_as_printed
 from ...core.votes.finding import Finding, caution
 from ..confinement.child import printed_so_far
+from ..step1_source.saved_outputs import NUMBER, output_without_score, shows_value
 from .checked_run import CheckedRun, SeenEvaluation
 
-NUMBER = re.compile(r"\d+(?:\.\d+)?(?:e[-+]?\d+)?")
 _SIGNED_NUMBER = re.compile(f"-?{NUMBER.pattern}")
 _SCALAR = re.compile(r"(?:np\.float\d+\()?(?P<number>-?\d+\.\d+(?:e[-+]?\d+)?)\)?")
-TOLERANCE = 1e-3  #: the share by which a score can differ between machines
 
 
 def contradicted_output(checked: CheckedRun, main: SeenEvaluation) -> Finding | None:
     """Return a warning if the score's cell shows another number in the place where this run shows the score."""
     run = checked.run
     statement = run.statements[main.score.moment.statement]
-    if not is_notebook(run.file.name) or not run.path.is_file() or statement.cell in run.file.outdated_outputs:
+    if not is_notebook(run.file.name) or not run.path.is_file():
         return None
-    outputs = json.loads(run.path.read_bytes())["cells"][statement.cell - 1].get("outputs") or []
+    checked.has_read_saved_output = True
     score = main.score.call.score if main.candidate is None else main.candidate.value
-    value = abs(score)  # she may print a negated error with either sign
-    printed = "".join("".join(output.get("text", "")) for output in outputs)
-    results = [_result_of(output) for output in outputs]
-    if any(shows_value(number, value) for number in NUMBER.findall("\n".join([printed, *results]))):
+    output = output_without_score(run.path, run.file, statement.cell, score)
+    if output is None:
         return None
-    saved = list(_printed_instead(printed, value))
+    value = abs(score)
+    saved = list(_printed_instead(output.printed, value))
     if _is_displayed(checked, main):
-        saved += [match["number"] for match in map(_SCALAR.fullmatch, results) if match]
+        saved += [match["number"] for match in map(_SCALAR.fullmatch, output.results) if match]
     if not saved or _is_nearly_equal(saved[-1], value):
         return None
     shown = re.sub(r"(\.\d{6})\d+", r"\1", saved[-1])  # at most six decimals
@@ -49,20 +45,6 @@ def _is_nearly_equal(number: str, value: float) -> bool:
     """A difference beyond the third digit is another machine's or library's, and may not show in our sentence."""
     sizes = [shown for shown in (value, 100 * value) if 0 < shown < inf]
     return any(abs(abs(float(number)) - shown) < 10.0 ** (floor(log10(shown)) - 2) for shown in sizes)
-
-
-def _result_of(output: dict[str, Any]) -> str:
-    is_result = output.get("output_type") == "execute_result"
-    return "".join(output.get("data", {}).get("text/plain", "")).strip() if is_result else ""
-
-
-def shows_value(number: str, value: float) -> bool:
-    """Return whether a number is a value after rounding, also in percent. A whole number is more likely a count."""
-    decimals = len(number.partition(".")[2])
-    if "." not in number:
-        return False
-    last_digit = 0.0 if "e" in number else 10.0**-decimals
-    return any(abs(float(number) - shown) <= 0.51 * last_digit + TOLERANCE * shown for shown in (value, 100 * value))
 
 
 def _printed_instead(saved: str, value: float) -> Iterator[str]:

@@ -236,6 +236,7 @@ def check_file(
                     checked.sources = _stamp(inputs.reads, request.directory, began, is_copied=inputs.is_copied)
                 if measures:
                     measuring.enter_context(checked.measuring())
+                checked.result = checked.result._replace(errors=process.receive())
                 try:
                     drafts = [_receive_draft(process, checked, sandbox, began)]
                 except Refused as refused:

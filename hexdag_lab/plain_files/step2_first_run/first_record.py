@@ -9,6 +9,7 @@ from ..splitters import Splitter
 from ..step1_source.request import FileRequest
 from ..step1_source.source import CellStatement
 from ..tracing.hooks import CallSite
+from ..tracing.loads import Load
 from ..tracing.trace import FunctionName, RunMoment, SeenResult
 from ..values.labels import Array
 from ..values.scorers import Scorer
@@ -39,6 +40,7 @@ class FirstRun(NamedTuple):
         settings: The content of the configuration files that it reads.
         later_files: That of the files which the cells below the score read.
         sources: The packaged data sets, and the names of the files, that can have the test labels.
+        loads: The slow loads that only hand on a reader's result. They hold no data.
     """
 
     request: FileRequest
@@ -64,6 +66,7 @@ class FirstRun(NamedTuple):
     settings: dict[str, bytes]
     later_files: dict[str, bytes]
     sources: list[str]
+    loads: tuple[Load, ...] = ()
 
     @property
     def split(self) -> int:

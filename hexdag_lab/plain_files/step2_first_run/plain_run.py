@@ -11,7 +11,7 @@ import sys
 import time
 import traceback
 from bisect import bisect
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -36,11 +36,13 @@ from ..step1_source.namesakes import find_namesakes
 from ..step1_source.source import CellStatement, PlainFile
 from ..tracing import hooks
 from ..tracing.instrument import instrument_statement
+from ..tracing.loads import Load, code_digest
 from ..tracing.own_modules import module_finder
 from ..tracing.watching import watcher
 from ..values.tables import has_table, is_table
 from .file_accesses import FileRecorder
 from .kernels import other_environment
+from .load_watch import LoadWatch
 from .recording import Recorder
 from .statement_facts import StatementFacts, observing
 
@@ -81,6 +83,7 @@ class PlainRun:
         facts: Those of each statement.
         failed: By the index of the statement.
         snapshots: Likewise.
+        loads: Likewise. They lack what only `recorded_loads` can add.
         has_exited: Whether it has ended the program above its last statement, as by `sys.exit()`.
         peak_memory: The most bytes that this process has had during the run.
     """
@@ -92,6 +95,7 @@ class PlainRun:
         self.facts = [StatementFacts() for _ in self.statements]
         self.failed: dict[int, StatementFailure] = {}
         self.snapshots: dict[int, SplitSnapshot] = {}
+        self.loads: dict[int, Load] = {}
         self.path = path
         self.has_exited = False
         self.peak_memory = 0
@@ -144,18 +148,38 @@ class PlainRun:
         for tables in (self._names, self.snapshots, self.trace.divisions, self.trace.selections, self.trace.results):
             tables.clear()
         self.trace.flow.clear()
+        self.loads.clear()
 
     def _run_one(self, index: int) -> BaseException | None:
         statement = self.statements[index]
         facts = self.facts[index]
         self._generators = generator_states()
+        watch = LoadWatch.start(statement.node, self._names, self.trace)
         with (
             observing(statement.node, self._names, facts),
             self._files.recording(statement, self._names, facts.files, keeps_contents=bool(self.trace.scores)),
             self._recorder.following(),
         ):
             self._recorder.only_shows = _only_shows(statement.node, facts)
-            return attempt(instrument_statement(statement), self._names)
+            error = self._execute(index)
+        if watch is not None and error is None and (load := watch.load(facts)) is not None:
+            self.loads.setdefault(index, load)
+        return error
+
+    def _execute(self, index: int) -> BaseException | None:
+        return attempt(instrument_statement(self.statements[index]), self._names)
+
+    def recorded_loads(self, own_modules: Collection[str]) -> dict[int, Load]:
+        """Return the slow loads of a run that has ended, for later runs. `own_modules` are the names of the user's."""
+        nodes = [statement.node for statement in self.statements]
+        loads = {}
+        for index, load in self.loads.items():
+            others = (read for read in self.trace.results if read.moment.statement != index and not read.is_own)
+            is_only_source = len(self.loads) == 1 and not any(has_table(read.value.view()) for read in others)
+            loads[index] = load._replace(
+                is_only_source=is_only_source, code=code_digest(nodes[: index + 1], own_modules)
+            )
+        return loads
 
     def _note_failure(self, index: int, error: BaseException, leniency: Leniency) -> StatementFailure:
         statement = self.statements[index]

@@ -29,6 +29,7 @@ from ..step1_source.request import FileRequest
 from ..step1_source.source import PlainFile
 from ..step5_experiments.program import FileProgram, ScoreMatch, SideStatement, statement_keys
 from ..step5_experiments.replay import installed_modules
+from ..tracing.loads import Load
 from ..tracing.own_modules import module_finder
 from ..tracing.trace import Resampling, RunMoment, Trace
 from ..tracing.watching import watcher
@@ -301,7 +302,15 @@ class Planner:
             settings=settings,
             later_files=later_files,
             sources=self._sources(settings),
+            loads=tuple(self._loads_without_data()),
         )
+
+    def _loads_without_data(self) -> Iterator[Load]:
+        """Changed code may read what a study stores, so no true label may be in it."""
+        for index, load in self._run.recorded_loads(self._modules).items():
+            # A study compares the files that an experiment opens with those that the unchanged code opens.
+            if load.read is not None and len(self._run.facts[index].files.inputs) <= 1:
+                yield load._replace(results=(), functions=frozenset(), printed="")
 
     def _module_file(self, path: str) -> str:
         return os.path.normpath(Path(self._home, path))

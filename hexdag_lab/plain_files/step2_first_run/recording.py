@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import io
 import re
+import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -154,6 +155,7 @@ class Recorder(CodeFollower):
     def on_read(self, call: OwnerCall) -> Any:
         """Keep a copy of what a reader returns."""
         key = read_key(call.function, call.args, call.keywords, [self._root])
+        began = time.perf_counter()
         result = read_at_once(call.function, call.run())
         source = source_of_call(call.function, call.args, call.keywords)
         with suppress(Exception):  # it cannot be pickled, so later runs start below it
@@ -164,6 +166,7 @@ class Recorder(CodeFollower):
             is_query = key.function.startswith(("read_sql", "read_database"))
             writer = self._database_writer if is_query else self._writer_of(seen.source)
             self.trace.results.append(seen._replace(is_opened=is_opened, written_by=writer))
+        self.trace.reading_seconds += time.perf_counter() - began
         return result
 
     def on_own_function(self, call: OwnerCall) -> Any:

@@ -100,7 +100,7 @@ class Openings:
     def at_top(self, results: Iterable[SeenResult] | None = None) -> Start:
         """Return the start at the first statement, by default with all her reads as they were."""
         reads = _index_reads(self._reads if results is None else results)
-        return Start(0, self._first.request.directory, None, reads, self._first.settings)
+        return Start(0, self._first.request.directory, None, reads, self._first.settings, loads=self._first.loads)
 
     def at_readers(self) -> Iterator[LabelOpening]:
         """Yield the openings whose table comes from a reader."""

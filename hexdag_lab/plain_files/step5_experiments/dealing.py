@@ -20,6 +20,7 @@ from ..execution.generators import restore_some_generators, seed_unseeded
 from ..splitters.arrangement import ID_NAME
 from ..tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
 from ..tracing.hooks import AnyFunction, CallSite, RawSite
+from ..tracing.loads import Load
 from ..tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
 from ..tracing.watching import Pair
 from ..values.labels import RowNumbers, length, take
@@ -175,6 +176,14 @@ class Dealer(CodeFollower):
         if (key := self._key(call)) not in self.start.reads:
             raise SchemaError(f"`{read.text}` gives the table; keep that call and its arguments")
         return self._replay(key)
+
+    def replay_load(self, load: Load) -> dict[str, Any]:
+        """Return the variables of a slow load."""
+        if load.values is not None:
+            return dict(load.values.load())
+        assert load.read is not None
+        self.times_read[load.read] += 1
+        return {load.name: self._replay(load.read)}
 
     def _replay(self, key: ReadKey) -> Any:
         if self.dealt_at is None:

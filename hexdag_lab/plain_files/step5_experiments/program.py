@@ -17,6 +17,7 @@ from ..execution.namespace import FrozenNames, PickledValue
 from ..splitters.deal import Deal
 from ..step1_source.source import CellStatement, PlainFile
 from ..tracing.following import CallRoute
+from ..tracing.loads import Load
 from ..tracing.model_description import ModelDescription
 from ..tracing.own_modules import OwnModule
 from ..tracing.readers import ReadKey
@@ -213,6 +214,7 @@ class Start(NamedTuple):
         split_digest: A hash of what reaches the split, if labels are hidden only there.
         skips: Whether side statements and plots can be skipped.
         sklearn_config: What the code above has set, such as metadata routing.
+        loads: The slow loads that need not run. In a stored start, each only names one of the `reads`.
     """
 
     statement: int
@@ -227,6 +229,7 @@ class Start(NamedTuple):
     split_digest: str = ""
     skips: bool = True
     sklearn_config: Mapping[str, Any] = {}
+    loads: Sequence[Load] = ()
 
 
 class ColumnPatch(NamedTuple):

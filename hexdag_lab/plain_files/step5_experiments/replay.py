@@ -26,6 +26,7 @@ from ..tracing import hooks
 from ..tracing.cross_validation import CrossValidation
 from ..tracing.following import OwnerCall
 from ..tracing.instrument import instrument_statement
+from ..tracing.loads import Load, loads_within
 from ..tracing.models import is_search
 from ..tracing.own_modules import module_finder
 from ..tracing.watching import MetricCall, watcher
@@ -101,12 +102,15 @@ class ProgramReplay(Dealer):
         indexes = indexes_from(self.program, self.start, self.code)
         needed = self.statements_to_run(indexes)
         keys = statement_keys(self.code.statements)
+        loads = self._loads_to_replay()
         with self.following(), suppress(RunEnded):
             self._enter()
             for self.index in indexes:
                 had_rows = self.dealt_at is not None
                 side = self.program.side_statements.get(keys[self.index])
-                if self.index in needed and keys[self.index][0] not in self.program.omitted:
+                if self.index in needed and self.index in loads:
+                    self.names.update(self.replay_load(loads[self.index]))
+                elif self.index in needed and keys[self.index][0] not in self.program.omitted:
                     self.execute(self.code.statements[self.index], side)
                 if self.has_ended:  # her code has caught `RunEnded`
                     break
@@ -118,6 +122,14 @@ class ProgramReplay(Dealer):
                     for name in self.start.dropped:
                         self.names.pop(name, None)
         self.loaded |= watcher().data_sets | {Path(path).name for path in private_files().read}
+
+    def _loads_to_replay(self) -> dict[int, Load]:
+        if not self.start.skips or self.traces_assignments or self.code.modules != self.program.modules:
+            return {}
+        # The rows of a given split are dealt by its readers, which a load with values of its own would pass by.
+        is_given = bool(self.fit.deal.twins)
+        loads = [load for load in self.start.loads if load.read in self.start.reads or (load.values and not is_given)]
+        return loads_within([statement.node for statement in self.code.statements], loads, self.code.modules)
 
     def release(self) -> None:
         """Free her tables and models now. They are part of cycles, so the next run would start beside them."""

@@ -145,6 +145,7 @@ class Trace:
         evaluators: The calls that divide or score in a way that we cannot follow, such as `query`.
         waits: What statements have waited for after the first score, by their index.
         scoring_loops: The statements that have scored within a `for` loop.
+        reading_seconds: How long the readers have taken, with the copies of their results.
     """
 
     divisions: list[Division] = field(default_factory=list)
@@ -162,6 +163,7 @@ class Trace:
     evaluators: list[tuple[RunMoment, str]] = field(default_factory=list)
     waits: dict[int, WaitKind] = field(default_factory=dict)
     scoring_loops: set[int] = field(default_factory=set)
+    reading_seconds: float = 0.0
 
     def divisions_before(self, moment: RunMoment, kind: str) -> list[Division]:
         """Return the divisions of a kind before a moment, the latest first."""

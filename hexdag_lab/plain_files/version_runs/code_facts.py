@@ -17,8 +17,9 @@ from ...core.dag.code.own_code import is_own
 from ...core.dag.code.syntax import first_line, name_nodes
 from ..checks.checked_run import CheckedRun, SeenEvaluation, is_output
 from ..checks.main_score import main_score
-from ..checks.saved_output import NUMBER, shows_value, without_numbers
+from ..checks.saved_output import without_numbers
 from ..confinement.child import printed_so_far
+from ..step1_source.saved_outputs import NUMBER, shows_value
 from ..tracing.hooks import CallSite
 from ..values.labels import Array, columns_like, length
 from ..values.rows import hash_rows

@@ -284,7 +284,7 @@ class _Version:
         layout = LabelLayout(chosen.splitter.given_rows(), [])
         # Unlike an experiment, it may open all that her own run has opened.
         start = Openings(first, self._run.copy).at_top()._replace(files={**self._recorded.git_files, **self._settings})
-        opening = LabelOpening(start, {}, layout)
+        opening = LabelOpening(start._replace(loads=self._recorded.loads), {}, layout)
         scored = []
         labels = []
         predictions = []

@@ -11,10 +11,12 @@ from ..checks.later_process import ReplayingRecorder, VariantRun
 from ..checks.recorded_run import RecordedRun, StatementKey
 from ..checks.variant import Variant
 from ..execution.generators import GeneratorStates, pin_generators, restore_some_generators, seed_unseeded
+from ..execution.running import Names
 from ..step2_first_run.plain_run import PlainRun
 from ..step3_folds.hiding import Tables
 from ..step5_experiments.program import ColumnPatch, statement_keys
 from ..tracing.following import OwnerCall, her_variables
+from ..tracing.loads import Load
 from ..tracing.readers import ReadKey
 from ..tracing.trace import Division
 from ..tracing.watching import Pair
@@ -163,7 +165,22 @@ class _DealingRecorder(ReplayingRecorder):
         return super().on_cross_validation(call)
 
     def replay(self, key: ReadKey, call: OwnerCall) -> Any:
-        value = super().replay(key, call)
+        return self._with_false_labels(key, super().replay(key, call))
+
+    def may_replay(self, load: Load) -> bool:
+        """A load that computes on its table may be the leak, and a second source may have the true labels."""
+        labels = self._conditions.labels
+        if load.read is not None or not (labels.in_reads or labels.patch):
+            return True
+        return load.is_only_source and self._patch is not None and not labels.in_reads
+
+    def replay_load(self, load: Load) -> Names:
+        values = super().replay_load(load)
+        if load.read is not None:
+            self._with_false_labels(load.read, values[load.name])
+        return values
+
+    def _with_false_labels(self, key: ReadKey, value: Any) -> Any:
         for path, column, values in self._conditions.labels.in_reads:
             if path[0] == key:
                 write_column(member_at(value, path[1:]), column, values)

@@ -58,6 +58,8 @@ def study_cell(search: Search) -> StudyCellData:
         "is_in_doubt": search.is_in_doubt,
         "without_gain": [] if study is None else without_gain(study),
     }
+    if search.step and (answer := search.first_answer) is not None:
+        data["first_answer"] = answer.headline(metric="" if answer.score is None else metric_name(answer.score.metric))
     if search.cells is not None:
         data["waves"] = cell_waves_data(search.cells, search.running_cell)
     elif report is not None:

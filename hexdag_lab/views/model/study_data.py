@@ -269,7 +269,8 @@ class StudyCellData(ChangeData):
     `is_earlier`: it had ended before the cell ran. `simpler` does as well as the proposed experiment, with less code.
     `findings` are those that neither the report nor a review shows. `is_check`: only her button starts a search.
     `is_waiting`: the agents wait for her, and with `is_in_doubt` because of her score.
-    `without_gain` says what a search has tried in vain. A `report` beside a study is that of her later edit."""
+    `without_gain` says what a search has tried in vain. A `report` beside a study is that of her later edit.
+    `first_answer` has the scores of a check while further runs confirm them."""
 
     study: str
     step: str
@@ -287,6 +288,7 @@ class StudyCellData(ChangeData):
     is_waiting: bool
     is_in_doubt: bool
     without_gain: Sequence[str]
+    first_answer: NotRequired[str]
     waves: NotRequired[CellWavesData]
     errors_html: NotRequired[str]  # where the model is wrong
     picture: NotRequired[SavedPicture]

@@ -72,6 +72,8 @@ def _summary(data: StudyCellData, study: Study | None) -> Iterator[str]:
     if data["report"] is None and (plan := data["plan"]) is not None:
         yield " · ".join(filter(None, (plan["headline"], plan["score"], plan["may_change"])))
     if study is None:
+        if "first_answer" in data:
+            yield data["first_answer"]
         if data["step"]:
             yield "It had not finished when this was saved. If the kernel is idle, run this cell again."
         elif data["is_in_doubt"]:

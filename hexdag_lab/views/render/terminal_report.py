@@ -11,6 +11,7 @@ from rich.text import Text
 from ...core.base.safe_text import safe_line
 from ...core.votes.digits import rounded_as_printed
 from ...core.votes.finding import MARKS
+from ...plain_files.first_answer import FirstAnswer
 from ...plain_files.report_text import ReportText, spell_advice, spell_problem
 from ...plain_files.waves.marks import MarkedCells
 from .terminal import rows_of
@@ -51,6 +52,18 @@ def print_report(
         body = _fit(entries, room, width, full_command)
     for row in (*head, *gap, *body, *gap, *foot):
         console.print(row, soft_wrap=True)
+
+
+def first_answer_rows(console: Console, answer: FirstAnswer) -> list[Text]:
+    """Return a first answer for the rows above the progress. They must fit the screen, or they cannot be erased."""
+    width = min(console.width, MAX_WIDTH)
+    head = _rows(answer.headline(), width, "bold")
+    room = console.height - PROMPT_ROWS - len(head) - MAX_ROWS
+    entries = _entries(answer.text, width)
+    body = [row for entry in entries for row in entry.whole]
+    if len(body) > room:
+        body = [row for entry in entries for row in entry.short][: max(0, room)]
+    return [*head, *body]
 
 
 def _colour(text: ReportText) -> str:

@@ -1120,6 +1120,7 @@ export interface StudiesData {
  * `findings` are those that neither the report nor a review shows. `is_check`: only her button starts a search.
  * `is_waiting`: the agents wait for her, and with `is_in_doubt` because of her score.
  * `without_gain` says what a search has tried in vain. A `report` beside a study is that of her later edit.
+ * `first_answer` has the scores of a check while further runs confirm them.
  */
 export interface StudyCellData {
   proposal: string;
@@ -1145,6 +1146,7 @@ export interface StudyCellData {
   is_waiting: boolean;
   is_in_doubt: boolean;
   without_gain: string[];
+  first_answer?: string;
   waves?: CellWavesData;
   errors_html?: string;
   picture?: SavedPicture;

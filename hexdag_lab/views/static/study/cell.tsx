@@ -113,6 +113,7 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
           {data.is_check && !step && !isOutdated && <AskToCompare of={report.edit} compare={() => start("compare")} />}
         </div>
       )}
+      <FirstAnswer text={data.first_answer} />
       <Findings of={data.findings} isBrief />
       {review && <CellReview {...{ bench, data, update, review }} />}
       {review ? <NewText update={update} data={data} /> : fix && <ApprovedFix update={update} data={data} />}
@@ -132,6 +133,14 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
       {!step && !isOutdated && <WhyNoSearch of={data} />}
     </>
   );
+}
+
+function FirstAnswer({ text }: { text?: string }) {
+  return text ? (
+    <p class="first-answer">
+      <b>{text}</b>
+    </p>
+  ) : null;
 }
 
 /** The card of a fix opens below the findings. When it closes, the cell shrinks, and may leave the window. */

@@ -1,0 +1,61 @@
+"""`FirstAnswer`: what a check can say as soon as the file has run once, while further runs confirm it."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ..core.base.safe_text import safe_line
+from ..core.base.wording import counted
+from ..core.votes.digits import rounded_as_printed
+from ..core.votes.file_check import MainScore
+from ..core.votes.finding import Finding, Reader
+from .report_text import ReportText, spell_advice, spell_problem
+
+BEING_CONFIRMED = "First answer, being confirmed"
+NOT_CONFIRMED = "First answer, not confirmed"
+
+
+class BaseScore(NamedTuple):
+    """The test score that the history has of the base. Only the comparison tells whether it is of the same rows."""
+
+    name: str
+    value: float
+
+
+class FirstAnswer(NamedTuple):
+    """The score and the problems of one run. It has no verdict, and counts no check as passed.
+
+    Attributes:
+        score: None if the file scores nothing.
+        problems: The failed findings, and then the warned ones.
+        base: None without a base, or if the history has no score of it by this metric.
+    """
+
+    file: str
+    score: MainScore | None
+    problems: tuple[Finding, ...]
+    base: BaseScore | None = None
+
+    @property
+    def text(self) -> ReportText:
+        """The words of its problems."""
+        return ReportText(self.file, self.score, self.problems, (), (), 0)
+
+    def headline(self, state: str = BEING_CONFIRMED, metric: str = "") -> str:
+        """Return both scores. `metric` is what a screen calls the metric, if not by its name in the code."""
+        score = self.score
+        if score is None:
+            return safe_line(f"{state}: {self.file} runs, but no score was found")
+        text = f"{state}: {metric or score.metric} {rounded_as_printed(score.value)} on {counted(score.rows, 'row')}"
+        if self.base is not None:
+            text += f"; {self.base.name} had {rounded_as_printed(self.base.value)}"
+        return safe_line(text)
+
+    def lines_after_interrupt(self, reader: Reader) -> list[str]:
+        """Return all of it, as lines of any length."""
+        lines = [self.headline(NOT_CONFIRMED)]
+        for finding in self.text.problems:
+            lines.append(spell_problem(finding, reader))
+            if advice := spell_advice(finding, reader):
+                lines.append(f"  {advice}")
+        return lines
