@@ -54,7 +54,8 @@ def memory_of(process: psutil.Process) -> int:
     with suppress(psutil.Error):
         for member in (process, *process.children(recursive=True)):
             with suppress(psutil.Error):
-                total += member.memory_info().rss
+                memory = member.memory_full_info()
+                total += getattr(memory, "pss", memory.rss)  # forks share most of their pages
     return total
 
 

@@ -219,7 +219,7 @@ pred = net.predict(X_test, verbose=0)[:, 0]""",
 @pytest.mark.parametrize("library", TRAINING)
 def test_a_library_with_threads_of_its_own_scores_as_in_a_plain_run(tmp_path, library):
     if find_spec(library) is None:
-        pytest.skip(f"`make test-training` has {library}")
+        pytest.skip(f"{library} is not installed; `make test-training` has it")
     write_rows(tmp_path, 400)
     (tmp_path / "train.py").write_text(f"""import pandas as pd
 from sklearn.metrics import mean_absolute_error
