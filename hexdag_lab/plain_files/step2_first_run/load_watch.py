@@ -7,6 +7,7 @@ import os
 import re
 import sys
 import time
+from collections.abc import Sized
 from pathlib import Path
 from typing import Any
 
@@ -120,8 +121,15 @@ class LoadWatch:
 def _surroundings(trace: Trace) -> list[object]:
     """The state of the process, and the number of events that the checks need to see in each run."""
     flow = trace.flow
-    of_rows = [trace.divisions, trace.selections, trace.keys, trace.resamplings, trace.samples, flow.filters]
-    of_models = [trace.scores, trace.evaluators, flow.fits, flow.uses]
+    of_rows: list[Sized] = [
+        trace.divisions,
+        trace.selections,
+        trace.keys,
+        trace.resamplings,
+        trace.samples,
+        flow.filters,
+    ]
+    of_models: list[Sized] = [trace.scores, trace.evaluators, flow.fits, flow.uses]
     return [Path.cwd(), dict(os.environ), list(sys.path), *map(len, of_rows), *map(len, of_models)]
 
 
