@@ -74,7 +74,7 @@ class WarmParent:
         with theirs:
             self.process = subprocess.Popen(
                 command(PROGRAM, "main", str(os.getpid()), PRELOAD),
-                stdin=theirs,
+                stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
                 env={**_absolute_environment(), **HEADLESS},
