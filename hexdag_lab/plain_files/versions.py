@@ -12,6 +12,7 @@ from ..core.base.errors import HexdagError
 from ..core.runs.files import Site
 from ..core.votes.file_check import BaseComparison, FileCheck, MainScore
 from ..core.votes.finding import Finding, remark, worst_first
+from ..core.votes.plan_parts import HoldoutUses
 from ..lab import Lab
 from ..lab.histories import history_lab, open_history, store_of_history
 from ..lab.history.code import FileCode, is_same_version
@@ -134,7 +135,7 @@ class VersionJudge:
         earlier = _NoHistory() if self._history is None else self._history
         compared = compare(checked, self._base_to_run(checked), earlier, modules=modules, report=report)
         result = replace(summarize(checked), comparison=self._with_remarks(compared, checked, code))
-        result = replace(result, test_rows=compared.test_rows)
+        result = replace(result, test_rows=compared.uses.test_rows, predictions=compared.uses.baseline)
         if is_final and not checked.obstacle:
             result = replace(result, key=key)
         if version is not None:
@@ -195,8 +196,8 @@ class _NoHistory:
     def result(self, key: str) -> bytes | None:
         return None
 
-    def count_versions_scored_on(self, test_rows: str) -> int:
-        return 0
+    def uses_of(self, test_rows: str, predictions: str) -> HoldoutUses:
+        return HoldoutUses(test_rows, predictions)
 
 
 def _open(lab: Lab | str | None, path: str) -> FileHistory:

@@ -31,7 +31,8 @@ from sklearn.model_selection import KFold
 from sklearn.tree import DecisionTreeRegressor, ExtraTreeRegressor
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.comparison.verdict import FIRST_LOOK, PairedScores, judge
+from hexdag_lab.core.votes.verdict_rule import FIRST_USES
+from hexdag_lab.plain_files.comparison.verdict import PairedScores, judge
 from tests.benchmarks.page import command
 
 ROWS, TEST_ROWS = 600, 150
@@ -158,9 +159,9 @@ def outcomes_of_series(task: Task, seed: int) -> list[list[float]]:
     for has_folds in (True, False):
         wins = partial(is_better, has_folds=has_folds)
         edits = list(pairwise(series))
-        at_first_look = fmean(wins(before, after, FIRST_LOOK) for before, after in edits)
-        is_lucky = any(wins(before, after, versions) for versions, (before, after) in enumerate(edits, FIRST_LOOK))
-        found = [wins(series[0], gain, versions) for versions in (FIRST_LOOK, len(series))]
+        at_first_look = fmean(wins(before, after, FIRST_USES) for before, after in edits)
+        is_lucky = any(wins(before, after, versions) for versions, (before, after) in enumerate(edits, FIRST_USES))
+        found = [wins(series[0], gain, versions) for versions in (FIRST_USES, len(series))]
         outcomes.append([at_first_look, is_lucky, *found])
     return outcomes
 

@@ -17,7 +17,7 @@ import pandas as pd
 from scipy.optimize import brentq
 from scipy.signal import lfilter
 
-from hexdag_lab.core.machine.studies.holdout import confidence_of, verdict_of
+from hexdag_lab.core.votes.verdict_rule import confidence_of, verdict_of
 from hexdag_lab.plain_files.splitters.time_order import longer_season
 from hexdag_lab.plain_files.step4_study.graph import scores_of
 from hexdag_lab.worker.scores.comparison import compared

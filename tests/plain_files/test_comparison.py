@@ -205,7 +205,7 @@ def test_a_base_runs_once_and_again_only_for_new_data(tmp_path, lab, started):
     started.clear()
     third = hx.check(edit(tmp_path, {"['a', 'b']": "['a']"}), lab=lab)
     assert (third.evidence.verdict, third.evidence.holdout_uses, started) == ("worse", 3, [])
-    assert third.result.comparison.folds[0] == second.result.comparison.folds[1]
+    assert (third.result.comparison.folds, third.evidence.confidence) == (None, 0.95)  # a loss needs no folds
 
     write_visits(tmp_path, rows=500)
     started.clear()

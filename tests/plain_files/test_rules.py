@@ -11,8 +11,8 @@ from hexdag_lab.core.dag.cells import after_fixed, statements_of
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.slicing import leading_to, read_by
 from hexdag_lab.core.dag.regions import failing_place
-from hexdag_lab.core.machine.studies.file_checks import rows_to_settle
 from hexdag_lab.core.machine.studies.repeats import only_seeds
+from hexdag_lab.core.votes.verdict_rule import rows_to_settle
 from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document
 from hexdag_lab.plain_files.execution.running import Leniency
 from hexdag_lab.plain_files.nodes import leak_in

@@ -16,6 +16,8 @@ from .evidence_figures import SimplerExperiment as SimplerExperiment
 from .evidence_text import evidence_lines, steps_of
 from .finding import Finding, Reader, worst_first
 
+_NOT_IN_JSON = ("old_caveats", "found", "predictions")
+
 
 @record
 class Evidence(EvidenceFigures):
@@ -35,6 +37,7 @@ class Evidence(EvidenceFigures):
         holdout_before: The baseline's score on the holdout; None if there is none.
         holdout_after: The proposed experiment's score on the holdout. For random code, both are means of fresh fits.
         holdout_uses: For how many versions the holdout has been computed, also by the run and by earlier studies.
+            For a file, these are the versions and proposals that differ in their code and in their predictions.
         interval: The interval of the change in the holdout's score, over its rows and the fits; None without a verdict.
         verdict: "better", "worse" or "unclear" by that interval, or else "unchecked".
         why: Why the verdict is "unchecked", or "unclear" whatever the interval says.
@@ -67,6 +70,7 @@ class Evidence(EvidenceFigures):
         subject: "graph" or "file". None up to release 0.3.
         old_caveats: The `cuts` as release 0.4 stored them.
         holds_without_duplicates: Whether half of the gain remains without the test rows that repeat a training row.
+        predictions: For a file, a digest of the change's predictions, by which a later check knows them.
         found: The `findings` that the study has recorded. The others follow from the figures here.
     """
 
@@ -136,7 +140,7 @@ class Evidence(EvidenceFigures):
 
     def to_dict(self) -> dict[str, Any]:
         """Return the evidence as plain data, for JSON."""
-        data = {name: value for name, value in asdict(self).items() if name not in ("old_caveats", "found")}
+        data = {name: value for name, value in asdict(self).items() if name not in _NOT_IN_JSON}
         data["metrics"] = dict(self.metrics)
         data["caveats"] = tuple(map(asdict, self.caveats))
         data["findings"] = [finding.to_dict() for finding in self.findings]

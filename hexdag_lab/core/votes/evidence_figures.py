@@ -121,6 +121,7 @@ class EvidenceFigures:
     found: tuple[Finding, ...] = field(default=(), compare=False)
     known_columns: tuple[str, ...] = ()
     denied_columns: tuple[str, ...] = ()
+    predictions: str = ""
 
     @property
     def asked_columns(self) -> tuple[str, ...]:
@@ -180,6 +181,8 @@ class EvidenceFigures:
         """Whether the holdout has scored only the run, the baseline and this change.
 
         :meta private:"""
+        if self._kind == "file" and self.looks > 1:  # its count lacks the run, which is the baseline
+            return False
         return self.holdout_uses <= MAX_FRESH_USES
 
     @property

@@ -99,6 +99,7 @@ class FileCheck:
         key: Identifies all but the data that the run depends on: the exact texts, the options and the libraries.
         sources: The files that it has read; None if it has read something that cannot be watched.
         prompts: The execution counts by which its findings name the cells.
+        predictions: The digest of what it predicts for the scored rows; empty if that is not known.
     """
 
     score: MainScore | None = None
@@ -113,6 +114,7 @@ class FileCheck:
     key: str = ""
     sources: Files | None = None
     prompts: Prompts = ()
+    predictions: str = ""
 
 
 def finite(value: float | None) -> float | None:

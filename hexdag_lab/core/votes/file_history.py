@@ -41,6 +41,7 @@ class RecordedScore:
         is_of_proposal: Whether it comes from the proposal that has made the version.
         mistake: What makes it untrue; empty if no check has failed.
         why: The reason for the verdict of a proposal. That of a check is in its `FileCheck`.
+        predictions: The digest of what it predicts for the test rows; empty if that is not known.
     """
 
     metric: str = ""
@@ -52,6 +53,7 @@ class RecordedScore:
     is_of_proposal: bool = False
     mistake: str = ""
     why: str = ""
+    predictions: str = ""
 
 
 @record

@@ -20,6 +20,7 @@ from .plan_parts import (
     CellNames,
     CodeContext,
     FirstRunFacts,
+    HoldoutUses,
     LastEdit,
     ModelFacts,
     OldWarnings,
@@ -57,6 +58,7 @@ _NOT_IN_JSON = (
     "errors",
     "edit",
     "project",
+    "uses",
 )
 
 
@@ -146,6 +148,7 @@ class FilePlan:
         cell_names: What the owner knows her cells by.
         request: What tells whether a later call asks for the same.
         old_warnings: What an earlier release has stored in place of `found`.
+        uses: How often its test rows have been used; None up to release 0.5, whose studies keep their rule.
     """
 
     file: str
@@ -189,6 +192,7 @@ class FilePlan:
     cell_names: CellNames = CellNames()
     request: RequestKeys = RequestKeys()
     old_warnings: OldWarnings = OldWarnings()
+    uses: HoldoutUses | None = None
 
     if not TYPE_CHECKING:  # so that new code cannot use the old names
 

@@ -229,3 +229,21 @@ class LastEdit:
         if self.before is not None and self.after is not None:
             text += f": {rounded_change(self.before, self.after)}"
         return f"{text}. {self.why}" if self.why else text
+
+
+@record
+class HoldoutUses:
+    """The uses of a file's test rows, up to that by the baseline of a study.
+
+    A use is code that these rows have not scored before, unless it predicts the same.
+
+    Attributes:
+        test_rows: Identifies the rows with their labels; empty if they are not known.
+        baseline: The digest of what the unchanged file predicts for them; empty if that is not known.
+        predictions: The digests of all these uses.
+    """
+
+    test_rows: str = ""
+    baseline: str = ""
+    count: int = 1
+    predictions: tuple[str, ...] = ()

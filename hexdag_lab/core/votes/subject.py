@@ -14,6 +14,7 @@ from ..dag.code_review import libraries_in
 from ..dag.dag import Dag
 from ..dag.regions import changed_regions, edited_regions, failing_place, region_name, regions_in
 from .file_plan import FilePlan
+from .plan_parts import HoldoutUses
 
 SubjectKind = Literal["graph", "file"]
 
@@ -26,7 +27,8 @@ class HoldoutFacts(NamedTuple):
     Attributes:
         checks: The node that checks a proposed change once; "" if there is none.
         is_managed: Whether the lab deals its rows and hides its labels, and not the owner's nodes.
-        earlier_uses: For how many versions other runs have computed it.
+        earlier_uses: For how many versions other runs have computed it, as far as that is known without `uses`.
+        uses: Those that the file's history had at the opening; None for a graph, and up to release 0.5.
         is_ordered: Whether it is a later period.
         is_cross_validated: Whether it is one of the owner's folds.
     """
@@ -34,6 +36,7 @@ class HoldoutFacts(NamedTuple):
     checks: str = ""
     is_managed: bool = False
     earlier_uses: int = 0
+    uses: HoldoutUses | None = None
     is_ordered: bool = False
     is_cross_validated: bool = False
 
@@ -163,6 +166,7 @@ class FileSubject:
             checks=CHECKS,
             is_managed=True,
             earlier_uses=2 * self.plan.earlier_studies,  # a baseline and a proposal each
+            uses=self.plan.uses,
             is_ordered=self.plan.is_ordered,
             is_cross_validated=self.plan.is_cross_validated,
         )

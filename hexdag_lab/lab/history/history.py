@@ -23,6 +23,7 @@ from ...core.votes.file_history import (
     VersionOrigin,
 )
 from ...core.votes.finding import first_mistake
+from ...core.votes.plan_parts import HoldoutUses
 from ..kernel import in_kernel, public_names
 from ..tracebacks import short_refusals
 from .code import FileCode
@@ -30,6 +31,7 @@ from .log import HistoryLog
 from .recording import record_code, record_score
 from .restore import Restored, recover_files, restore
 from .text import answer_lines, history_lines
+from .uses import find_uses
 from .version import FileVersion
 
 
@@ -126,19 +128,11 @@ class FileHistory(Sequence[FileVersion]):
             return self._log.shelf.blobs.get(self._log.results[key])
         return None
 
-    def count_versions_scored_on(self, test_rows: str) -> int:
-        """Return the number of versions before the latest one that these rows have scored.
+    def uses_of(self, test_rows: str, predictions: str) -> HoldoutUses:
+        """Return the uses of some test rows, with that by the latest version, which makes these `predictions`.
 
         :meta private:"""
-        if not test_rows:
-            return 0
-        numbers: set[int | None] = set()
-        for version in self:
-            for score in (score for score in version.scores if score.test_rows == test_rows):
-                numbers.add(version.number)
-                if score.verdict != "unchecked":  # a study or a fix does not name its rows, but a comparison has
-                    numbers.add(score.base)
-        return len(numbers - {None, *(version.number for version in self[-1:])})
+        return find_uses(self._log, test_rows, predictions)
 
     # -- recording
 
@@ -273,4 +267,5 @@ def _score_of(check: FileCheck) -> RecordedScore:
         base=None if comparison is None else comparison.version,
         test_rows=check.test_rows,
         mistake=first_mistake(check.findings),
+        predictions=check.predictions,
     )

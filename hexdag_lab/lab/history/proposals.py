@@ -33,7 +33,10 @@ def approved_change(state: RunState, versions: Sequence[Version]) -> ApprovedCha
 
 def score_of_plan(plan: FilePlan) -> RecordedScore:
     """Return the score that a file has computed itself."""
-    return RecordedScore(plan.metric, finite(plan.value), plan.best, mistake=first_mistake(plan.findings))
+    score = RecordedScore(plan.metric, finite(plan.value), plan.best, mistake=first_mistake(plan.findings))
+    if plan.uses is None:
+        return score
+    return replace(score, test_rows=plan.uses.test_rows, predictions=plan.uses.baseline)
 
 
 def _score_of(state: RunState, version: Version) -> RecordedScore:
@@ -46,4 +49,5 @@ def _score_of(state: RunState, version: Version) -> RecordedScore:
         return RecordedScore()
     evidence = proposal.evidence
     value = finite(evidence.holdout_after)
-    return replace(score_of_plan(plan), value=value, verdict=evidence.verdict, why=evidence.why, is_of_proposal=True)
+    score = replace(score_of_plan(plan), value=value, predictions=evidence.predictions)
+    return replace(score, verdict=evidence.verdict, why=evidence.why, is_of_proposal=True)

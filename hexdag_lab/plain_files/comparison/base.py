@@ -7,6 +7,7 @@ from typing import NamedTuple, Protocol
 
 from ...core.dag.cells import Prompts
 from ...core.votes.file_check import BaseComparison
+from ...core.votes.plan_parts import HoldoutUses
 
 
 class BaseCode(NamedTuple):
@@ -40,8 +41,8 @@ class EarlierChecks(Protocol):
     def result(self, key: str) -> bytes | None:
         """Return what an earlier comparison has left under this key; None if it is gone."""
 
-    def count_versions_scored_on(self, test_rows: str) -> int:
-        """Return the number of other versions than her present one that these rows have scored."""
+    def uses_of(self, test_rows: str, predictions: str) -> HoldoutUses:
+        """Return the uses of some test rows, with that by the present version, which makes these `predictions`."""
 
 
 class Compared(NamedTuple):
@@ -49,10 +50,10 @@ class Compared(NamedTuple):
 
     Attributes:
         comparison: None without a base.
-        test_rows: Identifies the scored rows with their labels; empty if they are not known.
+        uses: Those of the scored rows.
         results: Predictions that later comparisons may reuse, by key. They hold no copy of her table.
     """
 
     comparison: BaseComparison | None
-    test_rows: str
+    uses: HoldoutUses
     results: Mapping[str, bytes]

@@ -8,10 +8,12 @@ from dataclasses import replace
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe_line
+from ...core.runs.metrics import Direction
 from ...core.votes.evidence import Evidence
 from ...core.votes.evidence_figures import HoldoutVerdict
 from ...core.votes.file_check import BaseComparison
 from ...core.votes.finding import Finding, not_run
+from ...core.votes.verdict_rule import FIRST_USES, SAME_PREDICTIONS
 from ..checks.variant import Variant
 from ..driver.first_stage import CheckedFile, PlannedFile, Reporter
 from ..values.labels import are_equal
@@ -23,11 +25,9 @@ from .changed_line import Aspect, find_changed_line
 from .evaluation import OtherEvaluation, differ_only_in_seeds, is_same_metric, pair_evaluations
 from .intervals import PairedPredictions, judge_predictions, send_judgement
 from .kept_results import KeptResults
-from .pairing import identify_test_rows, pair_folds, pair_test_rows
-from .verdict import FIRST_LOOK, EditVerdict
+from .pairing import pair_folds, pair_test_rows
+from .verdict import EditVerdict
 from .version_results import VersionResults
-
-SAME_PREDICTIONS = "Both versions predict the same for each test row."
 
 
 def compare(
@@ -62,15 +62,13 @@ def compare(
         probe_findings = [finding for finding in known.failed if finding == DEPENDS_ON_LABELS]
         scored = known._replace(failed=(*scored.failed, *probe_findings), code=scored.code)
     kept.keep(code, scored.metric.name, scored)
-    # Each draw above an unseeded split moves its rows, and that must not make every check a first look.
-    may_rows_move = bool(first.draws.pairs)
-    test_rows = scored.table if may_rows_move and scored.table else identify_test_rows(first.scored)
+    uses = earlier.uses_of(first.use.test_rows, first.use.baseline)
     if base is None:
-        return Compared(None, test_rows, kept.new)
-    versions = max(FIRST_LOOK, earlier.count_versions_scored_on(test_rows) + 1)
+        return Compared(None, uses, kept.new)
+    versions = max(FIRST_USES, uses.count)
     with ExitStack() as stack:
         comparison = _EditComparison(checked, first._replace(scored=scored), code, base, kept, stack, report)
-        return Compared(comparison.run(versions), test_rows, kept.new)
+        return Compared(comparison.run(versions), uses, kept.new)
 
 
 def _is_table_probed(checked: CheckedFile) -> bool:
@@ -275,13 +273,14 @@ class _EditComparison:
         paired = PairedPredictions(
             scorer=scorer,
             test=(self._pair_test_rows(), new.test),
-            folds=self._pair_folds(),
+            folds=None,
             is_ordered=new.is_ordered if len(new.test.groups) else old.is_ordered,
             is_mean_of_folds=new.metric.is_mean_of_folds,
             versions=versions,
             only_seeds=differ_only_in_seeds((self._old.code, old), (self._new.code, new)),
+            too_short=self._why_too_short(),
         )
-        judgement = self._apply_rule(paired)
+        judgement = self._judge_with_folds(paired)
         verdict = judgement.verdict
         why = judgement.why
         # A leak only makes a score look better, so it cannot be why its version loses.
@@ -293,6 +292,23 @@ class _EditComparison:
             why = f"A leak cannot be ruled out in {self._old.code.name}, because {old.unprobed}."
         comparison = self._result(verdict, why, versions, interval=judgement.test.interval)
         return _with_figures(comparison, judgement, paired)
+
+    def _why_too_short(self) -> str:
+        study = self._checked.study
+        findings = study.plan.findings if isinstance(study, PlannedFile) else ()
+        return next((finding.text for finding in findings if finding.check == "test_period"), "")
+
+    def _judge_with_folds(self, paired: PairedPredictions) -> EditVerdict:
+        """A clear loss is "worse" whatever the folds say, so it does not wait for them."""
+        if self._planned is not None and self._has_lost(paired.scorer.best):
+            judgement = self._apply_rule(paired._replace(awaits_folds=True))
+            if judgement.verdict == "worse":
+                return judgement
+        return self._apply_rule(paired._replace(folds=self._pair_folds()))
+
+    def _has_lost(self, best: Direction) -> bool:
+        before, after = (scored.metric.value or 0.0 for scored in self._sides())
+        return after < before if best == "max" else after > before
 
     def _apply_rule(self, paired: PairedPredictions) -> EditVerdict:
         try:

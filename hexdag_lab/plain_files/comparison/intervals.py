@@ -30,6 +30,8 @@ class PairedPredictions(NamedTuple):
     is_mean_of_folds: bool
     versions: int
     only_seeds: bool
+    too_short: str = ""
+    awaits_folds: bool = False
 
 
 def judge_predictions(paired: PairedPredictions) -> EditVerdict:
@@ -39,7 +41,15 @@ def judge_predictions(paired: PairedPredictions) -> EditVerdict:
         folds = None if paired.folds is None else _scores(paired, *paired.folds, is_mean_of_folds=False)
     except Refused:  # it may need exactly as many rows as she tests on
         folds = None
-    return judge(test, folds, best=paired.scorer.best, versions=paired.versions, only_seeds=paired.only_seeds)
+    return judge(
+        test,
+        folds,
+        best=paired.scorer.best,
+        versions=paired.versions,
+        only_seeds=paired.only_seeds,
+        too_short=paired.too_short,
+        awaits_folds=paired.awaits_folds,
+    )
 
 
 def send_judgement(send: Sender, _isolation: Any, _recorded: Any, _variant: Any, paired: PairedPredictions) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from hashlib import sha256
 from typing import Literal
 
 import numpy as np
@@ -11,7 +10,6 @@ import pandas as pd
 
 from ...worker.scores.row_hashes import mixed
 from ..values.labels import Array, RowNumbers, are_alike, are_equal, codes_of
-from ..values.tables import hash_values
 from ..version_runs.scored_run import PredictedRows, ScoredRun
 
 #: Labels that change this often from row to row are not the same on other rows, as sorted classes may be.
@@ -20,18 +18,6 @@ MIN_DISTINCT_SHARE = 0.9  #: of labels that identify their rows by themselves
 MIN_SHARED_ROWS = 0.8  #: of folds. A rare category of one version moves a few rows to the training side
 
 Mismatch = Literal["rows", "labels"]
-
-
-def identify_test_rows(scored: ScoredRun) -> str:
-    """Return what the runs with the same test rows and labels have in common; "" if it scores nothing."""
-    test = scored.test
-    if not len(test.labels):
-        return ""
-    places = test.positions if len(test.positions) else np.arange(len(test.labels))
-    columns = test.labels.reshape(len(places), -1).T
-    # float32 and float64 give the same.
-    hashes = sum(hash_values(column.astype(np.float32) if column.dtype.kind == "f" else column) for column in columns)
-    return sha256(np.sort(mixed(hashes ^ mixed(places))).tobytes()).hexdigest()[:32]
 
 
 def pair_test_rows(old: ScoredRun, new: ScoredRun) -> PredictedRows | Mismatch:

@@ -1,30 +1,16 @@
-"""Tells a gain from luck: the verdict on two versions of a file that have scored the same rows.
-
-Whoever edits and asks again will see a lucky gain sooner or later, since the test rows stay the same. So the folds of
-the training rows must confirm a gain. Without folds, each further look needs a larger one.
-"""
+"""Measures two versions of a file that have scored the same rows, and lets the rule judge them."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from statistics import fmean
 from typing import NamedTuple
 
-import numpy as np
-
-from ...core.base.errors import SchemaError
-from ...core.machine.studies.file_checks import rows_to_settle
-from ...core.machine.studies.holdout import confidence_of, few_differences, verdict_of
 from ...core.runs.metrics import Direction
-from ...core.runs.sandbox import Measure
 from ...core.votes.evidence_figures import HoldoutVerdict
-from ...worker.scores.comparison import Values, compared
-from ...worker.scores.measure import Numbers, measured
-from ...worker.scores.score import OrderedScore, Score
-
-CONFIDENCE = confidence_of(0)
-FIRST_LOOK = 2  #: the number of versions that the test rows have scored at the first comparison
-ONLY_SEEDS = "Only a seed differs, and a lucky seed is no better method."
+from ...core.votes.verdict_rule import CONFIDENCE, FIRST_USES, MeasuredChange, confidence_for, rule_on
+from ...worker.scores.comparison import Values
+from ...worker.scores.paired import PairedMeasure, measure_pair
+from ...worker.scores.score import OrderedScore
 
 
 class PairedScores(NamedTuple):
@@ -60,119 +46,57 @@ class EditVerdict(NamedTuple):
     folds: Difference | None
 
 
-class _Comparison(NamedTuple):
-    """`baseline` counts the rows. `change` is None if there is no interval, and `why` then gives the reason."""
-
-    difference: Difference
-    baseline: Measure
-    change: Measure | None = None
-    why: str = ""
-    is_ordered: bool = False
-
-
 def judge(
     test: PairedScores,
     folds: PairedScores | None = None,
     *,
     best: Direction,
-    versions: int = FIRST_LOOK,
+    versions: int = FIRST_USES,
     only_seeds: bool = False,
+    too_short: str = "",
+    awaits_folds: bool = False,
 ) -> EditVerdict:
-    """Return whether her file is better than its base.
+    """Return whether a file is better than its base.
 
     Args:
         test: The scores on the test rows.
         folds: The scores of the predictions for all folds of the training rows; None where no study would fit.
         best: Whether lower or higher is better.
-        versions: The number of versions that these test rows have scored, including these two.
+        versions: The uses of these test rows, including these two.
         only_seeds: Whether the two differ in nothing but seeds.
+        too_short: Why the test period cannot establish a gain, if it cannot.
+        awaits_folds: Whether it has folds that are not scored yet. Only "worse" is final then.
     """
-    on_folds = None if folds is None else _compare(folds, CONFIDENCE, best)
-    further_looks = max(0, versions - FIRST_LOOK)
-    can_folds_confirm = on_folds is not None and on_folds.change is not None
-    confidence = CONFIDENCE if can_folds_confirm else confidence_of(further_looks)
-    on_test = _compare(test, confidence, best)
+    on_folds = None if folds is None else measure_pair(*folds, CONFIDENCE, best)
+    change_on_folds = None if on_folds is None else on_folds.change
+    confidence = confidence_for(versions, change_on_folds)
+    on_test = measure_pair(*test, confidence, best)
+    figures = EditVerdict("unchecked", "", confidence, _difference(on_test), on_folds and _difference(on_folds))
+    if on_test.change.interval is None:
+        return figures._replace(why=f"The score has no interval: {on_test.why}.")
 
-    verdict, why = _judge_test_rows(on_test, best)
-    if only_seeds and verdict != "unchecked":
-        verdict = "unclear"
-        why = ONLY_SEEDS
-    elif verdict == "better" and on_folds is not None:
-        why = _doubt_of_folds(on_folds, best, versions)
-        verdict = "unclear" if why else verdict
-    elif verdict == "unclear" and confidence > CONFIDENCE:
-        at_first_look, _ = _judge_test_rows(_compare(test, CONFIDENCE, best), best)
-        if at_first_look != "unclear":
-            why = _explain_further_look(at_first_look, versions)
-    return EditVerdict(verdict, why, confidence, on_test.difference, on_folds and on_folds.difference)
-
-
-def _compare(scores: PairedScores, confidence: float, best: Direction) -> _Comparison:
-    means = Difference(_mean(scores.before), _mean(scores.after))
-    fits = [*scores.before, *scores.after]
-    reasons = [fit.why for fit in fits if isinstance(fit, Score) and fit.why]
-    try:
-        baseline, *_ = (measured(Numbers(fit)) for fit in fits)  # all are measured, since any may raise
-        if baseline.units < 2:
-            reasons.append("it is a single number; score more rows")
-        if reasons:
-            return _Comparison(means, baseline, why=reasons[0])
-        change = compared(scores.before, scores.after, confidence, best=best)
-    except SchemaError as error:  # a model that has diverged
-        return _Comparison(means, Measure(means.before), why=str(error))
-    return _Comparison(
-        means._replace(interval=change.interval), baseline, change, is_ordered=isinstance(fits[0], OrderedScore)
+    is_ordered = isinstance(test.before[0], OrderedScore)
+    change = MeasuredChange(
+        best, on_test.baseline, on_test.change, change_on_folds, versions, only_seeds, too_short, is_ordered
     )
+    verdict, why, _ = rule_on(change)
+    if confidence == CONFIDENCE:
+        return figures._replace(verdict=verdict, why=why)
+    at_first_use = measure_pair(*test, CONFIDENCE, best)
+    if awaits_folds:  # with them, the interval has this level
+        figures = figures._replace(confidence=CONFIDENCE, test=_difference(at_first_use))
+    first_verdict = rule_on(change._replace(test=at_first_use.change, uses=FIRST_USES)).verdict
+    if verdict == "unclear" and first_verdict != "unclear":
+        why = _explain_further_use(first_verdict, versions)
+    return figures._replace(verdict=verdict, why=why)
 
 
-def _mean(fits: Sequence[Values]) -> float:
-    return fmean(float(np.mean(fit)) for fit in fits)
+def _difference(measure: PairedMeasure) -> Difference:
+    return Difference(measure.before, measure.after, measure.change.interval)
 
 
-def _judge_test_rows(test: _Comparison, best: Direction) -> tuple[HoldoutVerdict, str]:
-    change = test.change
-    if change is None or change.interval is None:
-        return "unchecked", f"The score has no interval: {test.why}."
-    if not change.differing:
-        return "unclear", "Both versions predict the same for each test row."
-    if why := few_differences(test.baseline, change, holdout="test set"):
-        return "unclear", why
-    verdict = verdict_of(best, change.interval)
-    if verdict != "unclear":
-        return verdict, ""
-    if test.baseline.rows is None:
-        return verdict, "The scores differ by no more than chance would explain."
-    is_gain = _is_gain(test.difference, best)
-    if test.is_ordered:  # more rows of the same period would not help
-        return verdict, (
-            f"It scores {'better' if is_gain else 'worse'} in the test period, but the difference varies too much "
-            "over time to rule out chance. A longer period may settle it."
-        )
-    return verdict, rows_to_settle(test.baseline.rows, change.mean, change.interval, is_gain=is_gain)
-
-
-def _doubt_of_folds(folds: _Comparison, best: Direction, versions: int) -> str:
-    """Return why the folds do not confirm a gain on the test rows; "" if they do."""
-    if not _is_gain(folds.difference, best):
-        return "It scores better on the test rows, but not on folds of the training rows, so that may be luck."
-    if versions <= FIRST_LOOK or folds.change is None:
-        return ""
-    if verdict_of(best, folds.change.interval) == "better" and not few_differences(folds.baseline, folds.change):
-        return ""
-    return (
-        f"It scores better on the test rows, but these have scored {versions} versions, so that may be luck. "
-        "On folds of the training rows, the gain is too small to confirm it."
-    )
-
-
-def _explain_further_look(verdict: HoldoutVerdict, versions: int) -> str:
+def _explain_further_use(verdict: HoldoutVerdict, versions: int) -> str:
     return (
         f"It scores {verdict} on the test rows, but these have scored {versions} versions, so that may be chance. "
         "Each further version needs a larger difference, or new test rows."
     )
-
-
-def _is_gain(difference: Difference, best: Direction) -> bool:
-    if best == "max":
-        return difference.after > difference.before
-    return difference.after < difference.before

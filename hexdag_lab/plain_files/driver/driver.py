@@ -12,6 +12,7 @@ from ...core.base.errors import HexdagError, Refused
 from ...core.base.safe_text import safe_line
 from ...core.votes.file_plan import FilePlan
 from ...core.votes.finding import Finding
+from ...core.votes.plan_parts import HoldoutUses
 from ...lab import Lab, Run, Study
 from ...lab.histories import open_history
 from ...lab.history.code import FileCode, is_same_version
@@ -87,15 +88,21 @@ class Driver:
             self._record(lab, request)
         return study
 
-    def _record(self, lab: Lab, request: FileRequest, run_id: str = "", plan: FilePlan | None = None) -> None:
-        """Make her code a version. A new study gives it its score."""
+    def _record(
+        self, lab: Lab, request: FileRequest, run_id: str = "", plan: FilePlan | None = None
+    ) -> HoldoutUses | None:
+        """Make her code a version. A new study gives it its score, and gets the uses of its test rows."""
+        uses = None if plan is None else plan.uses
         try:
             history = open_history(lab, request.path)
             version = history.record(_code_of(request))
+            if uses is not None:
+                uses = history.uses_of(uses.test_rows, uses.baseline)
             if plan is not None:
                 history.record_score(version.number, score_of_plan(plan), run_id)
         except (HexdagError, OSError) as error:  # the study matters more
             self._screen.note(f"The history of {request.file.name} lacks this version: {error}")
+        return uses
 
     def check(self, request: FileRequest, lab: Lab | None = None, *, will_rerun: bool = False) -> CheckedFile:
         """Run the file once, check it, and plan its study if it fits one. Raises `Refused` if it fails.
@@ -153,7 +160,8 @@ class Driver:
         with screen.starting("Starting the workers"):
             run = start_file_run(lab, prepared, run_id)
         screen.run_started(run)
-        self._record(lab, request, run.id, prepared.plan)
+        uses = self._record(lab, request, run.id, prepared.plan)
+        prepared = prepared._replace(plan=replace(prepared.plan, uses=uses))
         if not self.options.again:
             return self._open_on(lab, run, request, prepared)
         with agents_held_back(connection_of(lab)):  # or they might use up the experiments before her change is in

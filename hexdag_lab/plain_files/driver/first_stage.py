@@ -87,7 +87,7 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
         study: The plan of its study, or why it does not fit one.
         reruns: Runs variants of it. None if nothing calls for one, unless `check_file` was told that it `will_rerun`.
         sources: The files that it has read; None if it has read something that cannot be watched.
-        first_score: What a comparison needs of its run, if `check_file` `measures` it or `will_rerun` it.
+        first_score: What a comparison, or the count of the uses of its test rows, needs of its run.
     """
 
     study: PlannedFile | Refused
@@ -229,7 +229,7 @@ def check_file(
     start = partial(cell_process, imports=file_imports(request.file, Path(request.path).parent))
     with ExitStack() as stack:
         with ExitStack() as measuring:
-            with start(enter_copy, _run_first, request, will_rerun, will_rerun or measures) as process:
+            with start(enter_copy, _run_first, request, will_rerun) as process:
                 checked = _receive_checks(process, request, sandbox, report, on_result, on_cell)
                 inputs = checked.result.inputs
                 if inputs.is_complete:
@@ -252,7 +252,7 @@ def check_file(
 
 
 def _run_first(
-    send: Sender, copy: PrivateCopy, request: FileRequest, will_rerun: bool, is_compared: bool = False
+    send: Sender, copy: PrivateCopy, request: FileRequest, will_rerun: bool, is_compared: bool = True
 ) -> None:
     from ..checks.first_process import run_first
     from ..version_runs.process import describe_first_run
@@ -300,6 +300,8 @@ def _receive_draft(process: CellProcess, checked: CheckedFile, sandbox: Sandbox 
     plan = plan.with_findings(*findings, *_check_access(sandbox, has_stopped_write=has_stopped_write))
     sources = _stamp(draft.reads, plan.directory, began, is_copied=draft.copy.kind != "none")
     plan = replace(plan, first_run=replace(plan.first_run, sources=sources))
+    if checked.first_score is not None:
+        plan = replace(plan, uses=checked.first_score.use)
     return draft._replace(plan=plan, program=draft.program._replace(sandbox=seen_from(plan.directory, sandbox)))
 
 

@@ -203,6 +203,7 @@ class Preparation:
             "reshuffled_rows": FitsInput(reshuffled, list(map(self._her_predictions, reshuffled)), order=self._order()),
             "true_rows": true_rows,
             "fold_labels": fold_labels,
+            "fold_baseline": folds.predictions,
             "true_labels": LabelsInput(chosen.truth, groups, self.plan.is_ordered),
             "metrics": self._first.scorers,
             "leaks": self._leaks(reshuffled),

@@ -2,7 +2,7 @@
 
 cells ─┬─ predictions ────── score         on the folds
        ├─ test_predictions ─ test_score    the holdout, with test_labels
-       ├─ reshuffled ──────┬ checks        once, for the proposal
+       ├─ reshuffled ──────┬ checks        once, for the proposal; it also compares the folds
        ├─ whole_file ──────┘
        └─ look                             for `inspect`
 
@@ -20,12 +20,16 @@ import numpy as np
 
 from ...core.base.codec import encode
 from ...core.dag.cells import CELLS, numbered
+from ...core.dag.cells import CHECKS as CHECKS_NODE
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
 from ...core.dag.tidying import Tidying
+from ...core.runs.sandbox import Measure
 from ...core.votes.finding import findings_in
+from ...core.votes.verdict_rule import CONFIDENCE
 from ...worker import context
 from ...worker.sandbox.confine import obstacle
+from ...worker.scores.paired import measure_pair
 from ...worker.scores.score import ordered_score, rough_score
 from ...worker.scores.score import score as score_with_interval
 from ..confinement.child import Sender, cell_process
@@ -35,6 +39,7 @@ from ..step5_experiments.attempts import enter_attempt, seed_of
 from ..step5_experiments.experiment import FileExperiment, Result
 from ..step5_experiments.inputs import FitsInput, LabelsInput, ProgramInput
 from ..values.scorers import Scorer
+from ..values.tables import digest_predictions
 from .change_checks import CHECKS, MAX_REASON_LENGTH, ChangeRuns, holds_without_duplicates
 
 MAX_NEW_COLUMNS = 20  #: the result of the checks has to fit into an event
@@ -44,8 +49,9 @@ ExperimentMethod = Callable[[FileExperiment, FitsInput], Any]
 def graph(file: str, texts: Mapping[int, str], files: Mapping[str, str]) -> Dag:
     """Return the graph for the changeable cells and modules of a file."""
     params = {"file": file, "texts": {str(key): text for key, text in texts.items()}, "files": dict(files), "look": ""}
-    others = (predictions, test_predictions, test_labels, test_score, reshuffled, whole_file, look, checks)
+    others = (predictions, test_predictions, test_labels, test_score, reshuffled, whole_file, look)
     specs = [NodeSpec(node.__name__, node) for node in others]
+    specs.append(NodeSpec(CHECKS_NODE, checks_with_folds))
     return Dag.of(NodeSpec(CELLS, cells, params=params), NodeSpec("score", search_score), *specs)
 
 
@@ -139,6 +145,31 @@ def checks(cells: Result, test_predictions: Any, reshuffled: Any, whole_file: An
         "holds_without_duplicates": holds_without_duplicates(runs),
         "is_broken_by_tidying": bool(whole_file.get("is_broken_by_tidying")),
     }
+
+
+def checks_with_folds(
+    cells: Result,
+    test_predictions: Any,
+    reshuffled: Any,
+    whole_file: Any,
+    leaks: Any,
+    look: Any,
+    predictions: Any,
+    fold_baseline: Any,
+    fold_labels: Any,
+) -> Result:
+    """What the checks of the change have found, and what else the rule asks for. Studies of 0.5 have `checks`."""
+    found = checks(cells, test_predictions, reshuffled, whole_file, leaks, look)
+    on_folds = _compare_folds(fold_baseline, predictions, fold_labels, leaks.scorer)
+    return {**found, "folds": encode(on_folds), "predictions": digest_predictions(np.asarray(test_predictions[0]))}
+
+
+def _compare_folds(before: Any, after: Any, truth: LabelsInput, scorer: Scorer) -> Measure:
+    """The scores of the search are too rough for a verdict."""
+    if all(map(np.array_equal, before, after)):  # as in the run's own baseline
+        return Measure(0.0, interval=(0.0, 0.0))
+    old, new = (scores_of(side, truth, [scorer])[scorer.name] for side in (before, after))
+    return measure_pair([old], [new], CONFIDENCE, scorer.best).change
 
 
 def _without_tidying(cells: Result) -> Result:

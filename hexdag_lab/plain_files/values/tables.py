@@ -249,3 +249,9 @@ def hash_values(column: Any) -> Array:
     except TypeError:  # lists in its cells
         return hash_values(series.map(repr))
     return hashes
+
+
+def digest_predictions(predictions: Array) -> str:
+    """Return what equal predictions have in common. A sum in another order differs only beyond a float32."""
+    values = predictions.astype(np.float32) if predictions.dtype.kind == "f" else predictions
+    return hashlib.sha256(hash_values(values.ravel()).tobytes()).hexdigest()[:16]

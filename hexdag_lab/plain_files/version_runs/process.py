@@ -12,6 +12,7 @@ import numpy as np
 
 from ...core.base.errors import Refused
 from ...core.votes.finding import Finding, failed
+from ...core.votes.plan_parts import HoldoutUses
 from ..checks.checked_run import CheckedRun
 from ..checks.first_process import run_checks
 from ..checks.recorded_run import RecordedRun, record_run
@@ -32,6 +33,7 @@ from ..step5_experiments.replay import prepare_process
 from ..values.labels import THREAD_TOLERANCE, Array, are_equal
 from ..values.scorers import Scorer
 from .code_facts import statement_hash
+from .holdout_keys import first_use
 from .label_probe import LabelProbe
 from .rerun import Conditions, FalseLabels, RowDraws, VersionRun
 from .row_finder import ProbedRows
@@ -62,6 +64,7 @@ class FirstScore(NamedTuple):
         is_settled: Whether, once its table is probed, neither further false labels nor other seeds can change it.
         reads_twice: Whether it reads a file in two ways, of which its study may hide the labels in only one.
         late_errors: Why statements below the score fail, by their `statement_hash`.
+        use: What the history knows its test rows and its predictions by.
     """
 
     scored: ScoredRun
@@ -72,6 +75,7 @@ class FirstScore(NamedTuple):
     is_settled: bool = False
     reads_twice: bool = False
     late_errors: Mapping[str, str] = {}
+    use: HoldoutUses = HoldoutUses()
 
 
 def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScore:
@@ -91,7 +95,15 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
         reads_twice = len(set(tables)) < len(tables)
         call = checked.main.score.call.text
         return FirstScore(
-            scored, scorers, call, draws, score.identities[0], is_settled, reads_twice, _late_errors(checked.run)
+            scored=scored,
+            scorers=scorers,
+            call=call,
+            draws=draws,
+            split_rows=score.identities[0],
+            is_settled=is_settled,
+            reads_twice=reads_twice,
+            late_errors=_late_errors(checked.run),
+            use=first_use(scored, may_rows_move=bool(draws.pairs)),
         )
     except Exception as error:  # her values can be anything, and her report does not depend on this
         return FirstScore(ScoredRun(unprobed=f"its rows could not be read ({error_text(error)})"))

@@ -32,7 +32,6 @@ from ...core.machine.studies.ending import finding_for
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.experiments import barred, closed
 from ...core.machine.studies.fits import first_fits, fits_of
-from ...core.machine.studies.holdout import verdict_of
 from ...core.machine.studies.opening import extended_terms, opened, openings
 from ...core.machine.studies.requests import requests_of_people, room_to_answer
 from ...core.machine.studies.scope import overstep
@@ -46,6 +45,7 @@ from ...core.votes.policy import Verdict
 from ...core.votes.proposal import Proposal
 from ...core.votes.signed import Proof, is_canonical, whole
 from ...core.votes.study import RevisionRequest, StudyExtension, is_study, parent_of
+from ...core.votes.verdict_rule import verdict_of
 from ...ports import Blobs, Row, Store
 from . import hash_chain
 from .agent_keys import good

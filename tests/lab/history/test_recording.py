@@ -4,6 +4,7 @@ import shutil
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 
 import pytest
 
@@ -59,7 +60,16 @@ def test_a_check_keeps_its_results_and_a_later_one_without_a_base_keeps_the_verd
     assert [(v.value, v.verdict) for v in again] == [(0.7, None), (0.8, "better")]
     assert (again.result("key"), again.result("other")) == (b"predictions", None)
     assert again[1].check == check_of(0.8)
-    assert [again.count_versions_scored_on(rows) for rows in ("rows", "other", "")] == [1, 0, 0]
+    assert [again.uses_of(rows, "").count for rows in ("rows", "other", "")] == [2, 1, 1]
+
+
+def test_a_use_of_the_test_rows_is_new_code_that_predicts_otherwise(lab, job):
+    counts = []
+    for depth, predictions in [(1, "a"), (2, "b"), (1, "random"), (3, "b"), (4, ""), (5, "c")]:
+        history = record(lab, job, f"depth = {depth}")
+        counts.append(history.uses_of("rows", predictions).count)
+        history.record_check(history[-1].number, replace(check_of(0.7), predictions=predictions), {})
+    assert counts == [1, 2, 2, 2, 3, 4]
 
 
 def test_reading_records_nothing_and_a_later_lab_has_its_workers(job):

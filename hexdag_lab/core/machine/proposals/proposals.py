@@ -104,7 +104,8 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
     if state.finished or m.id in state.proposals or evidence.study not in opened_studies(state):
         return
     terms = terms_of(state, evidence.study)
-    if (holdout := terms.holdout_node) in state.nodes:
+    # The history of a file has counted the run's own use, which is that of the baseline.
+    if (holdout := terms.holdout_node) in state.nodes and terms.subject.holdout.uses is None:
         earlier = [p.evidence.study for p in state.proposals.values() if p.evidence is not None]
         others = sum(2 for one in earlier if one != evidence.study and terms_of(state, one).holdout_node == holdout)
         uses = evidence.holdout_uses + others + state.nodes[holdout].started

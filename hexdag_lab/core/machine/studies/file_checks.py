@@ -10,15 +10,14 @@ from typing import Any, NamedTuple
 from ...base.codec import decode
 from ...base.wording import listed
 from ...runs.experiment import ExperimentRecord
+from ...runs.sandbox import Measure
 from ...votes.file_plan import FilePlan
 from ...votes.finding import Finding, caution, doubt, failed, not_run, remark
 from ..state import RunState
 from .evolve_studies import study_of
 from .progress import Progress, progress
 
-POWER = 2.0  #: times the rows at which the interval just excludes 0; four of five studies then show a true change
 MAX_FILES = 5  #: that a finding names
-MOST_ROWS = 10_000_000
 
 
 class FileChecks(NamedTuple):
@@ -31,6 +30,8 @@ class FileChecks(NamedTuple):
         unclear: Why a gain on the holdout would not show that it is better.
         holds_without_duplicates: See `Evidence`.
         is_broken_by_tidying: Whether less of her file fails if the change is not tidied.
+        folds: Its change on the folds; None in a study of 0.5 or before, whose rule does not ask for that.
+        predictions: The digest of what it predicts for the test rows; "" if that is not known.
     """
 
     findings: tuple[Finding, ...] = ()
@@ -39,6 +40,8 @@ class FileChecks(NamedTuple):
     unclear: str = ""
     holds_without_duplicates: bool = False
     is_broken_by_tidying: bool = False
+    folds: Measure | None = None
+    predictions: str = ""
 
     @property
     def remarks(self) -> list[Finding]:
@@ -75,6 +78,8 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
         unclear=answer.get("unclear", ""),
         holds_without_duplicates=answer.get("holds_without_duplicates", False),
         is_broken_by_tidying=answer.get("is_broken_by_tidying", False),
+        folds=decode(answer.get("folds")),
+        predictions=answer.get("predictions", ""),
     )
 
 
@@ -113,15 +118,3 @@ def _with_changed_inputs(findings: tuple[Finding, ...], change: str, plan: FileP
 def without_saved_model_pass(findings: Iterable[Finding]) -> list[Finding]:
     """Drop the findings that the saved model is fine, which a newer one about it would contradict."""
     return [finding for finding in findings if (finding.check, finding.state) != ("saved_model", "passed")]
-
-
-def rows_to_settle(rows: int, change: float, interval: tuple[float, float], *, is_gain: bool) -> str:
-    """Return what an unclear change looks like, and about how many test rows would show a change of that size."""
-    margin = max(interval[1] - change, change - interval[0])  # one side may end at the limit of the score
-    needed = POWER * rows * max(1.0, margin / abs(change)) ** 2 if abs(change) > 1e-9 * margin else MOST_ROWS
-    if needed >= MOST_ROWS:
-        return f"Both versions score alike on the {rows:,} test rows, so more rows are unlikely to show a difference."
-    return (
-        f"The change scores {'better' if is_gain else 'worse'} on the {rows:,} test rows, but that may be chance. "
-        f"About {float(f'{needed:.2g}'):,.0f} test rows would settle a difference of this size."
-    )

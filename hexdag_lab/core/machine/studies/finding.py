@@ -14,13 +14,15 @@ from ...runs.metrics import named_direction
 from ...runs.sandbox import Measure
 from ...votes.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
 from ...votes.finding import Finding, caution, not_run, passed, worst_first
+from ...votes.verdict_rule import MeasuredChange, rule_on, verdict_of
 from ..state import RunState
 from .columns import columns_by_step
 from .control import describe_control, spread_of
 from .evolve_studies import study_of
-from .file_checks import file_checks, rows_to_settle, without_saved_model_pass
+from .file_checks import file_checks, without_saved_model_pass
 from .fits import Fits
-from .holdout import confidence_of, few_differences, holdout_direction, verdict_of
+from .holdout import holdout_direction
+from .holdout_uses import confidence_of_proposal, count_uses, uses_for_rule
 from .notes import notes_for_proposal
 from .repeats import only_seeds
 from .simplest import lines_of, simplest_within
@@ -67,7 +69,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         holdout=terms.holdout_label,
         holdout_before=_mean(fits.before),
         holdout_after=_mean(fits.after),
-        holdout_uses=_holdout_uses(study, chosen),
+        holdout_uses=count_uses(state, chosen),
         interval=fits.change.interval if fits.change else None,
         verdict=verdict,
         why=why,
@@ -75,7 +77,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         confined=terms.sandbox is not None,
         cuts=tuple(map(str, cuts)),
         holdout_best=holdout_direction(state.dag, terms, baseline).best,
-        confidence=confidence_of(len(study.proposed)),
+        confidence=confidence_of_proposal(state, chosen),
         looks=len(study.proposed) + 1,
         rows=(baseline.rows or baseline.count or 0) if baseline else 0,
         groups=baseline.groups if baseline else None,
@@ -97,6 +99,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         is_cross_validated=holdout.is_cross_validated,
         subject=terms.subject.kind,
         holds_without_duplicates=checks.holds_without_duplicates,
+        predictions=checks.predictions,
         found=tuple(dict.fromkeys((*of_study, *checks.findings, *_check_libraries(study, chosen), *of_file))),
     )
 
@@ -138,28 +141,26 @@ def _simpler(state: RunState, chosen: ExperimentRecord) -> SimplerExperiment | N
 def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> _Ruling:
     if fits.change is None:
         return _Ruling("unchecked", fits.why, fits.leak)
-    baseline = fits.before[0]
     terms = study_of(state).terms
-    best = holdout_direction(state.dag, terms, baseline).best
-    outlook = ""
-    if terms.subject.holdout.is_managed and fits.change.interval is not None and fits.change.differing:
-        is_gain = (fits.change.mean > 0) == (best == "max")
-        outlook = rows_to_settle(baseline.rows or 0, fits.change.mean, fits.change.interval, is_gain=is_gain)
-    if why := few_differences(baseline, fits.change):
-        return _Ruling("unclear", f"{why} {outlook}".rstrip())
-    verdict = verdict_of(best, fits.change.interval)
-    if verdict == "better" and only_seeds(state.dag, chosen.change):
-        return _Ruling("unclear", "Only a seed differs, and a lucky seed is no better method.")
-    if verdict == "better" and (why := file_checks(state, chosen).unclear):
-        causes = (finding for finding in terms.file_findings if finding.check == "test_period")
-        return _Ruling("unclear", why, next(causes, None))
-    return _Ruling(verdict, outlook if verdict == "unclear" else "")
-
-
-def _holdout_uses(study: StudyState, chosen: ExperimentRecord) -> int:
-    terms = study.terms
-    own = len({BASELINE, chosen.id, *(id_ for id_, _ in study.proposed)}) if terms.holdout else 0
-    return own + terms.subject.holdout.earlier_uses
+    holdout = terms.subject.holdout
+    checks = file_checks(state, chosen)
+    best = holdout_direction(state.dag, terms, fits.before[0]).best
+    # Audits work out stored verdicts again, and in those of graphs and of 0.5 an unlucky seed is "worse".
+    do_seeds_matter = holdout.uses is not None or verdict_of(best, fits.change.interval) == "better"
+    change = MeasuredChange(
+        best=best,
+        baseline=fits.before[0],
+        test=fits.change,
+        folds=checks.folds,
+        uses=uses_for_rule(state, chosen),
+        only_seeds=do_seeds_matter and only_seeds(state.dag, chosen.change),
+        too_short=checks.unclear,
+        is_ordered=holdout.is_ordered,
+        is_of_file=holdout.is_managed,
+    )
+    ruling = rule_on(change)
+    causes = (finding for finding in terms.file_findings if ruling.is_too_short and finding.check == "test_period")
+    return _Ruling(ruling.verdict, ruling.why, next(causes, None))
 
 
 def _mean(measures: Sequence[Measure]) -> float | None:

@@ -23,7 +23,8 @@ from .control import FIRST_RUN, describe_change, differing_node, reuses_output, 
 from .evolve_studies import study_of
 from .experiments import OVER_BUDGET
 from .file_checks import checks_progress, file_checks
-from .holdout import confidence_of, holdout_direction, unchecked, without_interval
+from .holdout import holdout_direction, unchecked, without_interval
+from .holdout_uses import confidence_of_proposal
 from .pacing import has_slow_folds
 from .progress import Progress, measure_of, mismatch, progress, start, start_comparison
 
@@ -108,7 +109,7 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
         adoptable=not (unlike_run or _sandbox_effect(state, chosen, fits)),
         seconds=_run_time(terms, chosen, pairs[0][0].progress, pairs[0][1].progress),
     )
-    return known if why else _with_change(state, known)
+    return known if why else _with_change(state, chosen, known)
 
 
 def first_fits(state: RunState, chosen: ExperimentRecord) -> Fits:
@@ -260,14 +261,14 @@ def _mismatch(state: RunState, before: tuple[Measure, ...], after: tuple[Measure
     return ""
 
 
-def _with_change(state: RunState, fits: Fits) -> Fits:
+def _with_change(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Fits:
     """Add the comparison of the holdout's scores, or ask for it."""
     study = study_of(state)
     before, after = (tuple(score.values for score in side if score.values) for side in (fits.before, fits.after))
     if not before or len(before) != len(after):
         return fits._replace(why="The holdout gave no values to compare.")
     best = holdout_direction(state.dag, study.terms, fits.before[0]).best
-    comparison = ScoreComparison(before, after, confidence_of(len(study.proposed)), best)
+    comparison = ScoreComparison(before, after, confidence_of_proposal(state, chosen), best)
     evaluation: Evaluation | None = study.evaluations.get(_key(comparison))
     if evaluation is None or evaluation.state in (NodeState.READY, NodeState.RUNNING):
         return fits._replace(comparison=comparison)

@@ -1,4 +1,4 @@
-"""The rules of a verdict: which way a holdout is better, whether it can give a verdict, and what its interval shows."""
+"""Which way the holdout of a study is better, and whether it can give a verdict."""
 
 from __future__ import annotations
 
@@ -8,11 +8,8 @@ from typing import NamedTuple
 from ...dag.dag import Dag
 from ...runs.metrics import Direction, named_direction
 from ...runs.sandbox import MIN_DIFFERENCES, Measure
-from ...votes.evidence import HoldoutVerdict
 from ...votes.study import StudyTerms, better
 from .scope import holdout_counts
-
-RISK = 0.05  #: outside the interval of a study's first proposal
 
 
 class HoldoutDirection(NamedTuple):
@@ -111,38 +108,4 @@ def too_small(terms: StudyTerms, baseline: Measure) -> str:
     return (
         f"The holdout {terms.holdout_label} has only {baseline.units} {baseline.unit}, and a verdict needs "
         f"{MIN_DIFFERENCES} that differ. Score more {baseline.unit}."
-    )
-
-
-def confidence_of(earlier_proposals: int) -> float:
-    """Return the level of a proposal's interval. Each look halves the risk, so that all looks together stay in it."""
-    return 1 - RISK / 2.0 ** min(earlier_proposals, 40)
-
-
-def verdict_of(best: Direction, interval: tuple[float, float] | None) -> HoldoutVerdict:
-    """Return what an interval of after minus before shows."""
-    if interval is None:
-        return "unchecked"
-    low, high = interval
-    if low <= 0 <= high:
-        return "unclear"
-    return "better" if (low > 0) == (best == "max") else "worse"
-
-
-def few_differences(baseline: Measure, change: Measure, *, holdout: str = "holdout") -> str:
-    """Return why too few rows differ for a verdict; "" if there are enough, or if they are a few folds or seeds."""
-    differing = change.differing
-    if differing >= MIN_DIFFERENCES or change.varied:
-        return ""
-    if differing == baseline.count:
-        return (
-            f"All {differing} values differ by the same amount, so they do not show how much it varies. "
-            f"A verdict then needs {MIN_DIFFERENCES} values."
-        )
-    if differing == 0:
-        return f"None of the {baseline.units:,} {baseline.unit} differs, so the change has no effect on the {holdout}."
-    verb = "differs" if differing == 1 else "differ"
-    return (
-        f"Only {differing} of {baseline.units:,} {baseline.unit} {verb}, and a verdict needs {MIN_DIFFERENCES}. "
-        f"A larger {holdout} may settle it."
     )

@@ -1,0 +1,102 @@
+"""Counts the uses of a file's test rows, by its versions and by the proposals of its studies.
+
+A use is code that the rows have not scored before, unless it predicts the same. So a restore is none, and neither is a
+proposal that is pulled and then checked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator
+
+from ...core.machine.state import RunState
+from ...core.votes.plan_parts import HoldoutUses
+from ..source_check import plan_of
+from .code import statement_keys
+from .log import HistoryLog
+from .old_runs import state_of
+from .version import FileVersion
+
+Marks = set[tuple[str, Hashable]]
+"""What a version or a proposal is known by. Two that share a mark are one use."""
+
+
+def find_uses(log: HistoryLog, test_rows: str, predictions: str) -> HoldoutUses:
+    """Return the uses of some rows, on which the latest version makes these `predictions`."""
+    latest = log.latest
+    if latest is None or not test_rows:
+        return HoldoutUses(test_rows, predictions)
+    numbers = {latest.number, *_scored_versions(log, test_rows)}
+    proposals: list[Marks] = []
+    for state in _studies(log):
+        studied = [version.number for version in log.versions.values() if state.run in version.runs]
+        if _has_rows(state, test_rows, otherwise=not numbers.isdisjoint(studied)):
+            numbers.add(studied[0])
+            proposals += _marks_of_proposals(state)
+    versions = {number: _marks_of_version(log.versions[number], test_rows) for number in numbers}
+    versions[latest.number] |= _marks_of_predictions([predictions])
+    uses = _merge([*versions.values(), *proposals])
+    digests = sorted(str(value) for marks in uses for kind, value in marks if kind == "predictions")
+    return HoldoutUses(test_rows, predictions, len(uses), tuple(digests))
+
+
+def _scored_versions(log: HistoryLog, test_rows: str) -> Iterator[int]:
+    for version in log.versions.values():
+        for score in version.scores:
+            if score.test_rows != test_rows:
+                continue
+            yield version.number
+            if score.base in log.versions and score.verdict != "unchecked":  # it has run on these rows too
+                yield score.base
+
+
+def _studies(log: HistoryLog) -> Iterator[RunState]:
+    runs = dict.fromkeys(run for version in log.versions.values() for run in version.runs)
+    for run in runs:
+        if run in log.fix_runs:
+            continue
+        with log.connect() as connection:
+            state = state_of(connection, run)
+        if state is not None and state.started:  # a deleted run has no journal
+            yield state
+
+
+def _has_rows(state: RunState, test_rows: str, *, otherwise: bool) -> bool:
+    """Up to release 0.5, a study did not name its rows."""
+    plan = plan_of(state)
+    if plan is None:
+        return False
+    if plan.uses is None:
+        return otherwise
+    return plan.uses.test_rows == test_rows
+
+
+def _marks_of_proposals(state: RunState) -> Iterator[Marks]:
+    for proposal in state.proposals.values():
+        evidence = proposal.evidence
+        if evidence is not None and evidence.holdout_after is not None:
+            yield {("proposal", (state.run, evidence.holdout_after)), *_marks_of_predictions([evidence.predictions])}
+
+
+def _marks_of_version(version: FileVersion, test_rows: str) -> Marks:
+    marks = _marks_of_predictions(score.predictions for score in version.scores if score.test_rows == test_rows)
+    marks.add(("version", version.number))
+    if (code := version.stored_code) is not None:
+        modules = [(path, *statement_keys({1: text})) for path, text in sorted(code.modules.items())]
+        marks.add(("code", (*statement_keys(code.cells), *modules)))
+    # A pull of random code predicts otherwise than its proposal did.
+    pulled = (score.value for score in version.scores if score.is_of_proposal)
+    marks.update(("proposal", (run, value)) for value in pulled for run in version.runs)
+    return marks
+
+
+def _marks_of_predictions(digests: Iterable[str]) -> Marks:
+    return {("predictions", digest) for digest in digests if digest}
+
+
+def _merge(all_marks: Iterable[Marks]) -> list[Marks]:
+    uses: list[Marks] = []
+    for marks in all_marks:
+        same = [use for use in uses if not use.isdisjoint(marks)]
+        uses = [use for use in uses if use.isdisjoint(marks)]
+        uses.append(marks.union(*same))
+    return uses
