@@ -25,13 +25,15 @@ from .confinement.private_files import private_files
 from .execution.generators import seed_unseeded
 from .execution.namespace import FrozenNames
 from .execution.running import Names, evaluate, execute
+from .probes.false_labels import USES_LABELS
+from .probes.probed_change import agree
 from .step1_source.source import CellStatement, PlainFile, cell_statements, remember_lines
 from .step4_study.change_checks import MAX_FAILURES
 from .step4_study.graph import scores_of
 from .step5_experiments.attempts import enter_attempt, seed_of
 from .step5_experiments.experiment import Result, silence
 from .step5_experiments.inputs import LabelsInput
-from .step5_experiments.leak_checks import USES_LABELS, agree, source_leak
+from .step5_experiments.leak_checks import source_leak
 from .step5_experiments.replay import prepare_process
 from .step5_experiments.whole_run import SideFailure, run_cells
 from .tracing.own_modules import OwnModule, module_finder

@@ -136,7 +136,8 @@ def write_visits(folder: Path, rows: int = 600) -> None:
     table.insert(0, "id", np.arange(len(table)) + 1000)
     table["noise"] = np.random.default_rng(1).normal(size=len(table)).round(3)
     table["band"] = np.select([table.cost < 0, table.cost < 2], ["low", "middle"], "high")
-    for name, part in {"visits": table[:rows], "train": table[:450], "test": table[450:]}.items():
+    parts = {"visits": table[:rows], "train": table[:450], "test": table[450:], "sorted": table.sort_values("c")}
+    for name, part in parts.items():
         part.to_csv(folder / f"{name}.csv", index=False)
 
 

@@ -17,7 +17,7 @@ from ...core.votes.verdict_rule import FIRST_USES, SAME_PREDICTIONS
 from ..checks.variant import Variant
 from ..driver.first_stage import CheckedFile, PlannedFile, Reporter
 from ..values.labels import are_equal
-from ..values.scorers import OwnScorer
+from ..values.scorers import OwnScorer, Scorer
 from ..version_runs.process import DEPENDS_ON_LABELS, FirstScore, VersionJob, rows_of_folds
 from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
 from .base import BaseCode, Compared, EarlierChecks
@@ -26,6 +26,7 @@ from .evaluation import OtherEvaluation, differ_only_in_seeds, is_same_metric, p
 from .intervals import PairedPredictions, judge_predictions, send_judgement
 from .kept_results import KeptResults
 from .pairing import pair_folds, pair_test_rows
+from .probed_edit import MeasuredEdit, probe_edit
 from .verdict import EditVerdict
 from .version_results import VersionResults
 
@@ -270,6 +271,7 @@ class _EditComparison:
                 f"{new.metric.name} cannot be called on some of the rows, or has no direction, so the difference has "
                 "no interval. Let it use only the labels and the predictions, or add a metric of scikit-learn."
             )
+        self._require_passed_probes(scorer)
         paired = PairedPredictions(
             scorer=scorer,
             test=(self._pair_test_rows(), new.test),
@@ -292,6 +294,19 @@ class _EditComparison:
             why = f"A leak cannot be ruled out in {self._old.code.name}, because {old.unprobed}."
         comparison = self._result(verdict, why, versions, interval=judgement.test.interval)
         return _with_figures(comparison, judgement, paired)
+
+    def _require_passed_probes(self, scorer: Scorer) -> None:
+        old, new = self._sides()
+        before = self._pair_test_rows().fits[0]
+        is_first_score = new.metric.name == self._first.scored.metric.name
+        job = self._new.job._replace(known=None)
+        edit = MeasuredEdit(old, new, before, scorer, job, self._first.places, is_first_score)
+        try:
+            failure = probe_edit(edit, self._old.code, self._reruns)
+        except Refused as refused:
+            raise self._explain(self._new, refused) from None
+        if failure is not None:
+            raise _Unchecked(str(failure))
 
     def _why_too_short(self) -> str:
         study = self._checked.study

@@ -17,7 +17,7 @@ from ..step1_source.conditions import conditions_of
 from ..version_runs.scored_run import ScoredRun, read_scored_run
 from .base import BaseCode, EarlierChecks
 
-FORMAT = 1  #: of a result. With another, nothing that was kept is used
+FORMAT = 2  #: of a result. With another, nothing that was kept is used
 
 
 class KeptResults:

@@ -24,6 +24,7 @@ from ..checks.merging import merge
 from ..confinement.child import CellProgress, Sender
 from ..confinement.isolation import Isolation
 from ..execution.namespace import describe, reached
+from ..probes.row_order import other_order
 from ..splitters.arrangement import Fold, keep_rare_rows
 from ..step2_first_run.first_record import FirstRun
 from ..step2_first_run.planner import PlanDraft
@@ -332,9 +333,7 @@ class Preparation:
         if self.plan.is_ordered or self._opening.table is None:
             return None
         scored = self._holdout.scored
-        groups = self._splitter.arrangement.groups(scored)
-        ranks = np.random.Generator(np.random.PCG64(0)).permutation(len(scored))
-        return ranks if groups is None else ranks[codes_of(groups)].argsort(kind="stable")
+        return other_order(len(scored), self._splitter.arrangement.groups(scored))
 
     def _her_predictions(self, fit: DealtFit) -> Array:
         return self._chosen.predicted.predictions[np.isin(self._holdout.scored, fit.deal.scored)]

@@ -1,4 +1,4 @@
-"""The checks of a proposed change, which compare its runs. A new one is a function, and a line in `CHECKS`."""
+"""The checks of a proposed change: the probes that an edit gets too, and those that only a study needs."""
 
 from __future__ import annotations
 
@@ -12,21 +12,22 @@ import numpy as np
 from ...core.base.wording import listed
 from ...core.dag.cells import Place
 from ...core.votes.finding import AGAIN, Finding, Option, caution, doubt, failed, not_run, passed, remark
+from ..probes import run_probes
+from ..probes.probed_change import Disturbance, DisturbedPredictions, gain_of
 from ..step5_experiments.experiment import Result
 from ..step5_experiments.inputs import LeaksInput
-from ..step5_experiments.leak_checks import NEW_LAG, USES_FUTURE, USES_LABELS, USES_ORDER, agree, source_leak
+from ..step5_experiments.leak_checks import source_leak
 from ..values.labels import Array
 
 # Changed code has written some of these texts, and the findings have to fit into an event.
 MAX_FAILURES = 5
 MAX_TEXT_LENGTH = 200
-MAX_REASON_LENGTH = 600
 MAX_ARGUMENTS = 25
 MAX_ARGUMENT_LENGTH = 80
 
 
 class ChangeRuns(NamedTuple):
-    """What the runs of a change on the test rows have given.
+    """What the runs of a change on the test rows have given. It is a `ProbedChange`.
 
     Attributes:
         code: The text of all its cells and modules that may change.
@@ -47,18 +48,60 @@ class ChangeRuns(NamedTuple):
         """Whether the change has also run without the later test rows."""
         return len(self.known.compared) > 1
 
-    def gain(self, before: Array, after: Array, *, without: Sequence[int] = ()) -> float:
+    @property
+    def gain(self) -> float:
+        """How much better the change scores on the test rows."""
+        return self.gain_between(self.known.predictions, self.predictions)
+
+    @property
+    def why_not_saved(self) -> str | None:
+        """Why the changed file does not save the scored model; None if the user's own file does not either."""
+        why_not = self.whole.get("why_not_saved")
+        return None if why_not is None else str(why_not)
+
+    def gain_between(self, before: Array, after: Array, *, without: Sequence[int] = ()) -> float:
         """Return how much better some predictions score than others, `without` the test rows at some positions."""
-        metric = self.known.scorer.load()
         labels, before, after = (np.delete(rows, list(without), axis=0) for rows in (self.known.labels, before, after))
-        change = metric(labels, after) - metric(labels, before)
-        return change if self.known.scorer.best == "max" else -change
+        return gain_of(self.known.scorer, labels, before, after)
+
+    def predict(self, disturbance: Disturbance) -> list[DisturbedPredictions]:
+        """Return the runs that the nodes have made with a disturbance."""
+        if self.known.own_leak:  # then the user's own predictions change too
+            return []
+        match disturbance:
+            case "false_labels":
+                return self._with_false_labels()
+            case "later_rows":
+                return self._without_later_rows() if self.is_forecast else []
+            case "row_order":
+                if not self.again.get("reordered"):
+                    return []
+                of_base, disturbed = self.again["reordered"]
+                return [DisturbedPredictions(self.predictions, disturbed, of_base)]
+
+    def _reshuffled(self) -> DisturbedPredictions:
+        return DisturbedPredictions(self.predictions, self.again["predictions"][0])
+
+    def _with_false_labels(self) -> list[DisturbedPredictions]:
+        if any(label_sources(self)):  # that finding says more
+            return []
+        # A forecast that looks ahead differs in the whole run too, and the probe of the later rows names that cause.
+        if not all(run.is_stable for run in self._without_later_rows()):
+            return [self._reshuffled()]
+        with_true_labels = (DisturbedPredictions(true, self.predictions) for true in self.whole["predictions"])
+        return [self._reshuffled(), *with_true_labels]
+
+    def _without_later_rows(self) -> list[DisturbedPredictions]:
+        pairs = zip(self.again["predictions"], self.known.compared, strict=True)
+        if not self._reshuffled().is_stable:  # the labels are why they differ
+            return []
+        return [DisturbedPredictions(self.predictions[ours], other[theirs]) for other, (ours, theirs) in pairs]
 
 
-def hidden_labels(runs: ChangeRuns) -> Iterator[Finding]:
-    """Does the change get at the test labels, or at a column that tells them?"""
+def label_sources(runs: ChangeRuns) -> Iterator[Finding]:
+    """Does the change open something that has the test labels, or use a column that tells them?"""
     known = runs.known
-    if known.own_leak:  # then her own predictions change with the labels too
+    if known.own_leak:
         yield not_run("hidden_labels", "The change is not checked for leaks, because your own code has a failed check")
         return
     loaded = {*runs.again.get("loaded", ()), *runs.whole.get("loaded", ())}.difference(known.loaded)
@@ -69,44 +112,6 @@ def hidden_labels(runs: ChangeRuns) -> Iterator[Finding]:
         text = f"The changed code uses {listed(hidden)}, which is hidden from the agents"
         allow = Option("allow_columns", tuple(hidden))
         yield failed("hidden_labels", text, "do without it, or allow it", allow, AGAIN).about(*hidden)
-    elif _changes_with_labels(runs):
-        yield failed("hidden_labels", f"{USES_LABELS} {NEW_LAG}" if runs.is_forecast else USES_LABELS)
-    else:
-        yield passed("hidden_labels", "The new predictions stay the same with other test labels")
-
-
-def _changes_with_labels(runs: ChangeRuns) -> bool:
-    if not agree(runs.predictions, runs.again["predictions"][:1]):
-        return True
-    # A forecast that looks ahead differs in the whole run too, and `future_rows` names that cause.
-    return _sees_no_future(runs) and not agree(runs.predictions, runs.whole["predictions"])
-
-
-def future_rows(runs: ChangeRuns) -> Iterator[Finding]:
-    """Do the first forecasts stay the same without the later rows?"""
-    is_stable = agree(runs.predictions, runs.again["predictions"][:1])
-    if not runs.is_forecast or runs.known.own_leak or not is_stable:
-        return
-    if _sees_no_future(runs):
-        yield passed("future_rows", "The first new forecasts stay the same without the later rows")
-    else:
-        yield failed("future_rows", USES_FUTURE)
-
-
-def _sees_no_future(runs: ChangeRuns) -> bool:
-    for other, (ours, theirs) in zip(runs.again["predictions"], runs.known.compared, strict=True):
-        if not agree(runs.predictions[ours], [other[theirs]]):
-            return False
-    return True
-
-
-def row_order(runs: ChangeRuns) -> Iterator[Finding]:
-    """Does the gain survive if the test rows change places?"""
-    if runs.known.own_leak or not runs.again.get("reordered"):
-        return
-    gain = runs.gain(runs.known.predictions, runs.predictions)
-    if gain > 0 and runs.gain(*runs.again["reordered"]) < gain / 2:
-        yield failed("row_order", USES_ORDER)
 
 
 def whole_file(runs: ChangeRuns) -> Iterator[Finding]:
@@ -133,15 +138,6 @@ def _describe_failure(failure: Result) -> Finding:
     return finding.at(Place("", cell, int(failure["line"])))
 
 
-def saved_model(runs: ChangeRuns) -> Iterator[Finding]:
-    """Does the changed file save a model with the steps and settings of the scored one?"""
-    why_not = runs.whole.get("why_not_saved")  # None if her own file does not save the scored model
-    if why_not:
-        yield failed("saved_model", str(why_not)[:MAX_REASON_LENGTH])
-    elif why_not is not None:
-        yield passed("saved_model", "The changed file saves the model that was scored")
-
-
 def dropped_arguments(runs: ChangeRuns) -> Iterator[Finding]:
     """Has the scored model lost any of her arguments?"""
     dropped = runs.whole.get("dropped", ())[:MAX_ARGUMENTS]
@@ -154,14 +150,13 @@ def dropped_arguments(runs: ChangeRuns) -> Iterator[Finding]:
         yield remark("dropped_arguments", f"The change drops {listed(settings)}")
 
 
-CHECKS: list[Callable[[ChangeRuns], Iterator[Finding]]] = [
-    hidden_labels,
-    future_rows,
-    row_order,
-    whole_file,
-    saved_model,
-    dropped_arguments,
-]
+CHECKS: list[Callable[[ChangeRuns], Iterator[Finding]]] = [label_sources, run_probes, whole_file, dropped_arguments]
+
+
+def check_change(runs: ChangeRuns) -> list[Finding]:
+    """Return all findings. The first failed one is the reason of the verdict, and a file that fails saves nothing."""
+    findings = (finding for check in CHECKS for finding in check(runs))
+    return sorted(findings, key=lambda finding: finding.check in ("saved_model", "dropped_arguments"))
 
 
 def holds_without_duplicates(runs: ChangeRuns) -> bool:
@@ -170,7 +165,6 @@ def holds_without_duplicates(runs: ChangeRuns) -> bool:
     if not known.duplicates:
         return False
     with suppress(Exception):  # her metric may fail on the rest, such as one class or no row
-        gain = runs.gain(known.predictions, runs.predictions)
-        gain_on_unseen = runs.gain(known.predictions, runs.predictions, without=known.duplicates)
-        return bool(gain_on_unseen >= gain / 2 > 0)
+        gain_on_unseen = runs.gain_between(known.predictions, runs.predictions, without=known.duplicates)
+        return bool(gain_on_unseen >= runs.gain / 2 > 0)
     return False

@@ -19,8 +19,7 @@ from typing import Any
 import numpy as np
 
 from ...core.base.codec import encode
-from ...core.dag.cells import CELLS, numbered
-from ...core.dag.cells import CHECKS as CHECKS_NODE
+from ...core.dag.cells import CELLS, CHECKS, numbered
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
 from ...core.dag.tidying import Tidying
@@ -35,12 +34,13 @@ from ...worker.scores.score import score as score_with_interval
 from ..confinement.child import Sender, cell_process
 from ..confinement.isolation import Isolation, isolate
 from ..execution.file_imports import file_imports
+from ..probes.saved_model import MAX_REASON_LENGTH
 from ..step5_experiments.attempts import enter_attempt, seed_of
 from ..step5_experiments.experiment import FileExperiment, Result
 from ..step5_experiments.inputs import FitsInput, LabelsInput, ProgramInput
 from ..values.scorers import Scorer
 from ..values.tables import digest_predictions
-from .change_checks import CHECKS, MAX_REASON_LENGTH, ChangeRuns, holds_without_duplicates
+from .change_checks import ChangeRuns, check_change, holds_without_duplicates
 
 MAX_NEW_COLUMNS = 20  #: the result of the checks has to fit into an event
 ExperimentMethod = Callable[[FileExperiment, FitsInput], Any]
@@ -51,7 +51,7 @@ def graph(file: str, texts: Mapping[int, str], files: Mapping[str, str]) -> Dag:
     params = {"file": file, "texts": {str(key): text for key, text in texts.items()}, "files": dict(files), "look": ""}
     others = (predictions, test_predictions, test_labels, test_score, reshuffled, whole_file, look)
     specs = [NodeSpec(node.__name__, node) for node in others]
-    specs.append(NodeSpec(CHECKS_NODE, checks_with_folds))
+    specs.append(NodeSpec(CHECKS, checks_with_folds))
     return Dag.of(NodeSpec(CELLS, cells, params=params), NodeSpec("score", search_score), *specs)
 
 
@@ -138,7 +138,7 @@ def checks(cells: Result, test_predictions: Any, reshuffled: Any, whole_file: An
     runs = ChangeRuns(_text_of(cells), test_predictions[0], reshuffled, whole_file, leaks)
     stale = findings_in(Tidying.from_param(cells.get("tidying")).findings)
     return {
-        "findings": encode([*(finding for check in CHECKS for finding in check(runs)), *stale]),
+        "findings": encode([*check_change(runs), *stale]),
         "unclear": leaks.too_short,
         "new_columns": [str(name)[:60] for name in reshuffled.get("new", ())[:MAX_NEW_COLUMNS]],
         "changed_inputs": str(whole_file.get("changed_inputs", ""))[:MAX_REASON_LENGTH],

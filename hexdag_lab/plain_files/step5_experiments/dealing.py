@@ -17,7 +17,8 @@ import pandas as pd
 from ...core.base.errors import SchemaError
 from ...core.dag.code.own_code import package_of
 from ..execution.generators import restore_some_generators, seed_unseeded
-from ..splitters.arrangement import ID_NAME
+from ..probes.later_rows import reverse_rows
+from ..probes.row_order import reorder_rows
 from ..tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
 from ..tracing.hooks import AnyFunction, CallSite, RawSite
 from ..tracing.loads import Load
@@ -101,42 +102,26 @@ class Dealer(CodeFollower):
             if path[0] == root:
                 write_column(member_at(value, path[1:]), column, values)
         for path, rows in self.start.rows.items():
-            if path[0] == root and self.fit.order is not None:
-                self._reorder(member_at(value, path[1:]), rows, self.fit.order)
-            elif path[0] == root and (self.fit.shuffled or self.fit.future is not None):
+            if path[0] == root and (self.fit.order is not None or self.fit.shuffled or self.fit.future is not None):
                 self._disturb(member_at(value, path[1:]), path, rows)
         return value
 
-    def _reorder(self, table: Any, rows: RowNumbers, order: RowNumbers) -> None:
-        scored = self._deal.scored
-        if not np.isin(scored, rows).any():
-            return
-        matched = np.flatnonzero(rows >= 0)
-        places = pd.Series(matched, rows[matched])[scored].to_numpy()
-        moved = np.arange(len(rows))
-        moved[places] = places[order]
-        for column in range(len(column_names(table))) or [None]:
-            write_column(table, column, read_column(table, column)[moved])
-        if hasattr(table, "iloc") and (table.index.name or table.index.dtype.kind != "i"):  # it holds data
-            table.index = table.index[moved]
-
     def _disturb(self, table: Any, path: ValuePath, rows: RowNumbers) -> None:
+        if self.fit.order is not None:
+            reorder_rows(table, rows, self._deal.scored, self.fit.order)
+            return
+        training = np.flatnonzero(np.isin(rows, self._deal.train))
         columns: dict[int | None, str] = dict(enumerate(column_names(table)))
         if getattr(table, "ndim", 0) == 1:
             columns[None] = ""
-        hidden = {patch.column for patch in self._patches if patch.path == path}
-        training = np.flatnonzero(np.isin(rows, self._deal.train))
         for column, name in columns.items():
             if name in self.fit.shuffled:
                 values = read_column(table, column)
                 values[training] = np.random.Generator(np.random.PCG64(column)).permutation(values[training])
                 write_column(table, column, values)
-            elif self.fit.future is not None and hidden.isdisjoint([column, None]):
-                values = read_column(table, column)
-                if _is_measured(name, values):
-                    later = np.flatnonzero(np.isin(rows, self.fit.future))
-                    values[later] = values[later[::-1]]
-                    write_column(table, column, values)
+        if self.fit.future is not None:
+            labels = {patch.column for patch in self._patches if patch.path == path}
+            reverse_rows(table, np.flatnonzero(np.isin(rows, self.fit.future)), labels)
 
     def follows_lags(self) -> bool:
         """Return whether `on_lag` is called."""
@@ -333,8 +318,3 @@ def is_tracking(module: str, name: str) -> bool:
 def skip_unused_call(call: OwnerCall) -> Any:
     """Make a call only if her code uses its result."""
     return None if call.site.is_statement else call.run()
-
-
-def _is_measured(name: str, values: Any) -> bool:
-    """Whether a column may be a lag. One that rises with the rows is a time or an id, by which she may sort them."""
-    return values.dtype.kind in "biuf" and not (values[1:] >= values[:-1]).all() and not ID_NAME.search(name)

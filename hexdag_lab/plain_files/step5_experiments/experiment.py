@@ -21,13 +21,13 @@ from ...core.runs.early_stop import FirstFoldRule
 from ..confinement.private_files import private_files
 from ..execution.namespace import reached
 from ..execution.running import Names, evaluate
+from ..probes.probed_change import agree
 from ..step1_source.source import CellStatement, cell_statements
 from ..values.labels import Array, length, take
 from ..values.tables import as_frame, member_at, tables_in
 from .first_fold import is_reproduced, limit_first_fold, reference_predictions, stop_if_hopeless
 from .fit_probe import FitProbe
 from .inputs import FitsInput, ProgramInput
-from .leak_checks import agree
 from .probes import ColumnProbe, Inspection
 from .program import VERSION, DealtFit, EditedProgram, FileProgram, Start
 from .replay import Predicted, ProgramReplay, prepare_process

@@ -13,6 +13,7 @@ from ...core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
 from ...core.runs.model_arguments import DroppedArgument, dropped_arguments
 from ..confinement.private_files import private_files
 from ..execution.running import Leniency, Names, attempt
+from ..probes.saved_model import ModelSave, describe_saves, why_not_saved
 from ..step1_source.source import CellStatement, PlainFile
 from ..tracing.cross_validation import CrossValidation
 from ..tracing.following import OwnerCall
@@ -25,7 +26,7 @@ from ..tracing.watching import MetricCall
 from ..values.labels import length
 from .program import DealtFit, EditedProgram, FileProgram, SavedModel, SideStatement, Start, statement_keys
 from .replay import ProgramReplay
-from .saved_model import SaveFollower, why_not_saved
+from .saved_model import SaveFollower
 
 
 class SideFailure(NamedTuple):
@@ -143,7 +144,13 @@ class WholeRun(ProgramReplay):
         for saved in expected:
             if saved.statement in keys and (index := keys.index(saved.statement)) not in seen:
                 self._catch_up(saved, index)
-        self.why_not_saved = why_not_saved(self._models, self._scored_model, expected, self.program.is_score_direct)
+        self.why_not_saved = self._why_not_saved()
+
+    def _why_not_saved(self) -> str:
+        scored = self._scored_model
+        expected = [ModelSave(saved.name, saved.file_name) for saved in self.program.saved_models if saved.is_scored]
+        is_indirect = self.program.is_score_direct and scored is not None and not scored.is_direct
+        return why_not_saved(expected, describe_saves(self._models, scored), is_indirect=is_indirect)
 
     def _compare_models(self) -> None:
         hers = self.program.model

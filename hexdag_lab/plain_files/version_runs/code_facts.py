@@ -19,6 +19,7 @@ from ..checks.checked_run import CheckedRun, SeenEvaluation, is_output
 from ..checks.main_score import main_score
 from ..checks.saved_output import without_numbers
 from ..confinement.child import printed_so_far
+from ..probes.saved_model import describe_saves
 from ..step1_source.saved_outputs import NUMBER, shows_value
 from ..tracing.hooks import CallSite
 from ..values.labels import Array, columns_like, length
@@ -42,6 +43,7 @@ def code_facts(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -> 
     for line in lines[-MAX_PRINTED_LINES:]:
         shows_score = any(shows_value(number, value) for number in NUMBER.findall(line))
         printed[shows_score].append(short_hash(without_numbers(line)))
+    saves = describe_saves(checked.trace.models, model)
     return CodeFacts(
         scoring=tuple(map(_statement_at, main.score.sites or [main.score.moment.site])),
         cuts=tuple(dict.fromkeys(_cuts(checked, main)))[:MAX_CUTS],
@@ -51,6 +53,8 @@ def code_facts(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -> 
         other_lines=tuple(dict.fromkeys(printed[False])),
         model="" if model is None else type(model.state.model.estimator).__name__,
         recipe=_recipe(main),
+        saves=None if saves is None else tuple((save.name, save.file_name, save.difference) for save in saves),
+        is_direct=model is not None and model.is_direct,
     )
 
 
@@ -117,13 +121,24 @@ def _label_names(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -
         yield score.label
 
 
+def is_library_prediction(main: SeenEvaluation) -> bool:
+    """Return whether the metric gets the output of one call of a model, in which the user has no code."""
+    fit, use = main.fit, main.use
+    if fit is None or use is None or not hasattr(fit.estimator, "get_params"):
+        return False
+    if main.candidate is not None and len(main.candidate.calls) > 1:  # these are of the last fold only
+        return False
+    if use.output is not None and not is_output(main.predictions, use.output):
+        return False
+    with suppress(Exception):  # the user's objects
+        _settings(fit.estimator)
+        return True
+    return False
+
+
 def _recipe(main: SeenEvaluation) -> str:
     fit, use = main.fit, main.use
-    if fit is None or use is None or fit.keywords or not hasattr(fit.estimator, "get_params"):
-        return ""
-    if main.candidate is not None and len(main.candidate.calls) > 1:  # these are of her last fold only
-        return ""
-    if use.output is not None and not is_output(main.predictions, use.output):
+    if fit is None or use is None or fit.keywords or not is_library_prediction(main):
         return ""
     with suppress(Exception):  # her objects
         rows = [sha256(hash_rows(table).tobytes()).digest() for table in (fit.features, fit.labels, use.features)]

@@ -33,6 +33,7 @@ from ..step5_experiments.replay import prepare_process
 from ..values.labels import THREAD_TOLERANCE, Array, are_equal
 from ..values.scorers import Scorer
 from .code_facts import statement_hash
+from .disturbed_runs import DisturbedRuns, ScorePlaces, find_places
 from .holdout_keys import first_use
 from .label_probe import LabelProbe
 from .rerun import Conditions, FalseLabels, RowDraws, VersionRun
@@ -65,6 +66,7 @@ class FirstScore(NamedTuple):
         reads_twice: Whether it reads a file in two ways, of which its study may hide the labels in only one.
         late_errors: Why statements below the score fail, by their `statement_hash`.
         use: What the history knows its test rows and its predictions by.
+        places: Where a probe finds its rows and its score; None if no study could follow its split.
     """
 
     scored: ScoredRun
@@ -76,6 +78,7 @@ class FirstScore(NamedTuple):
     reads_twice: bool = False
     late_errors: Mapping[str, str] = {}
     use: HoldoutUses = HoldoutUses()
+    places: ScorePlaces | None = None
 
 
 def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScore:
@@ -104,6 +107,7 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
             reads_twice=reads_twice,
             late_errors=_late_errors(checked.run),
             use=first_use(scored, may_rows_move=bool(draws.pairs)),
+            places=find_places(score),
         )
     except Exception as error:  # her values can be anything, and her report does not depend on this
         return FirstScore(ScoredRun(unprobed=f"its rows could not be read ({error_text(error)})"))
@@ -140,6 +144,13 @@ def measure_version(
         send(scored.to_bytes())
 
 
+def disturbed_runs(
+    isolation: Isolation, recorded: RecordedRun, variant: Variant, job: VersionJob
+) -> DisturbedRuns | None:
+    """Run a version to find its rows, and return its further runs. Raises `Refused` if it does not run."""
+    return _Version(isolation, recorded, variant, job).disturbed_runs()
+
+
 class _Version:
     def __init__(self, isolation: Isolation, recorded: RecordedRun, variant: Variant, job: VersionJob) -> None:
         self._isolation = isolation
@@ -174,6 +185,13 @@ class _Version:
             chosen = next(of_metric, chosen)
             return CheckedRun(run, choice, chosen, paths)
         return checked
+
+    def disturbed_runs(self) -> DisturbedRuns | None:
+        """Return its runs for the probes; None if they cannot find its rows."""
+        places = None if self._score is None else find_places(self._score)
+        if places is None:
+            return None
+        return DisturbedRuns(self._isolation, self._recorded, self._root, self._settings, places)
 
     def stages(self) -> Iterator[ScoredRun]:
         """Yield what is known after each stage. One that an earlier run has done is skipped."""

@@ -64,11 +64,13 @@ class FalseLabels(NamedTuple):
         in_reads: The columns that its readers return in place of the true ones.
         patch: Returns such columns for her variables.
         after: The statement after which those are patched, as soon as they have the labels.
+        disturb: Changes anything else in what a reader returns, in place.
     """
 
     in_reads: Sequence[ColumnPatch] = ()
     patch: Patcher | None = None
     after: int = -1
+    disturb: Callable[[ReadKey, Any], None] | None = None
 
 
 class Conditions(NamedTuple):
@@ -184,6 +186,8 @@ class _DealingRecorder(ReplayingRecorder):
         for path, column, values in self._conditions.labels.in_reads:
             if path[0] == key:
                 write_column(member_at(value, path[1:]), column, values)
+        if self._conditions.labels.disturb is not None:
+            self._conditions.labels.disturb(key, value)
         return value
 
     def deal(self, division: Division, pairs: Iterable[Pair]) -> Iterator[Pair]:

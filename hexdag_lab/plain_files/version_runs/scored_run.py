@@ -82,6 +82,10 @@ class CodeFacts(NamedTuple):
         other_lines: The same for the lines that show other numbers.
         model: The class of the scored model.
         recipe: A hash of its settings and its rows, without seeds; empty if these do not tell what it predicts.
+        saves: The fields of each `ModelSave`; None if no model is behind its score.
+        is_direct: Whether the metric gets the predictions of that model as they are.
+        computed_inputs: A hash of each column that the model gets for the test rows, unless it was read that way.
+            None if more than these columns may decide on the predictions.
     """
 
     scoring: tuple[str, ...] = ()
@@ -92,6 +96,9 @@ class CodeFacts(NamedTuple):
     other_lines: tuple[str, ...] = ()
     model: str = ""
     recipe: str = ""
+    saves: tuple[tuple[str, str, str | None], ...] | None = None
+    is_direct: bool = False
+    computed_inputs: tuple[str, ...] | None = None
 
 
 class ScoredRun(NamedTuple):

@@ -6,6 +6,7 @@ import warnings
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cached_property
+from hashlib import sha256
 from math import isfinite
 from typing import Any
 
@@ -17,19 +18,20 @@ from ..checks.run_rows import rows_of, split_moment
 from ..checks.scoring import class_indicators
 from ..step2_first_run.choosing import ScoreCandidate, is_of_same_model
 from ..step2_first_run.statement_facts import StatementFacts
-from ..step3_folds.hiding import Tables
+from ..step3_folds.hiding import LabelLayout, Tables
 from ..tracing.trace import SeenScore
 from ..tracing.watching import Pair
-from ..values.labels import Array, as_array, length
+from ..values.labels import Array, as_array, length, take
 from ..values.rows import hash_rows, spread_rows
 from ..values.scorers import LibraryScorer, MetricFunction, OwnScorer, Scorer, freeze_function, with_direction
-from ..values.tables import ValuePath, tables_in
-from .code_facts import code_facts, statement_hash
+from ..values.tables import ValuePath, column_names, hash_values, read_column, tables_in
+from .code_facts import code_facts, is_library_prediction, statement_hash
 from .row_finder import ProbedRows, RowFinder
 from .scored_run import UNKNOWN, MetricFacts, PredictedRows, ScoredRun
 
 MAX_SAMPLED_LABELS = 2_000
 MAX_PROBED_FOLDS = 10
+MAX_HASHED_COLUMNS = 500
 WEIGHTS = "sample_weight"
 
 
@@ -51,6 +53,11 @@ class RunScore:
                 with suppress(Exception):  # her objects
                     tables.update(tables_in(result.value.view(), (result.key,)))
         return tables
+
+    @cached_property
+    def layout(self) -> LabelLayout:
+        """Where the divided rows and their labels are in those tables."""
+        return self.rows.locate(self.read_tables)
 
     @cached_property
     def split_statement(self) -> int:
@@ -136,7 +143,7 @@ class RunScore:
         hashes = np.zeros(count, np.uint64)
         positions = np.full(count, -1)
         total = np.zeros(1, np.uint64)
-        layout = self.rows.locate(self.read_tables)
+        layout = self.layout
         for path in dict.fromkeys(column.path for column in layout.columns):
             rows = layout.rows[path]
             places = np.flatnonzero(rows >= 0)
@@ -163,17 +170,34 @@ class RunScore:
         else:
             labels, predictions = scored_arrays(self.calls, main.position)
             test = test._replace(labels=labels, fits=predictions[None], weights=self._weights())
+        code = code_facts(checked, main, self.rows.split.labels)
         down_to_split = checked.run.facts[: self.split_statement + 1]
         return ScoredRun(
             test=test,
             metric=self._metric_facts(test.labels),
-            code=code_facts(checked, main, self.rows.split.labels),
+            code=code._replace(computed_inputs=self._computed_inputs()),
             table=table,
             is_ordered=arrangement is not None and arrangement.is_ordered,
             has_unseeded_rows=any(facts.draws_unseeded for facts in down_to_split),
             modules=tuple(checked.modules),
             failing=tuple(statement_hash(checked.run.statements[index].node) for index in checked.run.failed),
         )
+
+    def _computed_inputs(self) -> tuple[str, ...] | None:
+        use = self.main.use
+        if use is None or not is_library_prediction(self.main):
+            return None
+        with suppress(Exception):  # the user's tables
+            if not 0 < len(column_names(use.features)) <= MAX_HASHED_COLUMNS:
+                return None
+            inputs = set(_hash_columns(use.features))
+            for path, rows in self.layout.rows.items():
+                matched = np.flatnonzero(np.isin(rows, self.rows.scored))
+                if len(matched) == len(self.rows.scored):
+                    places = matched[rows[matched].argsort()][self.rows.scored.argsort().argsort()]
+                    inputs.difference_update(_hash_columns(take(self.read_tables[path], places)))
+            return tuple(sorted(inputs))
+        return None
 
     def _weights(self) -> Array:
         weights = self.main.score.call.keywords.get(WEIGHTS)
@@ -193,6 +217,11 @@ class RunScore:
         scale = 100 if call.own is None and call.units.is_percent else 1
         samples = (None if value is None else value / scale for value in sample_metric(self.scorer.load(), labels))
         return facts._replace(best=self.scorer.best, samples=tuple(samples))
+
+
+def _hash_columns(table: Any) -> Iterator[str]:
+    for column in range(len(column_names(table)))[:MAX_HASHED_COLUMNS]:
+        yield sha256(hash_values(read_column(table, column)).tobytes()).hexdigest()[:16]
 
 
 def other_metrics(checked: CheckedRun, chosen: ScoreCandidate | None) -> list[ScoreCandidate]:
