@@ -73,8 +73,8 @@ def probe_edit(edit: MeasuredEdit, base: BaseCode, reruns: Reruns) -> Finding | 
     """Return the first failed finding of the probes. Raises `Refused` if they cannot run."""
     if not edit.disturbances:
         return _first_failure(_ProbedEdit(edit, lambda: None, lambda: None))
-    variant = Variant(base.cells, base.modules, settings=base.settings)
-    with reruns.start(_send_failure, variant, edit, files=list(named_files(reruns, base))) as process:
+    of_base = Variant(base.cells, base.modules, settings=base.settings)
+    with reruns.start(_send_failure, Variant(), of_base, edit, files=list(named_files(reruns, base))) as process:
         answer = process.receive(is_plain=True)
     try:
         return next(iter(findings_in(answer.decode())), None)
@@ -82,10 +82,12 @@ def probe_edit(edit: MeasuredEdit, base: BaseCode, reruns: Reruns) -> Finding | 
         raise Refused(f"its answer cannot be read ({type(error).__name__})", rule="cell-fails") from None
 
 
-def _send_failure(send: Sender, isolation: Isolation, recorded: RecordedRun, base: Variant, edit: MeasuredEdit) -> None:
+def _send_failure(
+    send: Sender, isolation: Isolation, recorded: RecordedRun, file: Variant, base: Variant, edit: MeasuredEdit
+) -> None:
     def of_file() -> DisturbedRuns | None:
         if edit.places is None or not edit.is_first_score:
-            return disturbed_runs(isolation, recorded, Variant(), edit.job)
+            return disturbed_runs(isolation, recorded, file, edit.job)
         return DisturbedRuns(isolation, recorded, prepare_process((), recorded.request.directory), {}, edit.places)
 
     failure = _first_failure(_ProbedEdit(edit, of_file, partial(disturbed_runs, isolation, recorded, base, edit.job)))

@@ -137,7 +137,7 @@ class DisturbedRuns(NamedTuple):
                 if path[0] == key:
                     change(member_at(value, path[1:]), path, rows)
 
-        return FalseLabels(disturb=disturb)
+        return FalseLabels(disturb=disturb if self.places.rows else None)
 
     def _run(self, changes: FalseLabels) -> Scored | None:
         places = self.places

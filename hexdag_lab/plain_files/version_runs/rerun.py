@@ -172,9 +172,10 @@ class _DealingRecorder(ReplayingRecorder):
     def may_replay(self, load: Load) -> bool:
         """A load that computes on its table may be the leak, and a second source may have the true labels."""
         labels = self._conditions.labels
-        if load.read is not None or not (labels.in_reads or labels.patch):
+        changes_reads = bool(labels.in_reads or labels.disturb)
+        if load.read is not None or not (changes_reads or labels.patch):
             return True
-        return load.is_only_source and self._patch is not None and not labels.in_reads
+        return load.is_only_source and self._patch is not None and not changes_reads
 
     def replay_load(self, load: Load) -> Names:
         values = super().replay_load(load)
