@@ -35,6 +35,10 @@ EXPOSED = {
         ),
         "is not the scored model",
     ),
+    "a gain of a model that was never saved": (
+        Edit("script", ADD_C, below(SCORE, "import joblib", "joblib.dump(Ridge(50).fit(X, y), 'model.pkl')")),
+        "is not the scored model",
+    ),
 }
 
 STANDING = {

@@ -305,13 +305,18 @@ class _EditComparison:
             failure = probe_edit(edit, self._old.code, self._reruns)
         except Refused as refused:
             raise self._explain(self._new, refused) from None
-        if failure is not None:
+        # If the base saves another model too, the probe has nothing to compare, but the plan knows.
+        unsaved = (finding for finding in self._findings_of_plan("saved_model") if finding.effect == "leak")
+        if failure := failure or next(unsaved, None):
             raise _Unchecked(str(failure))
 
-    def _why_too_short(self) -> str:
+    def _findings_of_plan(self, check: str) -> list[Finding]:
         study = self._checked.study
         findings = study.plan.findings if isinstance(study, PlannedFile) else ()
-        return next((finding.text for finding in findings if finding.check == "test_period"), "")
+        return [finding for finding in findings if finding.check == check]
+
+    def _why_too_short(self) -> str:
+        return next((finding.text for finding in self._findings_of_plan("test_period")), "")
 
     def _judge_with_folds(self, paired: PairedPredictions) -> EditVerdict:
         """A clear loss is "worse" whatever the folds say, so it does not wait for them."""
