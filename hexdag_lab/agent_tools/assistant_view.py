@@ -121,13 +121,14 @@ class AssistantView:
         for name in self.hidden.intersection(side for side in sides if isinstance(side, str)):
             return f"{name} is {HIDDEN}"
         found = self.run.compare(*sides)
+        evidence = None if self.hidden else found.shown_evidence  # a study's holdout may be the objective
         found = found._replace(
             metrics=tuple(c for c in found.metrics if c.node not in self.hidden),
             settings=tuple(c for c in found.settings if c.node not in self.hidden),
             previews={node: pair for node, pair in found.previews.items() if node not in self.hidden},
         )
         if self._rows:
-            return str(found)
+            return str(found.with_evidence(evidence))
         known = self.metrics()
         metrics = [c for c in found.metrics if c.name in known.get(c.node, ()) or _is_usual_metric(c.name)]
         previews = {}
@@ -137,7 +138,8 @@ class AssistantView:
         runs = [self.run, *(side for side in sides if isinstance(side, Run))]
         inputs = {key.rpartition(".")[2] for run in runs for version in run.versions for key in version.inputs}
         settings = tuple(c for c in found.settings if c.name.partition(".")[0] not in inputs)  # inputs are data
-        return str(found._replace(metrics=tuple(metrics), previews=previews, settings=settings))
+        found = found._replace(metrics=tuple(metrics), previews=previews, settings=settings)
+        return str(found.with_evidence(evidence))
 
     def question(self, node: str, text: str) -> str:
         """The text of a question. `hx.question` fills results into its text; without rows, it keeps the blanks."""

@@ -43,7 +43,7 @@ def results_of(connection: Connection, view: RunView, *, readable: bool = False)
         if rec.state is not NodeState.SUCCEEDED:
             continue
         if rec.result is not None and rec.result.size >= LAZY and _stays(connection, state, name, rec.result):
-            read = partial(_read, connection, view.id, name, rec.fence, rec.result)
+            read = partial(read_result, connection, view.id, name, rec.fence, rec.result)
             found[name] = connection.unread.promise(read, view.id, state.version)
         else:
             with suppress(*((HexdagError, OSError) if readable else ())):
@@ -58,7 +58,8 @@ def _stays(connection: Connection, state: RunState, name: str, result: Kept) -> 
     return state.dag.nodes[name].durable is not False and name not in state.lost and connection.client.writes_results()
 
 
-def _read(connection: Connection, run_id: str, name: str, fence: int, result: Kept) -> Any:
+def read_result(connection: Connection, run_id: str, name: str, fence: int, result: Kept) -> Any:
+    """Return a result, also one that a change has replaced since."""
     read = partial(connection.client.reader(run_id), name, fence, result)
     try:
         with suppress(NotFinished):

@@ -88,6 +88,8 @@ from .waiting import await_previews, awaited, people_only, wait
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
+    from .version_evidence import LoadedScores
+
 
 class Run:
     """A run of a graph. `Lab.start`, `Lab.live` and `Lab.attach` return one.
@@ -108,6 +110,7 @@ class Run:
     def __init__(self, connection: Connection, id_: str) -> None:
         self._connection, self.id = connection, id_
         self._pin = connection.feed(id_).pin()  # keeps the run in memory
+        self._scores: LoadedScores = {}
 
     # -- its state
 
@@ -1127,6 +1130,8 @@ class Run:
     def compare(self, a: Run | NodeRef | int, b: Run | NodeRef | int | None = None) -> Comparison:
         """Compare graph, parameters, metrics and previews of two versions, two nodes or two runs.
 
+        If the objective is an `hx.score`, the comparison of two versions also has `evidence`, with a verdict.
+
         Args:
             a: A version, as 7 or "v7", a node, or another run.
             b: The second of the same kind. For runs, it defaults to this run.
@@ -1141,9 +1146,12 @@ class Run:
         if isinstance(a, Run) and isinstance(b, Run):
             return comparison(a.view, b.view, (a.id, b.id))
         if type(a) is int and type(b) is int:
+            from .version_evidence import version_evidence  # it loads NumPy
+
             one, two = (self.in_state(self._in_version(self.state, number)) for number in (a, b))
             found = comparison(one, two, (f"v{a}", f"v{b}")).with_cost(versions_cost(self.state, a, b))
-            return with_study_scores(found, one.state, two.state)
+            evidence, is_private = version_evidence(self._connection, self.in_state(self.state), a, b, self._scores)
+            return with_study_scores(found, one.state, two.state).with_evidence(evidence, is_private=is_private)
         if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):
             raise refused((a, b))
         return nodes_compared(self.view, self.node(a).name, self.node(b).name)

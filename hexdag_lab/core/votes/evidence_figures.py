@@ -158,10 +158,10 @@ class EvidenceFigures:
 
     @property
     def is_of_edit(self) -> bool:
-        """Whether it compares two versions of a file, without a study.
+        """Whether it compares two versions of a file or a graph, without a study.
 
         :meta private:"""
-        return self.subject == "file" and not self.study
+        return self.subject is not None and not self.study
 
     @property
     def style(self) -> EvidenceStyle:

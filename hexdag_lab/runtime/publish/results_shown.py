@@ -16,6 +16,7 @@ from ...core.dag.diff import Diff, PassCost, diff
 from ...core.dag.node import TEXT_PARAMS
 from ...core.machine.explain.pass_cost import GraphPass, pass_cost
 from ...core.runs.run import NodeState
+from ...core.votes.evidence import Evidence
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
 from .run_view import RunView, settings_of
@@ -82,9 +83,33 @@ class Comparison(NamedTuple):
         :meta private:"""
         return self._replace(graph=replace(self.graph, cost=cost))
 
+    @property
+    def evidence(self) -> Evidence | None:
+        """The verdict on two versions, from their stored scores. None unless the objective is an `hx.score`."""
+        return None
+
+    @property
+    def shown_evidence(self) -> Evidence | None:
+        """The `evidence`, unless a node hides its score from screens.
+
+        :meta private:"""
+        return None
+
+    def with_evidence(self, evidence: Evidence | None, *, is_private: bool = False) -> Comparison:
+        """Return it with `evidence`, which `_replace` does not keep.
+
+        :meta private:"""
+        if evidence is None:
+            return Comparison(*self)
+        judged = _JudgedComparison(*self)
+        judged.found = evidence
+        judged.is_private = is_private
+        return judged
+
     def as_data(self) -> dict[str, Any]:
-        """Return the comparison as plain data. It has a "cost" only if that is known."""
+        """Return the comparison as plain data. It has a "cost" and "evidence" only if these are known."""
         return {
+            **({} if self.shown_evidence is None else {"evidence": self.shown_evidence.to_dict()}),
             **({} if self.cost is None else {"cost": self.cost._asdict()}),
             "names": list(self.names), "graph": str(self.with_cost(None).graph).splitlines(),
             "params": [change.as_data() for change in self.params],
@@ -99,10 +124,28 @@ class Comparison(NamedTuple):
         told = {change.node for change in self.metrics}
         lines += [f"  {n}: {a.text} -> {b.text}" for n, (a, b) in self.previews.items() if n not in told]
         graph = str(self.graph)
-        return safe("\n".join([*lines, *(f"  {line}" for line in graph.splitlines())]))
+        lines += [f"  {line}" for line in graph.splitlines()]
+        if self.shown_evidence is not None:
+            lines += self.shown_evidence.lines()
+        return safe("\n".join(lines))
 
     def __repr__(self) -> str:
         return str(self)
+
+
+class _JudgedComparison(Comparison):
+    """Has its evidence beside the tuple, because a further field would break programs that unpack a comparison."""
+
+    found: Evidence | None = None
+    is_private: bool = False
+
+    @property
+    def evidence(self) -> Evidence | None:
+        return self.found
+
+    @property
+    def shown_evidence(self) -> Evidence | None:
+        return None if self.is_private else self.found
 
 
 def _text(change: Change) -> str:

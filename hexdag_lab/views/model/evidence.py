@@ -15,7 +15,7 @@ from ...core.votes.digits import (
     rounded_share,
 )
 from ...core.votes.evidence import Evidence, Gain
-from ...core.votes.evidence_text import basis_of, condition_of, other_figures, score_line
+from ...core.votes.evidence_text import basis_of, condition_of, other_figures, score_line, validation_line
 from ...core.votes.finding import Finding
 from ...core.votes.fix_summary import FixSummary
 from ...core.votes.study import StudyTerms
@@ -82,7 +82,7 @@ def evidence_data(evidence: Evidence) -> EvidenceData:
         "score": f"in this period: {score_line(evidence)}" if evidence.is_ordered else score_line(evidence),
         "confidence": f"{100 * evidence.confidence:.10g} %",
         "interval_text": None if evidence.interval is None else rounded_interval(*evidence.interval),
-        "basis": list(basis_of(evidence)),
+        "basis": [validation_line(evidence)] if evidence.is_of_edit else list(basis_of(evidence)),
         "side_effects": _side_effects(evidence),
     }
 

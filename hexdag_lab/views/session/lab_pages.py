@@ -17,6 +17,7 @@ from ...lab import Lab, Run, SharedDraft
 from ...lab.run_index import GOING_ON, RunRow
 from ..model import drafts, tables, tally
 from ..model.decision import decided, decision, expired
+from ..model.evidence import evidence_data
 from ..model.node_panel import shown_as_data
 from ..model.page_data import (
     AgentsPage,
@@ -119,6 +120,7 @@ class LabPages:
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
             "graph": found.as_data()["graph"][:MOST_COMPARED * 5] if found.graph else [],
             "picture": picture and {**picture, "cost": ""}, "diff": diff, "cost": str(found.cost or ""),
+            "evidence": found.shown_evidence and evidence_data(found.shown_evidence),
             "is_of_file": all(map(is_of_file, sides if isinstance(new, Run) else [run])),
         }  # fmt: skip
 
