@@ -14,7 +14,6 @@ from ..core.dag.cells import CELLS, has_regions
 from ..core.dag.changeset import Changeset
 from ..core.machine.execution.pruning import PRUNED, is_pruned
 from ..core.machine.explain.work import current_results, ended_in, objective_in, records_in, scored_in
-from ..core.machine.studies.holdout import confidence_of, few_differences, verdict_of
 from ..core.machine.studies.opening import terms_of
 from ..core.machine.studies.repeats import only_seeds
 from ..core.runs.metrics import Direction, Ranking
@@ -23,9 +22,10 @@ from ..core.runs.run import NodeRecord, NodeState
 from ..core.runs.value import Kept
 from ..core.votes.evidence import Evidence
 from ..core.votes.finding import not_run, remark
+from ..core.votes.verdict_rule import MeasuredChange, confidence_for, rule_on
 from ..runtime.publish.run_view import RunView, preview_in
-from ..worker.scores.comparison import compared
-from ..worker.scores.measure import LONGEST_WHY, Numbers, measured, numbers_of
+from ..worker.scores.measure import LONGEST_WHY, numbers_of
+from ..worker.scores.paired import measure_pair
 from ..worker.scores.score import Score
 from .connection.connection import Connection
 from .results import LAZY, read_result
@@ -295,14 +295,11 @@ def _differ_in_seeds(view: RunView, old: int, new: int) -> bool:
 
 
 def _with_verdict(evidence: Evidence, before: Score, after: Score, is_only_seeds: bool) -> Evidence:
-    confidence = confidence_of(max(0, evidence.holdout_uses - 2))
-    try:
-        baseline = measured(Numbers(before))
-        change = compared([before], [after], confidence)
-    except SchemaError as error:  # a model that has diverged
-        return replace(evidence, why=f"The score has no interval: {error}.")
-    why = few_differences(baseline, change, holdout="test set")
-    if is_only_seeds:
-        why = "Only a seed differs, and a lucky seed is no better method."
-    verdict = "unclear" if why else verdict_of(evidence.best, change.interval)
-    return replace(evidence, verdict=verdict, why=why, interval=change.interval, confidence=confidence)
+    uses = evidence.holdout_uses
+    confidence = confidence_for(uses, folds=None)
+    pair = measure_pair([before], [after], confidence, evidence.best)
+    if pair.why:
+        return replace(evidence, why=f"The score has no interval: {pair.why}.")
+    ruling = rule_on(MeasuredChange(evidence.best, pair.baseline, pair.change, uses=uses, only_seeds=is_only_seeds))
+    interval = pair.change.interval
+    return replace(evidence, verdict=ruling.verdict, why=ruling.why, interval=interval, confidence=confidence)

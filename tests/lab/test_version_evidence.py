@@ -75,9 +75,9 @@ def evidence_of(run: hx.Run, old: int = 1, new: int = 2) -> hx.Evidence:
     [
         ({"wrong": 2}, "better", ""),
         ({"wrong": 38}, "worse", ""),
-        ({"wrong": 18, "start": 20}, "unclear", ""),
+        ({"wrong": 18, "start": 20}, "unclear", "may be chance"),
         ({"wrong": 15}, "unclear", "Only 5 of 40 rows differ"),
-        ({"how": "the same"}, "unclear", "None of the 40 rows"),
+        ({"how": "the same"}, "unclear", "predict the same"),
         ({"rows": 30, "wrong": 0}, "unchecked", "v1 has scored 40 rows, and v2 30"),
         ({"how": "labels", "wrong": 0}, "unchecked", "other labels"),
         ({"how": "groups", "wrong": 0}, "unchecked", "groups"),
