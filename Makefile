@@ -91,7 +91,8 @@ deep-newest: node-modules
 
 test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
 	@sh .ci/training
-	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/plain_files/test_copy_kinds.py
+	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/plain_files/test_copy_kinds.py \
+		tests/plain_files/test_warm_parent.py
 
 test-model-clients: install ## the newest releases of the libraries that call models, against a local server
 	@sh .ci/model-clients

@@ -95,12 +95,15 @@ def check(
 
 
 class CheckOptions(NamedTuple):
-    """What she has asked for, beyond the file and its score. `store` has the history if there is no lab."""
+    """What she has asked for, beyond the file and its score. `store` has the history if there is no lab.
+
+    Without `finds_errors`, the report does not say where the model is wrong, which saves a fit."""
 
     base: BaseName | None = None
     in_place: bool = False
     may_go_unconfined: bool = False
     store: str | None = None
+    finds_errors: bool = True
 
 
 class CheckScreen(NamedTuple):
@@ -119,7 +122,9 @@ class CheckScreen(NamedTuple):
 
 def check_request(request: FileRequest, lab: Lab | None, options: CheckOptions, screen: CheckScreen) -> Report:
     """Check a file that has been read, and compare it with its base. Raises `Refused` if it fails."""
-    judge = VersionJudge(request, options.store if lab is None else lab, options.base)
+    judge = VersionJudge(
+        request, options.store if lab is None else lab, options.base, finds_errors=options.finds_errors
+    )
     # In place, she wants what the file writes.
     if not options.in_place and (earlier := judge.earlier_result()) is not None:
         return Report(RunAgain(request, partial(_run_and_close, request, options)), lab, earlier)
@@ -160,6 +165,7 @@ def _run(
         on_cell=screen.on_cell,
         measures=True,
         will_rerun=will_rerun,
+        finds_errors=options.finds_errors,
     ) as checked:
         if checked.result.failure is not None:  # a study needs no code below its score, but her last score may be there
             raise checked.result.failure

@@ -62,12 +62,16 @@ class VersionJudge:
         request: The file.
         lab: Keeps its history. A store's address, or None for the default one, is opened without workers.
         base: What she has named; None for the last version that differs.
+        finds_errors: Whether this check works out where the model is wrong.
 
     Raises:
         Refused: If there is no such base.
     """
 
-    def __init__(self, request: FileRequest, lab: Lab | str | None, base: BaseName | None = None) -> None:
+    def __init__(
+        self, request: FileRequest, lab: Lab | str | None, base: BaseName | None = None, *, finds_errors: bool = True
+    ) -> None:
+        self._finds_errors = finds_errors
         self._request = request
         self._code = read_code(Path(request.path), request.file.prompts)
         self._remarks: list[Finding] = []
@@ -90,6 +94,8 @@ class VersionJudge:
         version = self._history[-1]
         result = version.check
         if result is None or result.sources is None:
+            return None
+        if result.lacks_errors and self._finds_errors:
             return None
         if result.key not in (self._key(None), self._key(result.score)):
             return None
@@ -136,6 +142,7 @@ class VersionJudge:
         compared = compare(checked, self._base_to_run(checked), earlier, modules=modules, report=report)
         result = replace(summarize(checked), comparison=self._with_remarks(compared, checked, code))
         result = replace(result, test_rows=compared.uses.test_rows, predictions=compared.uses.baseline)
+        result = replace(result, lacks_errors=not self._finds_errors)
         if is_final and not checked.obstacle:
             result = replace(result, key=key)
         if version is not None:

@@ -1,11 +1,14 @@
 """`hx.check` records versions, and runs nothing whose result still holds."""
 
 import json
+from functools import partial
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.plain_files.check import CheckOptions, CheckScreen, check_request
 from hexdag_lab.plain_files.driver import first_stage
+from hexdag_lab.plain_files.step1_source.reading import file_request
 from tests.plain_files.samples import LOAD, MODEL, NEIGHBOURS, notebook_text, write_notebook, write_rows
 from tests.plain_files.test_check import HONEST, REFITTED
 
@@ -34,6 +37,15 @@ def test_an_unchanged_file_gets_its_last_report_and_runs_only_for_its_fix(tmp_pa
     assert (str(again), again.to_dict(), again.waves) == (str(first), first.to_dict(), first.waves)
     assert len(first_runs) == 1
     assert "scaler.transform(X_test)" in str(again.propose(again.problems[0]).diff)
+
+
+def test_the_terminal_fits_no_error_analysis_and_a_report_in_python_still_has_one(tmp_path, lab, first_runs):
+    file = write_notebook(tmp_path, HONEST)
+    in_terminal = partial(check_request, file_request(file, None, None), lab, CheckOptions(finds_errors=False))
+    assert in_terminal(CheckScreen()).errors is None
+    assert hx.check(file, lab=lab).errors.is_of_training_rows
+    in_terminal(CheckScreen())
+    assert len(first_runs) == 2
 
 
 def run_all(file, first, printed):

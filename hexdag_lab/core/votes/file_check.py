@@ -100,6 +100,7 @@ class FileCheck:
         sources: The files that it has read; None if it has read something that cannot be watched.
         prompts: The execution counts by which its findings name the cells.
         predictions: The digest of what it predicts for the scored rows; empty if that is not known.
+        lacks_errors: Whether nobody has asked for its `errors`, as in a terminal.
     """
 
     score: MainScore | None = None
@@ -115,6 +116,7 @@ class FileCheck:
     sources: Files | None = None
     prompts: Prompts = ()
     predictions: str = ""
+    lacks_errors: bool = False
 
 
 def finite(value: float | None) -> float | None:

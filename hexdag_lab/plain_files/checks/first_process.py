@@ -9,6 +9,7 @@ from pathlib import Path
 
 from ...core.base.errors import Refused
 from ...core.dag.cells import is_notebook
+from ...core.runs.model_errors import ModelErrors
 from ...core.votes.finding import Finding, not_run
 from ...model_calls import tap
 from ...model_calls.listener import CallListener
@@ -24,7 +25,6 @@ from ..step2_first_run.planner import Planner
 from ..tracing.own_modules import module_finder
 from . import CHECKS
 from .checked_run import CheckedRun
-from .error_analysis import find_errors
 from .heard_calls import calls_heard_by
 from .main_score import main_score
 from .recorded_run import record_run
@@ -38,7 +38,8 @@ def run_first(
     copy: PrivateCopy,
     request: FileRequest,
     will_rerun: bool,
-    describe: Callable[[CheckedRun, list[str]], object] | None = None,
+    describe: Callable[[CheckedRun, list[str]], object],
+    finds_errors: bool,
 ) -> None:
     """Send the `CheckOutcome`, the `RecordedRun` or None, the `ModelErrors` or None, and then the `PlanDraft`.
 
@@ -63,8 +64,9 @@ def run_first(
         send(result._replace(inputs=inputs, calls=calls_heard_by(listener)))
         # It has her data, which the parent would hold for nothing if no further run can follow.
         send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
-        send(describe and describe(checked, list(modules)))
-        send(find_errors(checked))  # it takes a fit, for which neither the first answer nor a further run waits
+        send(describe(checked, list(modules)))
+        # This takes a fit, for which neither the first answer nor a further run waits.
+        send(_find_errors(checked) if finds_errors else None)
 
     try:
         chosen = choice.choose(request.cell, request.metric)
@@ -84,6 +86,12 @@ def run_first(
     draft = Planner(request, run, choice, chosen).draft()
     run.release()  # the draft is about to be in two processes
     send(draft)
+
+
+def _find_errors(checked: CheckedRun) -> ModelErrors | None:
+    from .error_analysis import find_errors  # the command imports this module, and `scipy.stats` is slow to load
+
+    return find_errors(checked)
 
 
 def _failure_above_score(run: PlainRun, choice: ScoreChoice) -> Refused | None:

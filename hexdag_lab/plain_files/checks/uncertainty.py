@@ -7,7 +7,6 @@ from math import sqrt
 from typing import NamedTuple
 
 import numpy as np
-from scipy.special import stdtrit
 
 from ...core.base.errors import SchemaError
 from ...core.runs.sandbox import MIN_DIFFERENCES
@@ -102,6 +101,8 @@ def _of_share(value: float, rows: int, whole: float) -> Uncertainty:
 
 
 def _of_folds(scoring: Scoring, value: float, values: Array) -> Uncertainty | None:
+    from scipy.special import stdtrit  # the command imports this module, and needs no SciPy
+
     standard_error = values.std(ddof=1) / sqrt(len(values))
     return _around(scoring, value, float(stdtrit(len(values) - 1, (1 + CONFIDENCE) / 2) * standard_error))
 

@@ -208,6 +208,7 @@ def check_file(
     on_cell: CellReporter | None = None,
     measures: bool = False,
     will_rerun: bool = False,
+    finds_errors: bool = True,
 ) -> CheckedFile:
     """Run a file in a private copy of its project, check it, and plan its study. Raises `Refused` if it fails.
 
@@ -220,6 +221,7 @@ def check_file(
         on_cell: Gets the position of the cell, or the line of the script, before each statement of that run.
         measures: Whether to `measure` it meanwhile.
         will_rerun: Whether the caller has variants of its own for `reruns`.
+        finds_errors: Whether to work out where the model is wrong, which takes one more fit.
     """
     refuse_pure_graph(request)
     folders = () if in_place else project_folders(Path(request.path), Path(request.directory), request.file.text())
@@ -229,7 +231,7 @@ def check_file(
     start = partial(cell_process, imports=file_imports(request.file, Path(request.path).parent))
     with ExitStack() as stack:
         with ExitStack() as measuring:
-            with start(enter_copy, _run_first, request, will_rerun) as process:
+            with start(enter_copy, _run_first, request, will_rerun, finds_errors) as process:
                 checked = _receive_checks(process, request, sandbox, report, on_result, on_cell)
                 inputs = checked.result.inputs
                 if inputs.is_complete:
@@ -251,13 +253,11 @@ def check_file(
     return checked
 
 
-def _run_first(
-    send: Sender, copy: PrivateCopy, request: FileRequest, will_rerun: bool, is_compared: bool = True
-) -> None:
+def _run_first(send: Sender, copy: PrivateCopy, request: FileRequest, will_rerun: bool, finds_errors: bool) -> None:
     from ..checks.first_process import run_first
     from ..version_runs.process import describe_first_run
 
-    run_first(send, copy, request, will_rerun, describe_first_run if is_compared else None)
+    run_first(send, copy, request, will_rerun, describe_first_run, finds_errors)
 
 
 def _receive_checks(

@@ -157,10 +157,10 @@ def _has_unseen_value(fold: Fold, tables: Iterable[Any], labels: Array) -> Array
     is_rare = np.zeros(len(fold.scored), bool)
     for column in (codes_of(labels), *categories):
         hashes = hash_values(column)
-        seen = np.unique(hashes[fold.train])
+        seen = pd.unique(hashes[fold.train])
         if column.dtype.kind in "iu" and len(seen) > MAX_INTEGER_CATEGORIES:
             continue
-        with_column = is_rare | ~np.isin(hashes[fold.scored], seen)
+        with_column = is_rare | ~pd.Index(hashes[fold.scored]).isin(seen)
         if with_column.mean() <= MAX_RARE_SHARE:
             is_rare = with_column
     return is_rare

@@ -7,7 +7,6 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
-from scipy import sparse
 
 from ..tracing.data_flow import SeenFit
 from ..tracing.snapshots import MAX_COPIED_BYTES, size_of
@@ -71,6 +70,8 @@ class PartialFits:
 
 
 def _concatenate(batches: list[Any]) -> Any:
+    from scipy import sparse  # the command imports this module, and needs no SciPy
+
     if any(batch is None for batch in batches):
         return None
     if len(batches) == 1:

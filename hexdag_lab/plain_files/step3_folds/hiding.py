@@ -292,12 +292,19 @@ def _refine(keys: tuple[Array, Array], columns: Iterable[tuple[Array, Array]]) -
     """Add each column to the keys of two tables with which their rows still match."""
     ours, theirs = map(len, keys)
     wanted = theirs if ours >= theirs else MIN_MATCHED_SHARE * ours
+    unique_match: RowNumbers | None = None
     for our_column, their_column in columns:
         finer = mixed(keys[0] ^ our_column), mixed(keys[1] ^ their_column)
-        matched = (_match(finer) >= 0).sum()
+        if unique_match is None:
+            rows = _match(finer)
+        else:  # a further column can only part a pair, and matching a large table again is slow
+            rows = np.where(our_column == their_column[unique_match], unique_match, -1)
+        matched = (rows >= 0).sum()
         if matched >= wanted:
             keys = finer
             wanted = matched
+            if unique_match is not None or all(pd.Index(side).is_unique for side in keys):
+                unique_match = rows
     return keys
 
 
@@ -308,7 +315,10 @@ def _match(keys: tuple[Array, Array]) -> RowNumbers:
 
 def _number_repeats(keys: Array) -> Array:
     """Tell equal rows apart by their order."""
-    repeats = pd.Series(keys).groupby(keys).cumcount().to_numpy()
+    repeats = np.zeros(len(keys), np.int64)
+    is_repeated = pd.Index(keys).duplicated(keep=False)
+    repeated = keys[is_repeated]
+    repeats[is_repeated] = pd.Series(repeated).groupby(repeated, sort=False).cumcount()
     return keys ^ mixed(repeats)
 
 

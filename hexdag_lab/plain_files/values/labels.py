@@ -270,7 +270,8 @@ def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> 
     def hash_rows(rows: RowNumbers) -> Array:
         combined = np.zeros(len(rows), np.uint64)
         for part in parts:
-            combined = mixed(combined ^ row_hashes(take(part, rows), with_gaps=True))
+            for block in _parts_of_one_type(take(part, rows)):
+                combined = mixed(combined ^ row_hashes(block, with_gaps=True))
         return combined
 
     with suppress(Exception):  # the owner's objects
@@ -279,3 +280,10 @@ def repeated_rows(parts: Sequence[Any], train: RowNumbers, test: RowNumbers) -> 
         hashes = np.concatenate(list(map(hash_rows, batches)))
         return [int(row) for row in np.flatnonzero(np.isin(hashes[test], hashes[train]))]
     return []
+
+
+def _parts_of_one_type(table: Any) -> list[Any]:
+    """As one array, a frame with numbers and booleans would have a Python object for each cell."""
+    if not hasattr(table, "select_dtypes") or table.dtypes.nunique() <= 1:
+        return [table]
+    return [column for _, column in table.items()]
