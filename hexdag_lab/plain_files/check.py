@@ -20,7 +20,7 @@ from .cell_search import Search
 from .confinement.child import INSIDE
 from .driver.first_stage import CellReporter, CheckedFile, Reporter, check_file
 from .execution.running import NestedImprove
-from .first_answer import FirstAnswer
+from .first_answer import FirstAnswer, first_answer
 from .report import Report, RunAgain
 from .step1_source.reading import file_request
 from .step1_source.request import FileRequest, with_options
@@ -131,7 +131,7 @@ def check_request(request: FileRequest, lab: Lab | None, options: CheckOptions, 
 
     def show_first_answer(outcome: CheckOutcome) -> None:
         if outcome.failure is None:  # else the file is about to be refused
-            screen.on_answer(judge.first_answer(outcome))
+            screen.on_answer(first_answer(request.file.name, outcome, judge))
 
     has_base = judge.base is not None
     with _run(request, options, screen, show_first_answer, will_rerun=has_base) as checked:  # it goes on to its folds

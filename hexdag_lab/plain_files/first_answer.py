@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..core.base.safe_text import safe_line
 from ..core.base.wording import counted
 from ..core.votes.digits import rounded_as_printed
 from ..core.votes.file_check import MainScore
-from ..core.votes.finding import Finding, Reader
+from ..core.votes.finding import Finding, Reader, worst_first
 from .report_text import ReportText, spell_advice, spell_problem
+from .summary import once_for_each_place
+from .versions import BaseScore, VersionJudge
+
+if TYPE_CHECKING:
+    from .checks.result import CheckOutcome
 
 BEING_CONFIRMED = "First answer, being confirmed"
 NOT_CONFIRMED = "First answer, not confirmed"
-
-
-class BaseScore(NamedTuple):
-    """The test score that the history has of the base. Only the comparison tells whether it is of the same rows."""
-
-    name: str
-    value: float
 
 
 class FirstAnswer(NamedTuple):
@@ -59,3 +57,10 @@ class FirstAnswer(NamedTuple):
             if advice := spell_advice(finding, reader):
                 lines.append(f"  {advice}")
         return lines
+
+
+def first_answer(file: str, outcome: CheckOutcome, judge: VersionJudge) -> FirstAnswer:
+    """Return what the run alone shows, beside the score that the history has of the base."""
+    problems = worst_first(finding for finding in outcome.findings if finding.is_problem)
+    base = None if outcome.score is None else judge.score_of_base(outcome.score.metric)
+    return FirstAnswer(file, outcome.score, tuple(once_for_each_place(problems)), base)

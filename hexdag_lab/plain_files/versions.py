@@ -6,12 +6,12 @@ import socket
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ..core.base.errors import HexdagError
 from ..core.runs.files import Site
 from ..core.votes.file_check import BaseComparison, FileCheck, MainScore
-from ..core.votes.finding import Finding, remark, worst_first
+from ..core.votes.finding import Finding, remark
 from ..core.votes.plan_parts import HoldoutUses
 from ..lab import Lab
 from ..lab.histories import history_lab, open_history, store_of_history
@@ -26,13 +26,9 @@ from .bases.choosing import BaseName, choose_base
 from .check_key import check_key
 from .comparison.base import BaseCode, Compared
 from .driver.first_stage import CheckedFile, Reporter
-from .first_answer import BaseScore, FirstAnswer
 from .renumbering import with_prompts
 from .step1_source.request import FileRequest
-from .summary import once_for_each_place, summarize
-
-if TYPE_CHECKING:
-    from .checks.result import CheckOutcome
+from .summary import summarize
 
 _STORE_ERRORS = (HexdagError, OSError)
 
@@ -53,6 +49,13 @@ class JudgedVersion(NamedTuple):
     version: FileVersion | None = None
     base: BaseCode | None = None
     remarks: tuple[Finding, ...] = ()
+
+
+class BaseScore(NamedTuple):
+    """The test score that the history has of the base. Only the comparison tells whether it is of the same rows."""
+
+    name: str
+    value: float
 
 
 class VersionJudge:
@@ -106,13 +109,8 @@ class VersionJudge:
         result = with_prompts(result, self._request.file.name, self._request.file.prompts)
         return JudgedVersion(self._code, result, self._history, version, self.base)
 
-    def first_answer(self, outcome: CheckOutcome) -> FirstAnswer:
-        """Return what the run alone shows, beside the score that the history has of the base."""
-        problems = worst_first(finding for finding in outcome.findings if finding.is_problem)
-        base = None if outcome.score is None else self._score_of_base(outcome.score.metric)
-        return FirstAnswer(self._request.file.name, outcome.score, tuple(once_for_each_place(problems)), base)
-
-    def _score_of_base(self, metric: str) -> BaseScore | None:
+    def score_of_base(self, metric: str) -> BaseScore | None:
+        """Return the score that the history has of the base; None if it has none by this metric."""
         version = self._version_of_base()
         if self.base is None or version is None or version.value is None or version.score.metric != metric:
             return None

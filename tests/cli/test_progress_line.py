@@ -9,7 +9,8 @@ from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.votes.file_check import MainScore
 from hexdag_lab.core.votes.finding import failed
-from hexdag_lab.plain_files.first_answer import BaseScore, FirstAnswer
+from hexdag_lab.plain_files.first_answer import FirstAnswer
+from hexdag_lab.plain_files.versions import BaseScore
 
 ERASE_LINE = "\x1b[2K"
 SHOW_CURSOR = "\x1b[?25h"
