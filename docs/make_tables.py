@@ -18,8 +18,8 @@ from typing import TypeVar
 
 from hexdag_lab.cli.overview import TASKS
 from hexdag_lab.core.base.errors import HexdagError
+from hexdag_lab.core.proposals.proposal import MEANING, TRANSITIONS
 from hexdag_lab.core.runs.run import NODE_TRANSITIONS, PASSED, RUN_TRANSITIONS, SETTLED, STARTED
-from hexdag_lab.core.votes.proposal import MEANING, TRANSITIONS
 from hexdag_lab.views.web import api
 
 DOCS = Path(__file__).parent

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from .agents import Agent, HumanAgent
     from .agents.model_config import Endpoint
     from .agents.python_source import python_source
+    from .built_in_agents.feature_finder.agent import FeatureFinder
+    from .built_in_agents.tuner.agent import Tuner
     from .command_agents.agent import CommandAgent
     from .core.base.errors import (
         AlreadyDecided,
@@ -47,30 +49,28 @@ if TYPE_CHECKING:
     from .core.dag.dag import Dag
     from .core.dag.diff import Diff, diff
     from .core.dag.node import Node, NodeSpec, node
+    from .core.evidence.evidence import Evidence
+    from .core.evidence.finding import Finding
+    from .core.proposals.proposal import ProposalState
+    from .core.runs.budget import Budget
     from .core.runs.model_calls import Models
     from .core.runs.run import NodeState, RunStatus
     from .core.runs.sandbox import Sandbox
     from .core.votes.agent import Caps
     from .core.votes.ballot import Ballot
-    from .core.votes.budget import Budget
-    from .core.votes.evidence import Evidence
-    from .core.votes.finding import Finding
     from .core.votes.policies.delegate import Delegate
     from .core.votes.policies.log_odds import LogOdds
     from .core.votes.policies.people import HumanApproval, OwnerDecides, Owners, Veto
     from .core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
     from .core.votes.policy import Deadline, Policy
-    from .core.votes.proposal import ProposalState
-    from .feature_finder.agent import FeatureFinder
     from .lab import Experiment, Lab, ProposalHandle, Run, SharedDraft, Study
     from .lab.tools.imports import from_delayed, from_functions, from_hexdag
     from .llm import LLMAgent
     from .plain_files.check import check
     from .plain_files.history import history
     from .plain_files.improve import improve
-    from .plain_files.report import Report
+    from .plain_files.reporting.report import Report
     from .runtime.agents.webhook import Webhook
-    from .tuner.agent import Tuner
     from .worker import Note, RunContext, context, question
     from .worker.scores.score import Score, score
 
@@ -112,24 +112,24 @@ _NAMES = {
     ".core.runs.sandbox": "Sandbox",
     ".core.votes.agent": "Caps",
     ".core.votes.ballot": "Ballot",
-    ".core.votes.budget": "Budget",
+    ".core.runs.budget": "Budget",
     ".core.votes.policies.delegate": "Delegate",
     ".core.votes.policies.log_odds": "LogOdds",
     ".core.votes.policies.people": "HumanApproval OwnerDecides Owners Veto",
     ".core.votes.policy": "Deadline Policy",
-    ".core.votes.proposal": "ProposalState",
+    ".core.proposals.proposal": "ProposalState",
     ".core.votes.policies.weights": "Majority Quorum Supermajority Unanimous",
     ".lab": "Experiment Lab ProposalHandle Run SharedDraft Study",
-    ".core.votes.evidence": "Evidence",
-    ".core.votes.finding": "Finding",
+    ".core.evidence.evidence": "Evidence",
+    ".core.evidence.finding": "Finding",
     ".lab.tools.imports": "from_delayed from_functions from_hexdag",
     ".plain_files.check": "check",
     ".plain_files.history": "history",
     ".plain_files.improve": "improve",
-    ".plain_files.report": "Report",
+    ".plain_files.reporting.report": "Report",
     ".runtime.agents.webhook": "Webhook",
-    ".feature_finder.agent": "FeatureFinder",
-    ".tuner.agent": "Tuner",
+    ".built_in_agents.feature_finder.agent": "FeatureFinder",
+    ".built_in_agents.tuner.agent": "Tuner",
     ".worker": "Note RunContext context question",
     ".worker.scores.score": "Score score",
 }
@@ -158,7 +158,7 @@ import_module(".core.base.guarded_parse", __name__)
 import_module(".core.base.moved_modules", __name__)
 import_module(".core.base.screens", __name__).register(_render)  # screens are loaded when something is shown
 import_module(".core.base.own_agents", __name__).register(
-    lambda: import_module(".built_in_agents", __name__).BUILT_IN_AGENTS
+    lambda: import_module(".built_in_agents.listing", __name__).BUILT_IN_AGENTS
 )
 import_module(".core.base.typed", __name__).find_kinds_with(
     lambda what: import_module(".standard_types", __name__).kind_of(what)

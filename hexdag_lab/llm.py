@@ -58,12 +58,12 @@ from .core.machine.execution.holds import is_about_nodes
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
+from .core.proposals.proposal import Proposal
+from .core.runs.agent_calls import Call, CallOutcome
 from .core.runs.attempt import Spending
 from .core.runs.run import NodeState
 from .core.votes.agent import event_patterns
 from .core.votes.ballot import Ballot
-from .core.votes.calls import Call, CallOutcome
-from .core.votes.proposal import Proposal
 from .lab import Run
 from .model_calls.agent_link import AgentLink
 from .runtime.agents.agent_runner import Context

@@ -10,8 +10,8 @@ from ..core.base.wording import counted, first_lines, listed, shortened
 from ..core.dag.cells import cells_text
 from ..core.dag.code.packages import not_installed
 from ..core.dag.code.secrets import masked_code
-from ..core.votes.file_plan import FilePlan, TableColumn
-from ..core.votes.finding import worst_first
+from ..core.evidence.finding import worst_first
+from ..core.studies.file_plan import FilePlan, TableColumn
 from .pages import WHOLE
 
 MAX_COLUMNS = 100  #: of one role that are named

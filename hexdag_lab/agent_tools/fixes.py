@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..core.base.errors import HexdagError, Refused, UnknownNode, parts_of
 from ..core.machine.proposals.apply_proposal import why_and_check
-from ..core.votes.proposal import Proposal
+from ..core.proposals.proposal import Proposal
 
 _OWNER = "only the lab's owner can change that: tell the person you work for"
 _EDIT = "use `edit` with code=, params= or remove=, which also changes nodes that run or have finished"

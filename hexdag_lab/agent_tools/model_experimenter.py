@@ -14,8 +14,8 @@ from functools import partial
 from typing import Any, ClassVar
 
 from ..agents.model_config import ContextFull, ConversationEnd, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
-from ..core.votes.calls import CallOutcome
-from ..core.votes.study import parent_of
+from ..core.runs.agent_calls import CallOutcome
+from ..core.studies.terms import parent_of
 from ..lab.lab import connection_of
 from ..lab.study.study import Study
 from .agent_in_study import INSTRUCTIONS, AgentInStudy

@@ -11,10 +11,10 @@ from ..core.dag.conflict import Conflict
 from ..core.machine.explain.conversation import previous, rivals, thread
 from ..core.machine.explain.diffs import revision_diff
 from ..core.machine.state import RunState
+from ..core.proposals.proposal import Proposal, ProposalState
 from ..core.runs.metrics import objective_of
 from ..core.runs.run import SETTLED, NodeState
 from ..core.votes.ballot import Ballot, Choice
-from ..core.votes.proposal import Proposal, ProposalState
 from ..runtime.publish.receipts import receipt
 from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import RunView

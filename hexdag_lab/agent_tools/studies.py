@@ -13,7 +13,7 @@ from ..core.dag.code.source.definitions import Definition, GlobalName
 from ..core.dag.dag import Dag
 from ..core.machine.studies.experiments import barred
 from ..core.machine.studies.withheld import Withheld, holdout_only
-from ..core.votes.study import StudyTerms, is_study, parent_of
+from ..core.studies.terms import StudyTerms, is_study, parent_of
 from ..lab import Lab, Run
 from ..lab.lab import connection_of
 from ..lab.run_index import GOING_ON, RunRow, run_rows

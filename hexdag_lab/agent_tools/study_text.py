@@ -18,6 +18,7 @@ from ..core.dag.code.source.text_nodes import own_params
 from ..core.dag.dag import Dag
 from ..core.dag.node import SOURCE
 from ..core.dag.regions import tidying_in
+from ..core.evidence.finding import findings_in
 from ..core.machine.explain.diffs import experiment_diff
 from ..core.machine.studies.control import control_finding
 from ..core.machine.studies.evolve_studies import study_of
@@ -27,8 +28,7 @@ from ..core.machine.studies.scope import chain, readable
 from ..core.machine.studies.state import StudyState
 from ..core.runs.experiment import CONTROL
 from ..core.runs.run import NodeState
-from ..core.votes.finding import findings_in
-from ..core.votes.study import StudyTerms
+from ..core.studies.terms import StudyTerms
 from ..lab.source_change import stored_functions
 from ..lab.study.changes import withheld_in
 from ..lab.study.experiment import Experiment

@@ -31,10 +31,10 @@ from ..core.dag.code.display.hidden import HIDDEN
 from ..core.machine.explain.diffs import versions_diff
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of
+from ..core.proposals.proposal import ProposalState, made_by, run_of
 from ..core.runs.metrics import objective_of
+from ..core.studies.terms import parent_of
 from ..core.votes.ballot import Ballot
-from ..core.votes.proposal import ProposalState, made_by, run_of
-from ..core.votes.study import parent_of
 from ..lab import Lab, ProposalHandle, Run
 from ..lab.agents.invitation import Guest, shared_catalog
 from ..lab.lab import connection_of

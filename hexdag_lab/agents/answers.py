@@ -22,8 +22,8 @@ from ..core.dag.conflict import Conflict
 from ..core.dag.dag import Dag
 from ..core.machine.proposals.checks import cap_checks, examine
 from ..core.machine.state import RunState
+from ..core.proposals.proposal import Proposal
 from ..core.votes.ballot import Ballot, Choice, plain_word
-from ..core.votes.proposal import Proposal
 
 MAX_STEPS = 12
 MAX_NAMED = 60  #: up to this many nodes, the schema lists their names, so that the model cannot use others

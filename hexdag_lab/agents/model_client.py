@@ -31,7 +31,7 @@ from pydantic_ai.messages import (
 from pydantic_ai.models import Model, ModelRequestParameters
 
 from ..core.base.errors import HexdagError
-from ..core.votes.calls import CallOutcome
+from ..core.runs.agent_calls import CallOutcome
 from .model_config import ContextFull, ConversationEnd, Endpoint, Mind, ModelQuestion, ModelTool, NoAnswer, ToolImage
 from .model_requests import LimitedModel, ModelAttempt, connected
 from .prompt_context import framed

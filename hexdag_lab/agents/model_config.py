@@ -16,8 +16,8 @@ from urllib.parse import urlsplit
 
 from ..core.base.errors import HexdagError, SchemaError
 from ..core.dag.options import exact
+from ..core.runs.agent_calls import Call, CallOutcome
 from ..core.runs.attempt import Spending
-from ..core.votes.calls import Call, CallOutcome
 from ..model_calls.agent_link import AgentLink
 from ..model_calls.formats.format import TokenUsage
 from ..model_calls.prices import price_at

@@ -36,8 +36,8 @@ from pydantic_ai.settings import ModelSettings
 
 from ..core.base.errors import HexdagError, SchemaError
 from ..core.base.wording import counted
+from ..core.runs.agent_calls import Call, CallOutcome
 from ..core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent
-from ..core.votes.calls import Call, CallOutcome
 from ..model_calls import tap
 from ..model_calls.formats.format import TokenUsage
 from ..model_calls.listener import CallListener

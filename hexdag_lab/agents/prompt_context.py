@@ -29,8 +29,8 @@ from ..core.dag.structure.entry import existing_nodes
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.review import objective_note
 from ..core.machine.state import RunState
+from ..core.proposals.proposal import Proposal
 from ..core.runs.run import SETTLED, NodeRecord, NodeState
-from ..core.votes.proposal import Proposal
 
 TOKENS = 1500
 PREVIEW = 60  #: characters of a value

@@ -8,7 +8,7 @@ from hashlib import sha256
 from typing import Any
 
 from ..core.base.wording import listed
-from ..core.votes.calls import Call, CallOutcome
+from ..core.runs.agent_calls import Call, CallOutcome
 from .model_config import ContextFull, NoAnswer
 from .prompt_context import framed, framed_whole
 from .whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text

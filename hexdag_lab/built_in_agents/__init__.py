@@ -1,38 +1,16 @@
-"""The list of the built-in agents. The defaults, the command, the demo and the screens all read it.
-
-A new one is a subclass of `BuiltInExperiments` in a file of this package, and an entry in `BUILT_IN_AGENTS`.
-It joins every search, unless it sets `is_default = False`. `tuner` has helpers that find and edit estimators in code.
-"""
+"""Our own agents, a folder for each. `listing` has the list of them."""
 
 from __future__ import annotations
 
-from ..agents import Agent
-from ..feature_finder.agent import FeatureFinding
-from ..lab.study.built_in import BuiltInExperiments
-from ..tuner.agent import Tuning
+from typing import Any
 
-BUILT_IN_AGENTS: list[type[BuiltInExperiments]] = [
-    FeatureFinding,
-    Tuning,
-]
+_LISTED_NAMES = ("BUILT_IN_AGENTS", "built_in_agent", "built_in_names", "default_agents", "default_titles")
 
 
-def built_in_names() -> list[str]:
-    """Return the names of the built-in agents."""
-    return [kind.name for kind in BUILT_IN_AGENTS]
+def __getattr__(name: str) -> Any:
+    # Loaded late: the sandbox imports parts of the agents, and the list would bring the whole lab along.
+    if name not in _LISTED_NAMES:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from . import listing
 
-
-def built_in_agent(name: str) -> Agent:
-    """Return a new agent for one of `built_in_names`."""
-    kinds = {kind.name: kind for kind in BUILT_IN_AGENTS}
-    return kinds[name]().as_agent()
-
-
-def default_agents(seed: int = 0) -> list[Agent]:
-    """Return who experiments on a file if its owner names nobody."""
-    return [kind(seed).as_agent() for kind in BUILT_IN_AGENTS if kind.is_default]
-
-
-def default_titles() -> list[str]:
-    """Return what a sentence calls each of the `default_agents`."""
-    return [kind.title for kind in BUILT_IN_AGENTS if kind.is_default]
+    return getattr(listing, name)

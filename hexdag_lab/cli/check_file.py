@@ -12,16 +12,16 @@ from functools import partial
 
 from ..core.base.errors import HexdagError
 from ..core.base.urls import without_password
-from ..core.votes.finding import Finding
+from ..core.evidence.finding import Finding
 from ..lab import Lab
 from ..lab.histories import store_of_history
 from ..lab.lab import DEFAULT_STORE
 from ..plain_files.check import CheckOptions, CheckScreen, check_request
-from ..plain_files.first_answer import FirstAnswer
-from ..plain_files.report import Report
-from ..plain_files.report_text import refusal_in_markdown
-from ..plain_files.step1_source.reading import file_request
-from ..plain_files.step1_source.request import with_options
+from ..plain_files.reporting.first_answer import FirstAnswer
+from ..plain_files.reporting.report import Report
+from ..plain_files.reporting.report_text import refusal_in_markdown
+from ..plain_files.source.reading import file_request
+from ..plain_files.source.request import with_options
 from ..views.render.terminal_report import first_answer_rows, print_report
 from .fix_file import NO_FIX, has_fix, offer_fix
 from .parser import screen

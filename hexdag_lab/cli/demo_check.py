@@ -5,12 +5,12 @@ from __future__ import annotations
 import warnings
 from pathlib import Path
 
-from ..core.votes.proposal import ProposalState
+from ..core.proposals.proposal import ProposalState
 from ..lab import Lab
 from ..lab.run import run_holding
 from ..plain_files.check import CheckOptions, CheckScreen, check_request
-from ..plain_files.report import Report
-from ..plain_files.step1_source.reading import file_request
+from ..plain_files.reporting.report import Report
+from ..plain_files.source.reading import file_request
 from ..views.render.terminal import print_diff, say, study_lines
 from ..views.render.terminal_report import print_report
 from .demo_pager import DemoPager

@@ -11,17 +11,17 @@ from typing import Self
 from rich.text import Text
 
 from ..agents import Agent
-from ..built_in_agents import default_agents
+from ..built_in_agents.listing import default_agents
+from ..core.evidence.text import score_line, validation_line, verdict_line
 from ..core.machine.explain.title import title_of
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now
-from ..core.votes.evidence_text import score_line, validation_line, verdict_line
-from ..core.votes.proposal import ProposalState
+from ..core.proposals.proposal import ProposalState
 from ..demo.reviewers import POLICY, reviewers
 from ..lab import Lab, ProposalHandle, Run, Study
-from ..plain_files.driver.driver import Driver, DriverScreen
-from ..plain_files.driver.options import StudyOptions
-from ..plain_files.step1_source.reading import file_request
+from ..plain_files.source.reading import file_request
+from ..plain_files.study.driver import Driver, DriverScreen
+from ..plain_files.study.options import StudyOptions
 from ..views.model.shown_diff import review
 from ..views.model.wording import clean
 from ..views.render.terminal import VERDICT_STYLES, print_diff, say

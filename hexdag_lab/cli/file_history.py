@@ -13,7 +13,7 @@ from typing import Any
 
 from ..core.base.safe_text import safe_line, visible
 from ..core.base.urls import without_password
-from ..core.votes.digits import rounded_as_printed
+from ..core.evidence.digits import rounded_as_printed
 from ..lab.history.history import FileHistory
 from ..lab.history.text import PLOT_HEIGHT, answer_lines, history_lines
 from ..lab.lab import DEFAULT_STORE

@@ -13,12 +13,12 @@ from ..core.base.urls import without_password
 from ..core.base.wording import listed
 from ..core.dag.cells import CELLS
 from ..core.dag.regions import changed_regions, files_of
-from ..core.votes.finding import Finding
-from ..core.votes.proposal import ProposalState
+from ..core.evidence.finding import Finding
+from ..core.proposals.proposal import ProposalState
 from ..lab import ProposalHandle
 from ..lab.lab import DEFAULT_STORE, lab_of
 from ..lab.run import run_holding
-from ..plain_files.report import Report
+from ..plain_files.reporting.report import Report
 from ..views.render import terminal
 from .parser import screen
 from .questions import is_yes, typed_answer

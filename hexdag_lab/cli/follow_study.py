@@ -17,7 +17,7 @@ from ..core.base.errors import HexdagError
 from ..core.base.safe_text import safe_line
 from ..core.base.wording import duration
 from ..core.runs.run import NodeState
-from ..core.votes.study import parent_of
+from ..core.studies.terms import parent_of
 from ..lab import Lab, Run, Study
 from ..views.model.waits import waits_for
 from ..views.render import terminal, terminal_study

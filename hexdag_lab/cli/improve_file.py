@@ -23,28 +23,28 @@ from ..core.base.safe_text import safe, safe_line
 from ..core.base.wording import listed, span
 from ..core.dag.cells import CELLS
 from ..core.dag.regions import changed_regions, files_of
+from ..core.evidence.finding import Finding, remark
 from ..core.machine.studies.requests import cannot_read
+from ..core.proposals.proposal import ProposalState
 from ..core.runs.sandbox import Sandbox
+from ..core.studies.file_plan import SHORT_SEARCH, FilePlan
+from ..core.studies.plan_text import finding_rows, format_rows
+from ..core.studies.terms import DEFAULT_EXPERIMENTS, UNLIMITED, describe_count
 from ..core.votes.ballot import Choice
-from ..core.votes.file_plan import SHORT_SEARCH, FilePlan
-from ..core.votes.finding import Finding, remark
-from ..core.votes.plan_text import finding_rows, format_rows
-from ..core.votes.proposal import ProposalState
-from ..core.votes.study import DEFAULT_EXPERIMENTS, UNLIMITED, describe_count
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.connection.blob_users import sqlite_path
 from ..lab.histories import history_in_store, store_of_history
 from ..lab.lab import DEFAULT_STORE
 from ..lab.study.built_in import BuiltInExperiments
-from ..plain_files.driver.driver import Driver, DriverScreen, is_score_in_doubt
-from ..plain_files.driver.earlier_studies import continuing, outdated_by
-from ..plain_files.driver.first_stage import CheckedFile
-from ..plain_files.driver.options import StudyOptions
-from ..plain_files.report import Report
-from ..plain_files.step1_source.reading import file_request
-from ..plain_files.step1_source.request import FileRequest, with_options
-from ..plain_files.step4_study.cluster import describe_cluster
-from ..plain_files.study_report import check_before_study
+from ..plain_files.judging.first_stage import CheckedFile
+from ..plain_files.reporting.report import Report
+from ..plain_files.reporting.study_report import check_before_study
+from ..plain_files.source.reading import file_request
+from ..plain_files.source.request import FileRequest, with_options
+from ..plain_files.study.cluster import describe_cluster
+from ..plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
+from ..plain_files.study.earlier_studies import continuing, outdated_by
+from ..plain_files.study.options import StudyOptions
 from ..views.model.without_gain import without_gain
 from ..views.render import terminal, terminal_study
 from ..views.render.terminal_verdict import print_verdict

@@ -11,10 +11,10 @@ from pathlib import Path
 
 from ..agents import Agent
 from ..agents.model_config import Endpoint, NoAnswer
-from ..built_in_agents import built_in_agent, built_in_names
+from ..built_in_agents.listing import built_in_agent, built_in_names
 from ..command_agents.agent import CommandAgent
 from ..command_agents.programs import PROGRAMS
-from ..core.votes.reviewers import RULES
+from ..core.studies.reviewers import RULES
 
 REVIEW_GOAL = "a better score on new data, by code that is simple and has no leak"
 _PROVIDERS_MODEL = re.compile(r"[\w-]+:\S+")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..core.base.errors import Refused
 from ..core.base.safe_text import safe_line
-from ..core.votes.evidence_text import column_question, hidden_column_question
+from ..core.evidence.text import column_question, hidden_column_question
 from ..lab import ProposalHandle, Study
 from ..views.model.parts import hidden_columns
 from .parser import screen

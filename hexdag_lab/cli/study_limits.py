@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from math import ceil
 
-from ..built_in_agents import built_in_names
-from ..core.votes.study import StudyTerms, experiment_limit, parent_of
+from ..built_in_agents.listing import built_in_names
+from ..core.studies.terms import StudyTerms, experiment_limit, parent_of
 from ..lab.study.short_search import NIGHT
 
 ADD_AGAIN = "To search with your limits, add --again to this command."

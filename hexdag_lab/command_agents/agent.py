@@ -16,7 +16,7 @@ from ..agents import Agent
 from ..agents.model_config import MissingExtra
 from ..core.base.errors import Refused
 from ..core.dag.dag import Dag
-from ..core.votes.study import StudyTerms
+from ..core.studies.terms import StudyTerms
 from ..lab.study.study import Study
 from ..runtime.artifacts.shipping import Shipping
 from .programs import PROGRAMS, AgentProgram, with_arguments, with_profile

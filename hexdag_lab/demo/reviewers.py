@@ -7,10 +7,10 @@ from functools import partial
 
 from ..agents import Agent
 from ..core.dag.code_review import CodeChange, code_change
+from ..core.evidence.evidence import Evidence
+from ..core.studies.reviewers import BUILT_IN, RULES, auditor, engineer, statistician
 from ..core.votes.ballot import Ballot
-from ..core.votes.evidence import Evidence
 from ..core.votes.policies.weights import Supermajority
-from ..core.votes.reviewers import BUILT_IN, RULES, auditor, engineer, statistician
 from ..runtime.agents.agent_runner import Context
 
 __all__ = ["POLICY", "auditor", "engineer", "reviewers", "statistician"]  # stores of 0.3 look for the rules here

@@ -27,17 +27,17 @@ from ..core.dag.dag import Dag
 from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
+from ..core.proposals.proposal import run_of
+from ..core.runs.budget import Budget
 from ..core.runs.model_calls import Models
 from ..core.runs.region import Region
 from ..core.runs.value import Kept
 from ..core.runs.worker import Worker
+from ..core.studies.terms import is_study, parent_of
 from ..core.votes.agent import EXECUTOR, Caps, RoleName, Seat
 from ..core.votes.ballot import ChoiceLike
-from ..core.votes.budget import Budget
 from ..core.votes.policies.presets import Preset, policy_of
 from ..core.votes.policy import Policy
-from ..core.votes.proposal import run_of
-from ..core.votes.study import is_study, parent_of
 from ..core.votes.trust import Standing
 from ..ports import Blobs, Durability, Pool, Store
 from ..runtime.agents.notifier import Notifier

@@ -14,6 +14,9 @@ from ..core.base.safe_text import safe_line
 from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
 from ..core.dag.node import name_of as node_name
+from ..core.evidence.evidence import Evidence
+from ..core.evidence.fix_summary import FixSummary
+from ..core.evidence.proposed_parts import ProposedPart
 from ..core.machine import messages as ms
 from ..core.machine.explain.markdown import pull_request
 from ..core.machine.explain.needed import needed_for
@@ -21,13 +24,10 @@ from ..core.machine.proposals.other_results import set_in_name_of
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now, prompts_of
+from ..core.proposals.proposal import Proposal, ProposalState, Request
+from ..core.proposals.steer import Steer
+from ..core.runs.budget import Budget
 from ..core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
-from ..core.votes.budget import Budget
-from ..core.votes.evidence import Evidence
-from ..core.votes.fix_summary import FixSummary
-from ..core.votes.proposal import Proposal, ProposalState, Request
-from ..core.votes.proposed_parts import ProposedPart
-from ..core.votes.steer import Steer
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.receipts import receipt
 from ..runtime.publish.results_shown import Receipt

@@ -9,7 +9,7 @@ from typing import Any
 from ..agents import Agent, name_of
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
-from ..core.votes.question import Question
+from ..core.runs.question import Question
 from ..runtime.publish.question_view import QuestionView
 from .connection.connection import Connection, Waits
 from .kernel import public_names

@@ -45,14 +45,14 @@ from ..core.machine.explain.pass_cost import versions_cost
 from ..core.machine.explain.story import OrderedEvent, chronicle, story
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
+from ..core.proposals.steer import GRACE, End, Move
+from ..core.runs.budget import Budget
 from ..core.runs.metrics import Direction
 from ..core.runs.run import RunStatus
 from ..core.runs.sandbox import Sandbox
 from ..core.runs.worker import Worker
+from ..core.studies.terms import DEFAULT_COST
 from ..core.votes.agent import Seat
-from ..core.votes.budget import Budget
-from ..core.votes.steer import GRACE, End, Move
-from ..core.votes.study import DEFAULT_COST
 from ..pickling.pickler import made_of
 from ..runtime.publish.call_list import CallList
 from ..runtime.publish.feed import Feed

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from ..core.base.errors import Refused
 from ..core.base.serial import loads
 from ..core.machine.proposals.outcomes import lessons
-from ..core.votes.study import is_study
+from ..core.studies.terms import is_study
 from ..core.votes.trust import Lesson
 from ..ports import Store
 from ..runtime.journal import store_schema

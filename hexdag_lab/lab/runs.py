@@ -16,13 +16,13 @@ from ..core.machine.proposals.other_results import restored
 from ..core.machine.proposals.outcomes import lessons
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import opened
+from ..core.runs.budget import Budget
 from ..core.runs.model_calls import DEFAULT_MODELS, Models
 from ..core.runs.run import NodeState, Outcome
 from ..core.runs.value import Kept
+from ..core.studies.terms import is_study, parent_of
 from ..core.votes.agent import Seat
-from ..core.votes.budget import Budget
 from ..core.votes.policy import Policy
-from ..core.votes.study import is_study, parent_of
 from ..core.votes.trust import Lesson, Standing, Trust, standing
 from ..runtime.follower import Remote
 from ..runtime.journal import store_schema

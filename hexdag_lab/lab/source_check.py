@@ -20,7 +20,7 @@ from ..core.dag.regions import tidied_regions, tidying_in
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import openings
 from ..core.runs.files import NO_FILES, Files, Site
-from ..core.votes.file_plan import FilePlan
+from ..core.studies.file_plan import FilePlan
 from ..worker.files.stamps import Disk
 
 #: Lines that cannot change a score: comments, and a look at a table.

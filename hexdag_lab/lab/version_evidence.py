@@ -12,6 +12,9 @@ from ..core.base.safe_text import safe_line
 from ..core.base.wording import shortened
 from ..core.dag.cells import CELLS, has_regions
 from ..core.dag.changeset import Changeset
+from ..core.evidence.evidence import Evidence
+from ..core.evidence.finding import not_run, remark
+from ..core.evidence.verdict_rule import MeasuredChange, confidence_for, rule_on
 from ..core.machine.execution.pruning import PRUNED, is_pruned
 from ..core.machine.explain.work import current_results, ended_in, objective_in, records_in, scored_in
 from ..core.machine.studies.opening import terms_of
@@ -20,9 +23,6 @@ from ..core.runs.metrics import Direction, Ranking
 from ..core.runs.result_metrics import VALUE, journaled_direction, journaled_metric
 from ..core.runs.run import NodeRecord, NodeState
 from ..core.runs.value import Kept
-from ..core.votes.evidence import Evidence
-from ..core.votes.finding import not_run, remark
-from ..core.votes.verdict_rule import MeasuredChange, confidence_for, rule_on
 from ..runtime.publish.run_view import RunView, preview_in
 from ..worker.scores.measure import LONGEST_WHY, numbers_of
 from ..worker.scores.paired import measure_pair

@@ -23,11 +23,11 @@ from ..core.machine.execution.holds import HeldNodes
 from ..core.machine.explain.needed import describe_wait, needed_for, rejected_by
 from ..core.machine.questions.questions import may_answer, unanswered
 from ..core.machine.state import RunState
+from ..core.proposals.proposal import Proposal, ProposalState
+from ..core.runs.question import Question
 from ..core.runs.run import NodeState
 from ..core.runs.value import Kept
 from ..core.votes.policy import Verdict
-from ..core.votes.proposal import Proposal, ProposalState
-from ..core.votes.question import Question
 from ..runtime.artifacts.results import Tell
 from ..runtime.publish.feed import Feed
 from ..runtime.thread import result

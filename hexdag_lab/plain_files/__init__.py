@@ -1,5 +1,4 @@
-"""Studies of an ordinary notebook or script: `hx.improve`.
+"""Checks and studies of an ordinary notebook or script: `hx.check`, `hx.history` and `hx.improve`.
 
-Her file passes through the packages `step1_source` to `step5_experiments`, in that order. `driver` takes it there,
-and the other packages serve several steps. `docs/architecture.md` follows one table through all of them.
+The packages are arranged by job. `docs/architecture.md` lists them, and follows one table through them.
 """

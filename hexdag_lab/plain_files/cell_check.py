@@ -6,16 +6,16 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from ..core.votes.finding import caution
+from ..core.evidence.finding import caution
 from ..lab import Lab
 from ..lab.study.reviewers import check_reviewers
 from .cell_search import Opening, Search
-from .driver.driver import Driver
-from .driver.options import StudyOptions
 from .improve import prepare_study
-from .report import Report
-from .step1_source.request import FileRequest
-from .step1_source.run_all import is_edited_since
+from .reporting.report import Report
+from .source.request import FileRequest
+from .source.run_all import is_edited_since
+from .study.driver import Driver
+from .study.options import StudyOptions
 
 EDITED = "This continues an unfinished search on your earlier code. To search on the new code, stop or reject it."
 

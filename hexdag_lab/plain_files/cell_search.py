@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, TypeV
 from ..core.base import screens
 from ..core.base.errors import AlreadyDecided, Refused
 from ..core.base.safe_text import safe
-from ..core.votes.file_plan import FilePlan
-from ..core.votes.finding import Finding, caution, worst_first
-from ..core.votes.plan_text import finding_rows, format_rows
-from ..core.votes.proposal import ProposalState
+from ..core.evidence.finding import Finding, caution, worst_first
+from ..core.proposals.proposal import ProposalState
+from ..core.studies.file_plan import FilePlan
+from ..core.studies.plan_text import finding_rows, format_rows
 from ..lab import ProposalHandle, Study
 from ..lab.histories import open_history
 from ..lab.history.history import FileHistory
 from ..lab.kernel import current_shell, in_main_thread
 from ..lab.lab import connection_of
 from ..lab.tracebacks import short_refusals
-from .report import Report
-from .run_progress import RunProgress
-from .step1_source.running_cell import RunningCell, find_notebook
+from .reporting.report import Report
+from .reporting.run_progress import RunProgress
+from .source.running_cell import RunningCell, find_notebook
 
 P = ParamSpec("P")
 T = TypeVar("T")

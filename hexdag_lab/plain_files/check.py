@@ -14,21 +14,21 @@ from ..core.runs.sandbox import Sandbox
 from ..lab import Lab
 from ..lab.tracebacks import short_refusals
 from ..worker.sandbox.confine import obstacle
-from .bases.choosing import BaseName
 from .cell_check import check_in_cell
 from .cell_search import Search
-from .confinement.child import INSIDE
-from .driver.first_stage import CellReporter, CheckedFile, Reporter, check_file
-from .execution.running import NestedImprove
-from .first_answer import FirstAnswer, first_answer
-from .report import Report, RunAgain
-from .step1_source.reading import file_request
-from .step1_source.request import FileRequest, with_options
-from .step1_source.running_cell import RunningCell, wait_until_saved
-from .versions import VersionJudge
+from .judging.first_stage import CellReporter, CheckedFile, Reporter, check_file
+from .judging.versions import VersionJudge
+from .reporting.first_answer import FirstAnswer, first_answer
+from .reporting.report import Report, RunAgain
+from .running.confinement.child import INSIDE
+from .running.execution.running import NestedImprove
+from .source.bases.choosing import BaseName
+from .source.reading import file_request
+from .source.request import FileRequest, with_options
+from .source.running_cell import RunningCell, wait_until_saved
 
 if TYPE_CHECKING:
-    from .checks.result import CheckOutcome
+    from .facts.result import CheckOutcome
 
 
 def check(

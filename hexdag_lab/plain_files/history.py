@@ -13,10 +13,10 @@ from ..lab.history.history import FileHistory
 from ..lab.lab import DEFAULT_STORE
 from ..lab.pull.changed_cells import read_document
 from ..lab.tracebacks import short_refusals
-from .confinement.child import INSIDE
-from .execution.running import NestedImprove
-from .step1_source.namesakes import find_namesakes
-from .step1_source.running_cell import RunningCell, running_notebook
+from .running.confinement.child import INSIDE
+from .running.execution.running import NestedImprove
+from .source.namesakes import find_namesakes
+from .source.running_cell import RunningCell, running_notebook
 
 
 def history(file: str | PathLike[str] | None = None, *, lab: Lab | None = None) -> FileHistory:

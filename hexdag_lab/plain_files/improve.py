@@ -12,27 +12,27 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..agents import Agent
+from ..core.evidence.finding import caution
 from ..core.runs.sandbox import Sandbox
-from ..core.votes.finding import caution
 from ..lab import Lab, Study
 from ..lab.study.reviewers import check_reviewers
 from ..lab.tracebacks import short_refusals
 from .cell_search import Opening, Search
-from .confinement.child import INSIDE
-from .driver.cell_rerun import CellRerun, compare_with_last_call
-from .driver.driver import Driver, DriverScreen, is_score_in_doubt
-from .driver.earlier_studies import continuing
-from .driver.options import StudyOptions
-from .execution.running import NestedImprove
-from .report import Report
-from .step1_source.reading import CellNumbers, file_request
-from .step1_source.request import FileRequest, with_options
-from .step1_source.run_all import code_digest, is_edited_since
-from .step1_source.running_cell import RunningCell, wait_until_saved
-from .study_report import check_before_study
+from .reporting.report import Report
+from .reporting.study_report import check_before_study
+from .running.confinement.child import INSIDE
+from .running.execution.running import NestedImprove
+from .source.reading import CellNumbers, file_request
+from .source.request import FileRequest, with_options
+from .source.run_all import code_digest, is_edited_since
+from .source.running_cell import RunningCell, wait_until_saved
+from .study.cell_rerun import CellRerun, compare_with_last_call
+from .study.driver import Driver, DriverScreen, is_score_in_doubt
+from .study.earlier_studies import continuing
+from .study.options import StudyOptions
 
 if TYPE_CHECKING:
-    from .checks.result import CheckOutcome
+    from .facts.result import CheckOutcome
 
 EDITED = "You have edited your code since this search began. To search on the new code, stop or reject this one."
 NOT_AGAIN = "Your code and data are as they were in this search, so again=True has nothing to measure again."

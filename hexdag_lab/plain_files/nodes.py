@@ -19,27 +19,27 @@ from ..core.dag.cells import after_fixed, numbered, place, statements_of
 from ..core.dag.looks import FOLD_IS_HIDDEN, split_look
 from ..worker import context
 from ..worker.sandbox.confine import obstacle
-from .confinement.child import Sender, cell_process
-from .confinement.isolation import Isolation, isolate
-from .confinement.private_files import private_files
-from .execution.generators import seed_unseeded
-from .execution.namespace import FrozenNames
-from .execution.running import Names, evaluate, execute
 from .probes.false_labels import USES_LABELS
 from .probes.probed_change import agree
-from .step1_source.source import CellStatement, PlainFile, cell_statements, remember_lines
-from .step4_study.change_checks import MAX_FAILURES
-from .step4_study.graph import scores_of
-from .step5_experiments.attempts import enter_attempt, seed_of
-from .step5_experiments.experiment import Result, silence
-from .step5_experiments.inputs import LabelsInput
-from .step5_experiments.leak_checks import source_leak
-from .step5_experiments.replay import prepare_process
-from .step5_experiments.whole_run import SideFailure, run_cells
-from .tracing.own_modules import OwnModule, module_finder
-from .tracing.watching import MetricCall, watcher
-from .values.labels import Array, are_equal
-from .values.scorers import LibraryScorer
+from .rows.labels import Array, are_equal
+from .rows.scorers import LibraryScorer
+from .running.confinement.child import Sender, cell_process
+from .running.confinement.isolation import Isolation, isolate
+from .running.confinement.private_files import private_files
+from .running.execution.generators import seed_unseeded
+from .running.execution.namespace import FrozenNames
+from .running.execution.running import Names, evaluate, execute
+from .running.replay.inputs import LabelsInput
+from .running.replay.leak_checks import source_leak
+from .running.replay.replay import prepare_process
+from .running.replay.whole_run import SideFailure, run_cells
+from .running.tracing.own_modules import OwnModule, module_finder
+from .running.tracing.watching import MetricCall, watcher
+from .source.cells import CellStatement, PlainFile, cell_statements, remember_lines
+from .study.attempts import enter_attempt, seed_of
+from .study.change_checks import MAX_FAILURES
+from .study.experiment import Result, silence
+from .study.graph import scores_of
 
 
 class CellProgram(NamedTuple):

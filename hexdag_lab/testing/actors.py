@@ -14,14 +14,14 @@ from ..core.dag.changeset import Changeset
 from ..core.dag.dag import Dag
 from ..core.machine import messages as ms
 from ..core.machine.state import AgentHold, RunState
+from ..core.proposals.steer import End, Move
 from ..core.runs.attempt import Task
+from ..core.runs.budget import Budget
+from ..core.runs.question import Ask
 from ..core.runs.run import RunStatus
 from ..core.votes.agent import Seat
 from ..core.votes.ballot import Choice
-from ..core.votes.budget import Budget
 from ..core.votes.policy import Policy
-from ..core.votes.question import Ask
-from ..core.votes.steer import End, Move
 from . import crowd
 from .outcome import SeenTransitions
 from .simpool import SimPool

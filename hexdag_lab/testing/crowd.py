@@ -16,14 +16,14 @@ from ..core.dag.dag import Dag
 from ..core.dag.node import NodeSpec
 from ..core.machine.proposals.other_results import rerun, rerun_stale, retried, reverted, set_by_hand
 from ..core.machine.state import RunState
+from ..core.runs.budget import Budget
+from ..core.runs.question import Ask
 from ..core.runs.value import Kept
 from ..core.votes.agent import Role, Seat
 from ..core.votes.ballot import Choice
-from ..core.votes.budget import Budget
 from ..core.votes.policies.people import HumanApproval, OwnerDecides, Veto
 from ..core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
 from ..core.votes.policy import Deadline, Policy
-from ..core.votes.question import Ask
 
 OWNER = "ann"
 WEIGHTS = (Fraction(0), Fraction(1, 3), Fraction(1, 2), Fraction(4, 5), Fraction(1), Fraction(2))

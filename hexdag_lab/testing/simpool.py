@@ -26,9 +26,9 @@ from ..core.machine import effects as ef
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
 from ..core.runs.attempt import Input, Task
+from ..core.runs.question import Ask
 from ..core.runs.run import Claim, Failure
 from ..core.runs.value import Kept
-from ..core.votes.question import Ask
 from .simmap import SimMap
 
 STEPS = 3  #: of a node with safe points

@@ -22,9 +22,9 @@ from ..core.machine.studies.progress import NEVER
 from ..core.machine.studies.scope import unfit_graph
 from ..core.runs.experiment import BASELINE
 from ..core.runs.sandbox import Measure, Sandbox
+from ..core.studies.terms import Basis, StudyTerms, study_id
 from ..core.votes.agent import Role, Seat
 from ..core.votes.ballot import Choice
-from ..core.votes.study import Basis, StudyTerms, study_id
 from .confined_pool import BASELINE_SCORE, ROWS, ConfinedPool
 from .crowd import CHOICES, OWNER
 

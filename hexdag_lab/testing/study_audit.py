@@ -21,12 +21,12 @@ from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of
 from ..core.machine.studies.progress import NEVER
 from ..core.machine.studies.state import CONTROL_WAIT
+from ..core.proposals.proposal import ProposalState
 from ..core.runs.attempt import Task
 from ..core.runs.experiment import BASELINE, CONTROL, Control, ExperimentRecord
 from ..core.runs.run import NodeState
 from ..core.votes.agent import Role
 from ..core.votes.ballot import BY_DEFAULT, Choice
-from ..core.votes.proposal import ProposalState
 from .audit import ResultNotes
 from .confined_pool import ConfinedPool
 

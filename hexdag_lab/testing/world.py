@@ -34,11 +34,11 @@ from ..core.machine.evolve import replayed
 from ..core.machine.invariants import violations
 from ..core.machine.state import RunState
 from ..core.runs.attempt import Task
+from ..core.runs.question import Ask
 from ..core.runs.reuse import Found, Made
 from ..core.runs.value import Kept
 from ..core.votes.policies.custom import named
 from ..core.votes.policy import Policy
-from ..core.votes.question import Ask
 from . import crowd, study_actors
 from .actors import Actors
 from .audit import audit, differences

@@ -20,7 +20,7 @@ from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
 from ..lab.run import run_holding
 from ..plain_files.cell_search import Search
-from ..plain_files.report import Report
+from ..plain_files.reporting.report import Report
 from ..runtime.publish.call_list import CallList
 from .model.drafts import draft_text
 from .render.calls import calls_html

@@ -28,11 +28,11 @@ from ..core.dag.code.source.stored_texts import reading_from
 from ..core.dag.code.source.text_nodes import is_text
 from ..core.dag.dag import Dag
 from ..core.machine.messages import Called, Propose
+from ..core.runs.agent_calls import Call
 from ..core.runs.attempt import Task, content_of
 from ..core.runs.planners import PlannerPast
+from ..core.runs.question import Ask, Question, same_question
 from ..core.runs.run import Bookmark
-from ..core.votes.calls import Call
-from ..core.votes.question import Ask, Question, same_question
 from ..model_calls.attempt_calls import CallScope
 from ..model_calls.recorder import current_recorder
 from ..pickling.ship import pack

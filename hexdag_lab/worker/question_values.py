@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from ..core.base.errors import SchemaError
 from ..core.base.field_types import LARGEST, brief, builtin, encodable
 from ..core.base.wording import cut_with_count
-from ..core.votes.question import Ask, misfit
+from ..core.runs.question import Ask, misfit
 from .calls import as_type
 
 NOT_GIVEN: Any = ...  #: no default, since None can be one

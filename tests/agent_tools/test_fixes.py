@@ -24,7 +24,7 @@ ONLY_FOR_PEOPLE = (
     "core/dag/node.py::__getitem__",
     "core/machine/proposals/outcomes.py::judge",
     "core/votes/agent.py::key_of",
-    "core/votes/proposed_parts.py::_find",
+    "core/evidence/proposed_parts.py::_find",
     "lab/agent_bench.py",
     "lab/agents/invitation.py::_taken",
     "lab/agents/invitation.py::_token_file",

@@ -21,9 +21,9 @@ from hexdag_lab.agents.model_config import Endpoint, Mind, ModelQuestion, NoAnsw
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.catalog import Listed, key_of
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
-from hexdag_lab.core.votes.calls import CallOutcome
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.worker.source import SourceText
 from tests.core.machine.diary import Diary, spec

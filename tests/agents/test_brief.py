@@ -7,8 +7,8 @@ from fractions import Fraction
 import pytest
 
 from hexdag_lab.agents.prompt_context import brief, framed, neighbourhood, proposal_text, tokens_of
-from hexdag_lab.core.votes.budget import Budget
-from hexdag_lab.core.votes.proposal import Proposal
+from hexdag_lab.core.proposals.proposal import Proposal
+from hexdag_lab.core.runs.budget import Budget
 from tests.core.machine.diary import Diary, graph, spec
 
 

@@ -11,7 +11,7 @@ import pytest
 from pydantic import BaseModel
 
 import hexdag_lab as hx
-from hexdag_lab.core.votes.calls import Call
+from hexdag_lab.core.runs.agent_calls import Call
 
 
 @hx.node

@@ -10,7 +10,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agents.model_config import EXAMPLE, Endpoint, Mind, ModelQuestion, NoAnswer
-from hexdag_lab.core.votes.calls import CallOutcome
+from hexdag_lab.core.runs.agent_calls import CallOutcome
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS
 

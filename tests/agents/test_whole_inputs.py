@@ -15,7 +15,7 @@ from hexdag_lab.agents.model_config import ContextFull
 from hexdag_lab.agents.prompt_context import framed, proposal_text
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.agents.whole_values import whole_text
-from hexdag_lab.core.votes.calls import Call, CallOutcome
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.agents.conftest import NEEDS_MODELS, Room, Serve, clean, said
 from tests.core.machine.diary import Diary, spec

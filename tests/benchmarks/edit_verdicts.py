@@ -31,8 +31,8 @@ from sklearn.model_selection import KFold
 from sklearn.tree import DecisionTreeRegressor, ExtraTreeRegressor
 
 import hexdag_lab as hx
-from hexdag_lab.core.votes.verdict_rule import FIRST_USES
-from hexdag_lab.plain_files.comparison.verdict import PairedScores, judge
+from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
+from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
 from tests.benchmarks.page import command
 
 ROWS, TEST_ROWS = 600, 150

@@ -32,13 +32,13 @@ from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import apply
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import ENVELOPE, Estimate
 from hexdag_lab.core.runs.estimate import Draws, Pace, Usual, load, spread
 from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.core.votes.proposal import ENVELOPE, Estimate
 from hexdag_lab.runtime.stores import store_of
 
 WIDTH, SLOTS, KINDS = 50, 4, 7

@@ -17,9 +17,9 @@ import pandas as pd
 from scipy.optimize import brentq
 from scipy.signal import lfilter
 
-from hexdag_lab.core.votes.verdict_rule import confidence_of, verdict_of
-from hexdag_lab.plain_files.splitters.time_order import longer_season
-from hexdag_lab.plain_files.step4_study.graph import scores_of
+from hexdag_lab.core.evidence.verdict_rule import confidence_of, verdict_of
+from hexdag_lab.plain_files.rows.time_order import longer_season
+from hexdag_lab.plain_files.study.graph import scores_of
 from hexdag_lab.worker.scores.comparison import compared
 from tests.benchmarks.page import command
 from tests.plain_files.test_evaluations import FOLDS, GROUPS, TIME

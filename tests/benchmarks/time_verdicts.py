@@ -11,7 +11,7 @@ from __future__ import annotations
 import numpy as np
 from scipy.signal import lfilter
 
-from hexdag_lab.core.votes.verdict_rule import confidence_of, verdict_of
+from hexdag_lab.core.evidence.verdict_rule import confidence_of, verdict_of
 from hexdag_lab.worker.scores.comparison import compared
 from hexdag_lab.worker.scores.score import BLOCKS, OrderedScore, ordered_score
 from tests.benchmarks.page import command

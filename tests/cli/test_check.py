@@ -99,7 +99,7 @@ def interrupt(*_args, **_keywords):
 )
 def test_an_interrupt_ends_with_one_line(shell, monkeypatch, words, rest):
     (shell.home / "job.py").write_text("a = 1")
-    monkeypatch.setattr("hexdag_lab.plain_files.confinement.child.start_process", interrupt)
+    monkeypatch.setattr("hexdag_lab.plain_files.running.confinement.child.start_process", interrupt)
     monkeypatch.setattr("hexdag_lab.cli.file_history.history_of", interrupt)
     done = shell.run(*words.split())
     assert (done.returncode, done.stderr.strip()) == (130, f"hexdag-lab: interrupted{rest}")
@@ -108,7 +108,7 @@ def test_an_interrupt_ends_with_one_line(shell, monkeypatch, words, rest):
 @pytest.mark.parametrize("call", [hx.check, hx.improve, hx.history])
 def test_ipython_shows_an_interrupt_as_one_line(tmp_path, monkeypatch, call):
     (tmp_path / "job.py").write_text("a = 1")
-    monkeypatch.setattr("hexdag_lab.plain_files.confinement.child.start_process", interrupt)
+    monkeypatch.setattr("hexdag_lab.plain_files.running.confinement.child.start_process", interrupt)
     monkeypatch.setattr("hexdag_lab.plain_files.history.open_history", interrupt)
     with hx.Lab(pool="inline", store="memory://") as lab, pytest.raises(KeyboardInterrupt) as raised:
         call(tmp_path / "job.py", lab=lab)

@@ -7,10 +7,10 @@ import pytest
 
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.votes.file_check import MainScore
-from hexdag_lab.core.votes.finding import failed
-from hexdag_lab.plain_files.first_answer import FirstAnswer
-from hexdag_lab.plain_files.versions import BaseScore
+from hexdag_lab.core.evidence.file_check import MainScore
+from hexdag_lab.core.evidence.finding import failed
+from hexdag_lab.plain_files.judging.versions import BaseScore
+from hexdag_lab.plain_files.reporting.first_answer import FirstAnswer
 
 ERASE_LINE = "\x1b[2K"
 SHOW_CURSOR = "\x1b[?25h"

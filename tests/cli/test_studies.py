@@ -12,7 +12,7 @@ import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import events as ev
-from hexdag_lab.core.votes.study import UNCONFINED
+from hexdag_lab.core.runs.sandbox import UNCONFINED
 from hexdag_lab.lab.pull.pull import commit_message
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.ports import Row

@@ -6,10 +6,10 @@ from contextlib import suppress
 import numpy as np
 import pandas as pd
 
-from hexdag_lab.feature_finder.pipeline import FitInput
-from hexdag_lab.feature_finder.recipe import FeatureRecipe
-from hexdag_lab.feature_finder.search import find_features
-from hexdag_lab.feature_finder.writing import write_recipe
+from hexdag_lab.built_in_agents.feature_finder.pipeline import FitInput
+from hexdag_lab.built_in_agents.feature_finder.recipe import FeatureRecipe
+from hexdag_lab.built_in_agents.feature_finder.search import find_features
+from hexdag_lab.built_in_agents.feature_finder.writing import write_recipe
 
 ROWS = 400
 HEAD = """import pandas as pd

@@ -7,10 +7,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.feature_finder.fitted_steps import steps_for
-from hexdag_lab.feature_finder.recipe import Feature, FeatureSite, ModelPlace, StepRoute
-from hexdag_lab.feature_finder.step_writing import write_steps
-from hexdag_lab.feature_finder.writing import write_recipe
+from hexdag_lab.built_in_agents.feature_finder.fitted_steps import steps_for
+from hexdag_lab.built_in_agents.feature_finder.recipe import Feature, FeatureSite, ModelPlace, StepRoute
+from hexdag_lab.built_in_agents.feature_finder.step_writing import write_steps
+from hexdag_lab.built_in_agents.feature_finder.writing import write_recipe
 from tests.feature_finder.scripts import BY_LIST, IN_FUNCTION, ROWS, SPLIT, TRANSFORMER, Script, orders
 
 FIT = "model.fit(X_train, y_train).score(X_test, y_test)\n"
@@ -223,7 +223,7 @@ def test_in_a_large_table_a_text_with_words_gets_its_means_too_but_noise_gets_no
         return {feature.name for feature in Script(BY_LIST + RIDGE, table).search().features if feature.step}
 
     assert find_steps() == {"note_tfidf"}
-    monkeypatch.setattr("hexdag_lab.feature_finder.choosing.MIN_UNSCREENED_ROWS", 100)
+    monkeypatch.setattr("hexdag_lab.built_in_agents.feature_finder.choosing.MIN_UNSCREENED_ROWS", 100)
     assert find_steps() == {"note_tfidf", "note_target_mean"}
 
 

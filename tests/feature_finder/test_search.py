@@ -6,13 +6,13 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.feature_finder.candidates import make_candidates, other_clocks
-from hexdag_lab.feature_finder.dates import date_format
-from hexdag_lab.feature_finder.dialect import Dialect
-from hexdag_lab.feature_finder.recipe import FeatureRecipe
-from hexdag_lab.feature_finder.screening import TrainingSample
-from hexdag_lab.feature_finder.search import NO_ROUTE
-from hexdag_lab.feature_finder.writing import write_recipe
+from hexdag_lab.built_in_agents.feature_finder.candidates import make_candidates, other_clocks
+from hexdag_lab.built_in_agents.feature_finder.dates import date_format
+from hexdag_lab.built_in_agents.feature_finder.dialect import Dialect
+from hexdag_lab.built_in_agents.feature_finder.recipe import FeatureRecipe
+from hexdag_lab.built_in_agents.feature_finder.screening import TrainingSample
+from hexdag_lab.built_in_agents.feature_finder.search import NO_ROUTE
+from hexdag_lab.built_in_agents.feature_finder.writing import write_recipe
 from tests.feature_finder.scripts import BY_LIST, HALVES, IN_FUNCTION, ROWS, SPLIT, TRANSFORMER, Script, orders, weekend
 
 WAYS = {
@@ -270,7 +270,7 @@ def test_a_column_that_is_made_further_down_is_not_made_again():
 
 
 def test_a_further_search_adds_those_counts_without_screening_them(monkeypatch):
-    monkeypatch.setattr("hexdag_lab.feature_finder.choosing.MIN_UNSCREENED_ROWS", 0)
+    monkeypatch.setattr("hexdag_lab.built_in_agents.feature_finder.choosing.MIN_UNSCREENED_ROWS", 0)
     table = orders(lambda table: 0).assign(lead=np.arange(ROWS) % 30)
     table["day_days"] = pd.to_datetime(table["day"]).rank()
     text = 'model = DecisionTreeRegressor()\nX = df[["a", "day_days"]]\n' + SPLIT

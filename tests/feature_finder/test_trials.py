@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from hexdag_lab.feature_finder import agent
+from hexdag_lab.built_in_agents.feature_finder import agent
 from tests.feature_finder.scripts import BY_LIST, Script, orders, weekend
 
 

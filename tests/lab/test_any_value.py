@@ -19,20 +19,20 @@ from hypothesis import strategies as st
 import hexdag_lab as hx
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.serial import dumps, loads
+from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.execution.attempts import NOTHING
+from hexdag_lab.core.proposals.steer import Move
+from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport
+from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.run import Bookmark, Failure
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
-from hexdag_lab.core.votes.calls import Call
-from hexdag_lab.core.votes.evidence import Evidence
-from hexdag_lab.core.votes.question import Ask
-from hexdag_lab.core.votes.steer import Move
-from hexdag_lab.core.votes.study import RevisionRequest, StudyExtension, StudyTerms
 from hexdag_lab.runtime.journal.audit import audited
 from hexdag_lab.runtime.publish.node_output import Log
 from hexdag_lab.views.model.card_model import card

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from hexdag_lab.core.votes.plan_parts import CodeContext, WholeFile
+from hexdag_lab.core.studies.plan_parts import CodeContext, WholeFile
 from hexdag_lab.lab.pull.region_merge import merge_blocks
 from hexdag_lab.lab.tidying.tidy import loses_member
 from tests.lab.test_tidying import FOREST, change_of, listed, tidied

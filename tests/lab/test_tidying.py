@@ -7,8 +7,8 @@ import nbformat
 import pytest
 
 from hexdag_lab.core.dag.tidying import Tidying
-from hexdag_lab.core.votes.finding import findings_in
-from hexdag_lab.core.votes.plan_parts import CodeContext
+from hexdag_lab.core.evidence.finding import findings_in
+from hexdag_lab.core.studies.plan_parts import CodeContext
 from hexdag_lab.lab.tidying.tidy import tidy
 from hexdag_lab.lab.tidying.whole_file import read_whole_file
 

@@ -11,7 +11,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.blobs import FileBlobs
 from hexdag_lab.cli.main import main
-from hexdag_lab.core.votes.calls import Call
+from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.testing.endpoint import Misbehaviour
 from tests.model_calls.billing import MODELS, PRICE, ask
 

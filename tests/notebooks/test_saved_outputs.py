@@ -12,7 +12,7 @@ from .kernels import Kernel
 
 pytestmark = pytest.mark.slow
 ASK = """
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.source.reading import file_request
 print(file_request("model.ipynb", None, None).file.outdated_outputs)
 """
 PRINTS, DISPLAYS = "print('score', score)", "score"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hexdag_lab.plain_files.confinement.warm_parent import COLD_START
+from hexdag_lab.plain_files.running.confinement.warm_parent import COLD_START
 from tests.depth import DEEP
 
 

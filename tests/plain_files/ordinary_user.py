@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from hexdag_lab.plain_files.confinement.private_copy import enter_private_copy
+from hexdag_lab.plain_files.running.confinement.private_copy import enter_private_copy
 from hexdag_lab.worker.sandbox.libc import PR_SET_DUMPABLE, prctl
 
 USER, TEAM, COLLEAGUE = 61001, 61002, 61003

@@ -10,11 +10,11 @@ from types import CodeType, FunctionType, ModuleType
 import cloudpickle
 import numpy as np
 
-from hexdag_lab.plain_files.confinement.child import cell_process
-from hexdag_lab.plain_files.confinement.isolation import isolate
-from hexdag_lab.plain_files.execution.namespace import FrozenNames, PickledValue
-from hexdag_lab.plain_files.step5_experiments.experiment import FileExperiment
-from hexdag_lab.plain_files.tracing.following import her_variables
+from hexdag_lab.plain_files.running.confinement.child import cell_process
+from hexdag_lab.plain_files.running.confinement.isolation import isolate
+from hexdag_lab.plain_files.running.execution.namespace import FrozenNames, PickledValue
+from hexdag_lab.plain_files.running.tracing.following import her_variables
+from hexdag_lab.plain_files.study.experiment import FileExperiment
 from hexdag_lab.worker.sandbox.confine import obstacle
 
 MIN_LENGTH = 20

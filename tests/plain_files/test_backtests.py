@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.splitters.deal import calls_of_windows
+from hexdag_lab.plain_files.running.splitters.deal import calls_of_windows
 from tests.depth import either
 from tests.plain_files.test_pipelines import WITH_C, approve, edit, open_study, why_unchecked
 from tests.plain_files.visits import READ, XY, her_score, prepare, visits, write_script

@@ -7,7 +7,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.reading import read_code
-from hexdag_lab.plain_files.bases.choosing import choose_base
+from hexdag_lab.plain_files.source.bases.choosing import choose_base
 from tests.plain_files.samples import notebook_text
 
 SCRIPT = "from src.model import make\nimport helpers\n\nmodel = make()\nprint(model)\n"

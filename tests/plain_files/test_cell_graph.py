@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from hexdag_lab.core.votes.file_check import FileCheck, MainScore
-from hexdag_lab.core.votes.finding import Finding
-from hexdag_lab.plain_files.step1_source.source import PlainFile
-from hexdag_lab.plain_files.waves.graph import cell_graph
-from hexdag_lab.plain_files.waves.marks import MarkedCells, mark_cells
+from hexdag_lab.core.evidence.file_check import FileCheck, MainScore
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.plain_files.source.cells import PlainFile
+from hexdag_lab.plain_files.source.waves.graph import cell_graph
+from hexdag_lab.plain_files.source.waves.marks import MarkedCells, mark_cells
 from hexdag_lab.views.model.cell_waves import cell_waves_data
 
 

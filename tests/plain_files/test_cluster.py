@@ -16,8 +16,8 @@ from distributed import LocalCluster
 
 import hexdag_lab as hx
 from hexdag_lab.cli import main
-from hexdag_lab.core.votes.plan_parts import FirstRunFacts
-from hexdag_lab.plain_files.step4_study import cluster
+from hexdag_lab.core.studies.plan_parts import FirstRunFacts
+from hexdag_lab.plain_files.study import cluster
 from hexdag_lab.runtime.pools.dask import blob_sender
 from hexdag_lab.views.model.board import changed_rows
 from hexdag_lab.worker.dask.machine_cache import PREFIX, MachineCache

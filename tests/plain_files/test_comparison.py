@@ -6,12 +6,12 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.plain_files.comparison import version_results
-from hexdag_lab.plain_files.comparison.base import BaseCode
-from hexdag_lab.plain_files.comparison.compare import compare
-from hexdag_lab.plain_files.driver import first_stage, reruns
-from hexdag_lab.plain_files.step1_source.reading import file_request
-from hexdag_lab.plain_files.versions import _NoHistory
+from hexdag_lab.plain_files.judging import first_stage, reruns
+from hexdag_lab.plain_files.judging.comparison import version_results
+from hexdag_lab.plain_files.judging.comparison.compare import compare
+from hexdag_lab.plain_files.judging.versions import _NoHistory
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.depth import either
 from tests.plain_files.edit_table import ADD_C, BLEND, below, instead
 from tests.plain_files.edited_files import (

@@ -13,8 +13,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.sandbox import GB, MB
-from hexdag_lab.plain_files.confinement import copied_files
-from hexdag_lab.plain_files.confinement.outside_folders import outside_folders
+from hexdag_lab.plain_files.running.confinement import copied_files
+from hexdag_lab.plain_files.running.confinement.outside_folders import outside_folders
 from hexdag_lab.runtime.temporary_folders import remove_folder
 from tests.plain_files.checkouts import check_out, git, needs_git
 from tests.plain_files.ordinary_user import COLLEAGUE, TEAM, USER, give
@@ -35,7 +35,7 @@ become_user("/nonexistent")
 PROGRAM = """import os, shutil, subprocess
 from contextlib import suppress
 from pathlib import Path
-from hexdag_lab.plain_files.confinement import private_copy, write_guard
+from hexdag_lab.plain_files.running.confinement import private_copy, write_guard
 {setup}
 project = Path.cwd()
 outside = [str(path) for path in project.parent.glob('outside')]

@@ -6,12 +6,12 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.dag.cells import CELLS
-from hexdag_lab.core.votes.plan_parts import RequestKeys
-from hexdag_lab.plain_files.driver.driver import Driver
-from hexdag_lab.plain_files.driver.options import StudyOptions
-from hexdag_lab.plain_files.step1_source.reading import file_request
-from hexdag_lab.plain_files.step1_source.run_all import code_digest, is_edited_since
-from hexdag_lab.plain_files.step1_source.source import PlainFile
+from hexdag_lab.core.studies.plan_parts import RequestKeys
+from hexdag_lab.plain_files.source.cells import PlainFile
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.source.run_all import code_digest, is_edited_since
+from hexdag_lab.plain_files.study.driver import Driver
+from hexdag_lab.plain_files.study.options import StudyOptions
 from tests.plain_files.samples import notebook_text
 
 SCRIPT = """\

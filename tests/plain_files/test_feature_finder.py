@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.feature_finder import agent
+from hexdag_lab.built_in_agents.feature_finder import agent
 from tests.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, write_script
 from tests.worker.sandbox.confined import MARKS
 

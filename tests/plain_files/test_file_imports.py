@@ -2,8 +2,8 @@
 
 import pytest
 
-from hexdag_lab.plain_files.execution.file_imports import file_imports
-from hexdag_lab.plain_files.step1_source.source import PlainFile
+from hexdag_lab.plain_files.running.execution.file_imports import file_imports
+from hexdag_lab.plain_files.source.cells import PlainFile
 
 
 def imports_of(folder, code, name="train.py", modules=()):

@@ -9,10 +9,10 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.runs.early_stop import FirstFoldRule, StoppedAtFirstFold
 from hexdag_lab.lab.study.built_in import BuiltInExperiments, time_budget
-from hexdag_lab.plain_files.step4_study.graph import score, search_score
-from hexdag_lab.plain_files.step5_experiments.first_fold import is_reproduced, stop_if_hopeless
-from hexdag_lab.plain_files.step5_experiments.inputs import FitsInput, LabelsInput, TableView
-from hexdag_lab.plain_files.values.scorers import LibraryScorer
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer
+from hexdag_lab.plain_files.running.replay.inputs import FitsInput, LabelsInput, TableView
+from hexdag_lab.plain_files.study.first_fold import is_reproduced, stop_if_hopeless
+from hexdag_lab.plain_files.study.graph import score, search_score
 from hexdag_lab.worker.sandbox.confine import obstacle
 from hexdag_lab.worker.scores.comparison import noise_of
 from tests.plain_files.samples import write_rows

@@ -7,14 +7,14 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.core.votes.finding import Finding
-from hexdag_lab.plain_files.checks.first_process import run_first
-from hexdag_lab.plain_files.confinement.child import cell_process
-from hexdag_lab.plain_files.confinement.private_copy import enter_private_copy
-from hexdag_lab.plain_files.step1_source.ignoring import is_silenced
-from hexdag_lab.plain_files.step1_source.reading import file_request
-from hexdag_lab.plain_files.step1_source.request import FileRequest
-from hexdag_lab.plain_files.step1_source.source import PlainFile
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.plain_files.judging.first_process import run_first
+from hexdag_lab.plain_files.running.confinement.child import cell_process
+from hexdag_lab.plain_files.running.confinement.private_copy import enter_private_copy
+from hexdag_lab.plain_files.source.cells import PlainFile
+from hexdag_lab.plain_files.source.ignoring import is_silenced
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.source.request import FileRequest
 from tests.plain_files.samples import notebook_text
 
 pytestmark = pytest.mark.process

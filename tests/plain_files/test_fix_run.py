@@ -3,14 +3,14 @@
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.evidence.finding import Finding
+from hexdag_lab.core.evidence.fix_summary import FixSummary
 from hexdag_lab.core.machine.explain.diffs import versions_diff
-from hexdag_lab.core.votes.finding import Finding
-from hexdag_lab.core.votes.fix_summary import FixSummary
 from hexdag_lab.lab.history.code import FileCode
 from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.lab.pull.pull import write_version
-from hexdag_lab.plain_files.driver.earlier_studies import free_run_id, studies_of_file
-from hexdag_lab.plain_files.fix_run import propose_fix
+from hexdag_lab.plain_files.fixes.fix_run import propose_fix
+from hexdag_lab.plain_files.study.earlier_studies import free_run_id, studies_of_file
 from tests.plain_files.samples import notebook_text
 
 CELLS = ["depth = 3", "scaler.fit(train)\nprint(len(test))\ntest = scaler.fit_transform(test)", "split(rows)"]

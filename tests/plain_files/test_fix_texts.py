@@ -4,11 +4,11 @@ import ast
 
 import pytest
 
-from hexdag_lab.core.votes.finding import failed
-from hexdag_lab.plain_files.checks.result import FixHint
+from hexdag_lab.core.evidence.finding import failed
+from hexdag_lab.plain_files.facts.result import FixHint
 from hexdag_lab.plain_files.fixes.fixed_file import write_fixes
-from hexdag_lab.plain_files.step1_source.source import PlainFile
-from hexdag_lab.plain_files.tracing.hooks import CallSite
+from hexdag_lab.plain_files.running.tracing.hooks import CallSite
+from hexdag_lab.plain_files.source.cells import PlainFile
 
 CELL = "\n---\n"
 SPLIT = "A, B, a, b = split(X_res, y_res, stratify=y_res)"

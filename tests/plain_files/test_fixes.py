@@ -9,10 +9,10 @@ import pytest
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.plain_files.checks.variant import Variant
-from hexdag_lab.plain_files.driver import first_stage, reruns
-from hexdag_lab.plain_files.driver.first_stage import check_file
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.facts.variant import Variant
+from hexdag_lab.plain_files.judging import first_stage, reruns
+from hexdag_lab.plain_files.judging.first_stage import check_file
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.plain_files.samples import notebook_text
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]

@@ -5,8 +5,8 @@ import re
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.step1_source.living_graph import refuse_pure_graph
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.source.living_graph import refuse_pure_graph
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.plain_files.samples import write_notebook
 
 LIVE = 'import hexdag_lab as hx\nlab = hx.Lab()\nweekly = lab.live("weekly")'

@@ -14,7 +14,7 @@ from sklearn.preprocessing import StandardScaler
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.model_arguments import dropped_arguments
-from hexdag_lab.plain_files.tracing.model_description import InputSample, arguments_of, describe_changed_inputs
+from hexdag_lab.plain_files.running.tracing.model_description import InputSample, arguments_of, describe_changed_inputs
 
 RISING = Boosting(monotonic_cst={"a": 1})
 

@@ -15,8 +15,8 @@ from hexdag_lab.lab.history import pulls
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.plain_files.cell_search import Fix, Search
-from hexdag_lab.plain_files.driver.driver import Driver
-from hexdag_lab.plain_files.versions import VersionJudge
+from hexdag_lab.plain_files.judging.versions import VersionJudge
+from hexdag_lab.plain_files.study.driver import Driver
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.views.session import study_cell
 from tests.lab.conftest import until

@@ -8,9 +8,9 @@ import pytest
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.plain_files.driver.first_stage import run_file
-from hexdag_lab.plain_files.step1_source.reading import file_request
-from hexdag_lab.plain_files.step2_first_run.kernels import other_environment
+from hexdag_lab.plain_files.judging.first_stage import run_file
+from hexdag_lab.plain_files.running.first_run.kernels import other_environment
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.plain_files.samples import notebook_text
 
 FOREIGN = {"kernelspec": {"name": "shop", "display_name": "Shop"}, "language_info": {"version": "3.9.18"}}

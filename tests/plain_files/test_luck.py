@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from hexdag_lab.core.votes.verdict_rule import ONLY_SEEDS
-from hexdag_lab.plain_files.comparison.verdict import PairedScores, judge
+from hexdag_lab.core.evidence.verdict_rule import ONLY_SEEDS
+from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
 from hexdag_lab.worker.scores.score import ordered_score, score
 
 from ..depth import either

@@ -8,9 +8,9 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.file_text import file_errors, file_findings
+from hexdag_lab.core.evidence.finding import caution, failed
 from hexdag_lab.core.runs.model_errors import ConfusionMatrix, ErrorGroup, ModelErrors, ResidualBin
-from hexdag_lab.core.votes.file_plan import FilePlan, TableColumn
-from hexdag_lab.core.votes.finding import caution, failed
+from hexdag_lab.core.studies.file_plan import FilePlan, TableColumn
 from hexdag_lab.views.render.model_errors import errors_svgs
 from tests.benchmarks.team import study_answer
 from tests.plain_files.scored_files import AMOUNTS, WORDS, check_script
@@ -31,7 +31,7 @@ def noise(rng):
 @pytest.mark.slow
 @pytest.mark.parametrize("has_classes", [True, False])
 def test_a_group_stands_out_if_its_errors_are_larger_and_hardly_ever_by_chance(has_classes):
-    from hexdag_lab.plain_files.checks.error_groups import find_error_groups
+    from hexdag_lab.plain_files.facts.error_groups import find_error_groups
 
     rng = np.random.default_rng(0)
 

@@ -12,9 +12,9 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.lab.pull.stale_prose import stale_prose
 from hexdag_lab.plain_files.cell_search import Search
-from hexdag_lab.plain_files.step1_source import cell_names, running_cell
-from hexdag_lab.plain_files.step1_source.reading import file_request
-from hexdag_lab.plain_files.step1_source.running_cell import RunningCell, find_notebook, wait_until_saved
+from hexdag_lab.plain_files.source import cell_names, running_cell
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.source.running_cell import RunningCell, find_notebook, wait_until_saved
 from hexdag_lab.views.model.study_cell import study_cell
 from hexdag_lab.views.session.user_session import Identity, UserSession, outcome_of
 from tests.plain_files.samples import notebook_text
@@ -113,8 +113,8 @@ def slow(test: Any) -> Any:
 
 @slow
 def test_a_search_without_a_chosen_limit_is_reopened_by_her_submit_and_her_propose(tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr("hexdag_lab.plain_files.driver.options.short_search_seconds", lambda seconds: 0.1)
-    monkeypatch.setattr("hexdag_lab.plain_files.driver.options.default_agents", list)
+    monkeypatch.setattr("hexdag_lab.plain_files.study.options.short_search_seconds", lambda seconds: 0.1)
+    monkeypatch.setattr("hexdag_lab.plain_files.study.options.default_agents", list)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         study = hx.improve(write(tmp_path / "moons.ipynb", CELLS), lab=lab, folds=1)
         assert study.lab is lab

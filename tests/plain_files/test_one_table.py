@@ -5,10 +5,10 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from hexdag_lab.core.votes.file_plan import FilePlan
-from hexdag_lab.core.votes.plan_parts import FirstRunFacts
-from hexdag_lab.plain_files.execution.namespace import PickledValue
-from hexdag_lab.plain_files.step4_study.time_limit import check_time_limit
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.plan_parts import FirstRunFacts
+from hexdag_lab.plain_files.running.execution.namespace import PickledValue
+from hexdag_lab.plain_files.study.time_limit import check_time_limit
 from hexdag_lab.worker.results.memory import Block, Sealed, copied, sealed
 from tests.plain_files.visits import MODEL, READ, SPLIT, XY, prepare, write_script
 

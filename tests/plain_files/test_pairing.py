@@ -11,14 +11,12 @@ import pytest
 from sklearn import metrics
 
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.votes.finding import failed
-from hexdag_lab.plain_files.comparison.base import BaseCode
-from hexdag_lab.plain_files.comparison.changed_line import find_changed_line
-from hexdag_lab.plain_files.comparison.evaluation import is_same_metric
-from hexdag_lab.plain_files.comparison.pairing import pair_folds, pair_test_rows
-from hexdag_lab.plain_files.confinement.child import CellProcess, write_message
-from hexdag_lab.plain_files.version_runs.row_finder import ProbedRows, SplitRows
-from hexdag_lab.plain_files.version_runs.scored_run import (
+from hexdag_lab.core.evidence.finding import failed
+from hexdag_lab.plain_files.judging.comparison.changed_line import find_changed_line
+from hexdag_lab.plain_files.judging.comparison.evaluation import is_same_metric
+from hexdag_lab.plain_files.judging.comparison.pairing import pair_folds, pair_test_rows
+from hexdag_lab.plain_files.judging.version_runs.row_finder import ProbedRows, SplitRows
+from hexdag_lab.plain_files.judging.version_runs.scored_run import (
     CodeFacts,
     MetricFacts,
     PredictedRows,
@@ -26,7 +24,9 @@ from hexdag_lab.plain_files.version_runs.scored_run import (
     Stage,
     read_scored_run,
 )
-from hexdag_lab.plain_files.version_runs.scoring import sample_metric
+from hexdag_lab.plain_files.judging.version_runs.scoring import sample_metric
+from hexdag_lab.plain_files.running.confinement.child import CellProcess, write_message
+from hexdag_lab.plain_files.source.bases.base_code import BaseCode
 
 GENERATOR = np.random.default_rng(0)
 CLASSES = GENERATOR.integers(0, 2, 400)

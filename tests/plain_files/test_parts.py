@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.built_in_agents.feature_finder.agent import FeatureFinding
+from hexdag_lab.built_in_agents.tuner.agent import Tuning
+from hexdag_lab.core.evidence.evidence import Evidence, Gain
+from hexdag_lab.core.evidence.proposed_parts import parts_to_leave_out, proposed_parts
 from hexdag_lab.core.runs.change_summary import AddedFeature, FeatureChange, ModelChange, ModelName
-from hexdag_lab.core.votes.evidence import Evidence, Gain
-from hexdag_lab.core.votes.proposed_parts import parts_to_leave_out, proposed_parts
-from hexdag_lab.feature_finder.agent import FeatureFinding
 from hexdag_lab.lab import Study
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.lab.tools.storage_admin import audit
-from hexdag_lab.tuner.agent import Tuning
 from hexdag_lab.views.model.card_model import revision_notes
 from tests.plain_files.visits import MODEL, READ, SPLIT, XY, her_score, visits, write_script
 from tests.worker.sandbox.confined import MARKS

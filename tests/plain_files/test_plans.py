@@ -6,7 +6,7 @@ from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
 from hexdag_lab.plain_files.first_run import prepare_folds, run_file
 from hexdag_lab.plain_files.improve import file_request
-from hexdag_lab.plain_files.values.scorers import LibraryScorer
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer
 from tests.plain_files.samples import CELLS, LOAD, MODEL, SPLIT, script_text, write_notebook, write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]

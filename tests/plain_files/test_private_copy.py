@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.confinement.overlay import Overlays, can_overlay
-from hexdag_lab.plain_files.driver.first_stage import prepare_folds, run_file
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.judging.first_stage import prepare_folds, run_file
+from hexdag_lab.plain_files.running.confinement.overlay import Overlays, can_overlay
+from hexdag_lab.plain_files.source.reading import file_request
 from hexdag_lab.runtime.temporary_folders import remove_folder
 from tests.plain_files.checkouts import check_out, git, needs_git
 from tests.plain_files.ordinary_user import enter_as_user
@@ -50,7 +50,7 @@ def lacking(request, tmp_path_factory, monkeypatch):
         (folder / "sitecustomize.py").write_text(OTHER_KERNEL.format(lacking=request.param))
         monkeypatch.setenv("PYTHONPATH", str(folder), prepend=os.pathsep)
     if "syscall" in request.param:
-        monkeypatch.setattr("hexdag_lab.plain_files.driver.first_stage.obstacle", lambda: "no Landlock")
+        monkeypatch.setattr("hexdag_lab.plain_files.judging.first_stage.obstacle", lambda: "no Landlock")
     return request.param
 
 
@@ -71,7 +71,7 @@ def _user(request, monkeypatch):
         ):
             pytest.skip("only root can read this Python or this checkout")
         monkeypatch.setenv("PYTHONPATH", str(repository), prepend=os.pathsep)
-        monkeypatch.setattr("hexdag_lab.plain_files.driver.first_stage.enter_private_copy", enter_as_user)
+        monkeypatch.setattr("hexdag_lab.plain_files.judging.first_stage.enter_private_copy", enter_as_user)
 
 
 def script(folder, text):

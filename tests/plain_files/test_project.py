@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from hexdag_lab.plain_files.project.installed import modules_of
-from hexdag_lab.plain_files.project.loaders import OWN_FORMAT, find_loaders
-from hexdag_lab.plain_files.project.requirements import installed_by, requirement_files, requirements_in
+from hexdag_lab.plain_files.source.project.installed import modules_of
+from hexdag_lab.plain_files.source.project.loaders import OWN_FORMAT, find_loaders
+from hexdag_lab.plain_files.source.project.requirements import installed_by, requirement_files, requirements_in
 
 
 def write(folder, files):

@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
-from hexdag_lab.core.votes.file_check import FileCheck
-from hexdag_lab.plain_files.renumbering import with_prompts
+from hexdag_lab.core.evidence.file_check import FileCheck
+from hexdag_lab.plain_files.judging.renumbering import with_prompts
 
 
 @pytest.mark.parametrize(

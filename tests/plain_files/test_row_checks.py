@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.evidence.finding import failed, not_run, passed
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.core.votes.finding import failed, not_run, passed
-from hexdag_lab.plain_files.checks.merging import merge
-from hexdag_lab.plain_files.confinement.child import cell_process
-from hexdag_lab.plain_files.confinement.private_copy import enter_private_copy
-from hexdag_lab.plain_files.driver.first_stage import _run_first, check_file
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.facts.merging import merge
+from hexdag_lab.plain_files.judging.first_stage import _run_first, check_file
+from hexdag_lab.plain_files.running.confinement.child import cell_process
+from hexdag_lab.plain_files.running.confinement.private_copy import enter_private_copy
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.plain_files.visits import FIT, HEAD, MODEL, READ, SCORE, SPLIT, XY, her_score, visits, write_script
 
 pytestmark = pytest.mark.process

@@ -11,16 +11,16 @@ from hexdag_lab.core.dag.cells import after_fixed, statements_of
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.slicing import leading_to, read_by
 from hexdag_lab.core.dag.regions import failing_place
+from hexdag_lab.core.evidence.verdict_rule import rows_to_settle
 from hexdag_lab.core.machine.studies.repeats import only_seeds
-from hexdag_lab.core.votes.verdict_rule import rows_to_settle
 from hexdag_lab.lab.pull.changed_cells import merged_cells, read_cells, read_document
-from hexdag_lab.plain_files.execution.running import Leniency
 from hexdag_lab.plain_files.nodes import leak_in
-from hexdag_lab.plain_files.step1_source.reading import file_request
-from hexdag_lab.plain_files.step1_source.source import PlainFile, cell_statements
-from hexdag_lab.plain_files.step4_study.graph import graph
-from hexdag_lab.plain_files.values.labels import LabelPlace, TrueLabels, places_of, repeated_rows
-from hexdag_lab.plain_files.values.tables import write_column
+from hexdag_lab.plain_files.rows.labels import LabelPlace, TrueLabels, places_of, repeated_rows
+from hexdag_lab.plain_files.rows.tables import write_column
+from hexdag_lab.plain_files.running.execution.running import Leniency
+from hexdag_lab.plain_files.source.cells import PlainFile, cell_statements
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.study.graph import graph
 from tests.plain_files.samples import CELLS, MODEL, NEIGHBOURS, notebook_text, script_text
 
 RNG = np.random.default_rng(0)

@@ -12,10 +12,10 @@ from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.plain_files import cell_search
 from hexdag_lab.plain_files.cell_search import Search
-from hexdag_lab.plain_files.driver.cell_rerun import compare_with_last_call
-from hexdag_lab.plain_files.driver.options import StudyOptions
-from hexdag_lab.plain_files.step1_source import running_cell
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.source import running_cell
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.study.cell_rerun import compare_with_last_call
+from hexdag_lab.plain_files.study.options import StudyOptions
 from hexdag_lab.views.model.study_cell import study_cell
 from hexdag_lab.views.render.study_cell import study_cell_pictures
 from hexdag_lab.views.session.study_cell import StudyCellSession

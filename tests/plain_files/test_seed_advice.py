@@ -4,7 +4,7 @@ import pytest
 
 from hexdag_lab.plain_files.checks.repeatable import her_seed
 from hexdag_lab.plain_files.fixes.fixed_file import write_fixes
-from hexdag_lab.plain_files.step1_source.source import PlainFile
+from hexdag_lab.plain_files.source.cells import PlainFile
 from tests.plain_files.scored_files import AMOUNTS, HEAD, check_script
 
 

@@ -17,8 +17,8 @@ from tests.plain_files.visits import HEAD, MODEL, SPLIT, XY, write_script
 
 RUNNER = """
 import json, sys
-from hexdag_lab.plain_files.execution.running import attempt, enter, passed_over
-from hexdag_lab.plain_files.step1_source.source import cell_statements
+from hexdag_lab.plain_files.running.execution.running import attempt, enter, passed_over
+from hexdag_lab.plain_files.source.cells import cell_statements
 errors, checked = [], []
 for is_first, cells in json.load(sys.stdin):
     names = {}
@@ -160,8 +160,8 @@ def test_magics_also_work_in_experiments_and_in_the_last_check(tmp_path):
 COMPARER = """
 import json, sys
 from IPython.core.interactiveshell import InteractiveShell
-from hexdag_lab.plain_files.execution.running import attempt, enter
-from hexdag_lab.plain_files.step1_source.source import cell_statements
+from hexdag_lab.plain_files.running.execution.running import attempt, enter
+from hexdag_lab.plain_files.source.cells import cell_statements
 START = "x = 0; name = 'hers'; seen = set()"
 def variables(names):
     return {key: repr(value) for key, value in names.items() if key in ("x", "y", "name", "seen", "line", "self")}

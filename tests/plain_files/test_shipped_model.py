@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.confinement.child import cell_process
-from hexdag_lab.plain_files.confinement.isolation import isolate
-from hexdag_lab.plain_files.step4_study.graph import _run_apart
-from hexdag_lab.plain_files.step5_experiments.experiment import FileExperiment
+from hexdag_lab.plain_files.running.confinement.child import cell_process
+from hexdag_lab.plain_files.running.confinement.isolation import isolate
+from hexdag_lab.plain_files.study.experiment import FileExperiment
+from hexdag_lab.plain_files.study.graph import _run_apart
 from hexdag_lab.worker.sandbox.confine import obstacle
 from tests.plain_files.visits import FIT, MODEL, READ, SCORE, SPLIT, XY, her_score, prepare, visits, write_script
 

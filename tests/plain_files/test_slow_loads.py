@@ -8,10 +8,10 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.step2_first_run import load_watch
-from hexdag_lab.plain_files.step2_first_run.statement_facts import StatementFacts
-from hexdag_lab.plain_files.tracing.loads import code_digest, loads_within
-from hexdag_lab.plain_files.tracing.trace import Trace
+from hexdag_lab.plain_files.running.first_run import load_watch
+from hexdag_lab.plain_files.running.first_run.statement_facts import StatementFacts
+from hexdag_lab.plain_files.running.tracing.loads import code_digest, loads_within
+from hexdag_lab.plain_files.running.tracing.trace import Trace
 from tests.plain_files.samples import write_rows
 
 HEAD = """\

@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from hexdag_lab.plain_files.splitters.arrangement import Arrangement, Fold, keep_rare_rows
-from hexdag_lab.plain_files.splitters.time_order import InTime, as_times, find_time, longer_season
+from hexdag_lab.plain_files.rows.arrangement import Arrangement, Fold, keep_rare_rows
+from hexdag_lab.plain_files.rows.time_order import InTime, as_times, find_time, longer_season
 from hexdag_lab.worker.scores.comparison import compared
 from hexdag_lab.worker.scores.score import ordered_score
 

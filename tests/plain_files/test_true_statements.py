@@ -7,9 +7,9 @@ from sklearn.model_selection import train_test_split
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.plain_files.driver.first_stage import run_file
-from hexdag_lab.plain_files.report_text import ReportText
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.judging.first_stage import run_file
+from hexdag_lab.plain_files.reporting.report_text import ReportText
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.plain_files.scored_files import AMOUNTS, CLASS_ROWS, CLASSES, SPLIT, check_script, found_by
 from tests.plain_files.visits import visits
 

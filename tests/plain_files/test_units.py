@@ -3,7 +3,7 @@
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.values.units import Units, units_of
+from hexdag_lab.plain_files.rows.units import Units, units_of
 
 CALL = "mse(y, p)"
 ROOT, PERCENT, PLAIN = Units(is_root=True), Units(is_percent=True), Units()

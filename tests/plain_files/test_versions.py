@@ -7,8 +7,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.plain_files.check import CheckOptions, CheckScreen, check_request
-from hexdag_lab.plain_files.driver import first_stage
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.judging import first_stage
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.plain_files.samples import LOAD, MODEL, NEIGHBOURS, notebook_text, write_notebook, write_rows
 from tests.plain_files.test_check import HONEST, REFITTED
 

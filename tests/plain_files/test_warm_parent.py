@@ -14,11 +14,11 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.plain_files.confinement.child import cell_process
-from hexdag_lab.plain_files.confinement.private_copy import enter_private_copy
-from hexdag_lab.plain_files.confinement.warm_parent import COLD_START, _surroundings, warm_parent
-from hexdag_lab.plain_files.execution.file_imports import file_imports
-from hexdag_lab.plain_files.step1_source.source import PlainFile
+from hexdag_lab.plain_files.running.confinement.child import cell_process
+from hexdag_lab.plain_files.running.confinement.private_copy import enter_private_copy
+from hexdag_lab.plain_files.running.confinement.warm_parent import COLD_START, _surroundings, warm_parent
+from hexdag_lab.plain_files.running.execution.file_imports import file_imports
+from hexdag_lab.plain_files.source.cells import PlainFile
 from tests.plain_files.samples import write_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="other systems start cold")]
@@ -173,7 +173,7 @@ def test_forks_outlive_their_parent_and_a_changed_variable_gets_a_new_one(tmp_pa
 @pytest.mark.parametrize("ending", ["pass", "os._exit(0)"])
 def test_the_parent_ends_with_its_owner(ending):
     code = f"""import os
-from hexdag_lab.plain_files.confinement.warm_parent import warm_parent
+from hexdag_lab.plain_files.running.confinement.warm_parent import warm_parent
 print(warm_parent().process.pid, flush=True)
 input()
 {ending}"""

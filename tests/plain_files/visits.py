@@ -10,8 +10,8 @@ from unittest import mock
 import numpy as np
 
 from hexdag_lab.core.runs.sandbox import Sandbox
-from hexdag_lab.plain_files.driver.first_stage import prepare_folds, run_file
-from hexdag_lab.plain_files.step1_source.reading import file_request
+from hexdag_lab.plain_files.judging.first_stage import prepare_folds, run_file
+from hexdag_lab.plain_files.source.reading import file_request
 
 HEAD = """import numpy as np, pandas as pd
 from sklearn.ensemble import HistGradientBoostingRegressor, StackingRegressor

@@ -9,7 +9,7 @@ import pytest
 
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.machine.proposals.outcomes import lessons
-from hexdag_lab.core.votes import proposal
+from hexdag_lab.core.proposals import proposal
 from hexdag_lab.core.votes.policies.delegate import Delegate
 from hexdag_lab.core.votes.policies.log_odds import LogOdds
 from hexdag_lab.core.votes.policies.people import HumanApproval, Owners

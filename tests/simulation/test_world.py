@@ -20,11 +20,11 @@ import pytest
 from hexdag_lab.core.base.serial import loads
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import apply
+from hexdag_lab.core.proposals.proposal import TRANSITIONS
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import NODE_TRANSITIONS, RESTING, RUN_TRANSITIONS
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
-from hexdag_lab.core.votes.proposal import TRANSITIONS
 from hexdag_lab.testing import crowd
 from hexdag_lab.testing.outcome import SimulatedRun
 from hexdag_lab.testing.world import World, WorldBroken

@@ -4,10 +4,10 @@ import ast
 
 import pytest
 
+from hexdag_lab.built_in_agents.tuner.locating import LocatedModel
+from hexdag_lab.built_in_agents.tuner.space import SearchSpace, TunedCode
 from hexdag_lab.core.runs.model_arguments import dropped_arguments
-from hexdag_lab.core.votes.plan_parts import ModelInput, ProjectFacts
-from hexdag_lab.tuner.locating import LocatedModel
-from hexdag_lab.tuner.space import SearchSpace, TunedCode
+from hexdag_lab.core.studies.plan_parts import ModelInput, ProjectFacts
 
 BOOSTING, CLASSIC, LIGHTGBM = "HistGradientBoostingRegressor", "GradientBoostingRegressor", "LGBMRegressor"
 FOREST = "RandomForestClassifier"
@@ -24,7 +24,7 @@ NOTHING_LISTED = ProjectFacts(libraries=("sklearn",))
 
 @pytest.fixture(autouse=True)
 def with_lightgbm(monkeypatch):
-    monkeypatch.setattr("hexdag_lab.tuner.lineup.find_spec", lambda name: True)
+    monkeypatch.setattr("hexdag_lab.built_in_agents.tuner.lineup.find_spec", lambda name: True)
 
 
 def space_of(call, later="", project=NOTHING_LISTED, metric="mae", **others):

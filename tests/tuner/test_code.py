@@ -5,9 +5,9 @@ from importlib import import_module
 
 import pytest
 
-from hexdag_lab.core.votes.plan_parts import ModelInput
-from hexdag_lab.tuner.families import BY_CLASS, knob_around
-from hexdag_lab.tuner.space import Candidate, SearchSpace, TunedCode
+from hexdag_lab.built_in_agents.tuner.families import BY_CLASS, knob_around
+from hexdag_lab.built_in_agents.tuner.space import Candidate, SearchSpace, TunedCode
+from hexdag_lab.core.studies.plan_parts import ModelInput
 
 TREE = """from sklearn.tree import DecisionTreeClassifier
 tree = DecisionTreeClassifier()  # größer?

@@ -8,13 +8,13 @@ import pytest
 from scipy import sparse
 
 import hexdag_lab as hx
-from hexdag_lab.core.votes.plan_parts import ModelInput
-from hexdag_lab.feature_finder.pipeline import FitInput
-from hexdag_lab.plain_files.tracing.models import describe_input
-from hexdag_lab.tuner.lineup import SearchFacts
-from hexdag_lab.tuner.rounds import find_rounds
-from hexdag_lab.tuner.search import next_candidate
-from hexdag_lab.tuner.space import Attempted, SearchSpace, TunedCode
+from hexdag_lab.built_in_agents.feature_finder.pipeline import FitInput
+from hexdag_lab.built_in_agents.tuner.lineup import SearchFacts
+from hexdag_lab.built_in_agents.tuner.rounds import find_rounds
+from hexdag_lab.built_in_agents.tuner.search import next_candidate
+from hexdag_lab.built_in_agents.tuner.space import Attempted, SearchSpace, TunedCode
+from hexdag_lab.core.studies.plan_parts import ModelInput
+from hexdag_lab.plain_files.running.tracing.models import describe_input
 
 BOOSTING, CLASSIC, LIGHTGBM = "HistGradientBoostingClassifier", "GradientBoostingClassifier", "LGBMClassifier"
 FOREST, EXTRA_TREES, LOGISTIC = "RandomForestClassifier", "ExtraTreesClassifier", "LogisticRegression"
@@ -40,7 +40,7 @@ if __name__ == "__main__":
 
 @pytest.fixture(autouse=True)
 def without_lightgbm(monkeypatch):
-    monkeypatch.setattr("hexdag_lab.tuner.lineup.find_spec", lambda name: False)
+    monkeypatch.setattr("hexdag_lab.built_in_agents.tuner.lineup.find_spec", lambda name: False)
 
 
 def space_of(model, data=None, **facts):
@@ -72,7 +72,7 @@ def test_classes_start_more_cautiously_than_quantities():
 def test_a_family_that_has_failed_is_replaced_by_its_nearest_relative(monkeypatch):
     assert CLASSIC not in space_of("GaussianNB()").models()
     assert CLASSIC in space_of("GaussianNB()", failed=frozenset({BOOSTING})).quick_models()
-    monkeypatch.setattr("hexdag_lab.tuner.lineup.find_spec", lambda name: True)
+    monkeypatch.setattr("hexdag_lab.built_in_agents.tuner.lineup.find_spec", lambda name: True)
     assert BOOSTING not in space_of("GaussianNB()").models()
     assert space_of("GaussianNB()", failed=frozenset({LIGHTGBM})).models()[0] == BOOSTING
 
@@ -100,7 +100,7 @@ def test_nothing_is_tried_that_is_known_to_take_too_long():
     ],
 )
 def test_lightgbm_is_not_tried_on_what_it_refuses(monkeypatch, features, suits):
-    monkeypatch.setattr("hexdag_lab.tuner.lineup.find_spec", lambda name: True)
+    monkeypatch.setattr("hexdag_lab.built_in_agents.tuner.lineup.find_spec", lambda name: True)
     models = space_of("LogisticRegression()", describe_input(features, None, ())).models()
     assert (LIGHTGBM in models, bool({BOOSTING, CLASSIC} & set(models))) == (suits, not suits)
 

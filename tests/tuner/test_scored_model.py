@@ -2,11 +2,11 @@
 
 import pytest
 
-from hexdag_lab.core.votes.plan_parts import ModelInput
-from hexdag_lab.tuner.agent import _warnings
-from hexdag_lab.tuner.locating import LocatedModel
-from hexdag_lab.tuner.search import next_candidate
-from hexdag_lab.tuner.space import Attempted, SearchSpace, TunedCode
+from hexdag_lab.built_in_agents.tuner.agent import _warnings
+from hexdag_lab.built_in_agents.tuner.locating import LocatedModel
+from hexdag_lab.built_in_agents.tuner.search import next_candidate
+from hexdag_lab.built_in_agents.tuner.space import Attempted, SearchSpace, TunedCode
+from hexdag_lab.core.studies.plan_parts import ModelInput
 
 FOREST, BOOSTING = "RandomForestRegressor", "HistGradientBoostingRegressor"
 MODELS = 'models = {\n    "a": Ridge(alpha=1),\n    "b": Ridge(alpha=2),\n    "c": SVR(),\n}\n'
@@ -148,7 +148,7 @@ def test_a_search_for_another_model_does_not_hold_hers():
 
 @pytest.mark.parametrize(("has_lightgbm", "first"), [(False, "GradientBoostingRegressor"), (True, "LGBMRegressor")])
 def test_a_large_table_starts_with_boosting_that_has_importances(monkeypatch, has_lightgbm, first):
-    monkeypatch.setattr("hexdag_lab.tuner.lineup.find_spec", lambda name: has_lightgbm)
+    monkeypatch.setattr("hexdag_lab.built_in_agents.tuner.lineup.find_spec", lambda name: has_lightgbm)
     space = space_of({5: f"m = {FOREST}()"}, FOREST, below=("m.feature_importances_",), rows=6000)
     candidate, _ = next_candidate(space, [], 0)
     assert candidate.model == first

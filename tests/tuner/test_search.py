@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from hexdag_lab.core.votes.plan_parts import ModelInput
+from hexdag_lab.built_in_agents.tuner.agent import _joins_comparison
+from hexdag_lab.built_in_agents.tuner.search import Attempted, next_candidate
+from hexdag_lab.built_in_agents.tuner.space import SearchSpace, TunedCode
+from hexdag_lab.core.studies.plan_parts import ModelInput
 from hexdag_lab.lab.study.turns import slots_for_each
-from hexdag_lab.tuner.agent import _joins_comparison
-from hexdag_lab.tuner.search import Attempted, next_candidate
-from hexdag_lab.tuner.space import SearchSpace, TunedCode
 from tests.lab.test_tidying import change_of
 
 TREE = SearchSpace(TunedCode({1: "model = DecisionTreeClassifier()"}), ModelInput())

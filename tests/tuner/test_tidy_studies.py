@@ -13,9 +13,9 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.agent_tools.tools import call
+from hexdag_lab.built_in_agents.tuner.agent import Tuning
 from hexdag_lab.lab.pull.pull import write_version
 from hexdag_lab.lab.source_check import has_same_code
-from hexdag_lab.tuner.agent import Tuning
 from tests.runtime.kit import until
 
 pytestmark = pytest.mark.slow

@@ -2,11 +2,11 @@
 
 import pytest
 
-from hexdag_lab.core.votes.plan_parts import ModelInput
-from hexdag_lab.tuner.lineup import SearchFacts
-from hexdag_lab.tuner.search import next_candidate
-from hexdag_lab.tuner.space import WORDS, Attempted, SearchSpace, TunedCode
-from hexdag_lab.tuner.sparsity import MatrixTry, has_sparse_words, is_turn_of_sparse
+from hexdag_lab.built_in_agents.tuner.lineup import SearchFacts
+from hexdag_lab.built_in_agents.tuner.search import next_candidate
+from hexdag_lab.built_in_agents.tuner.space import WORDS, Attempted, SearchSpace, TunedCode
+from hexdag_lab.built_in_agents.tuner.sparsity import MatrixTry, has_sparse_words, is_turn_of_sparse
+from hexdag_lab.core.studies.plan_parts import ModelInput
 
 IMPORT = "from sklearn.feature_extraction.text import CountVectorizer\n"
 REVIEWS = """words = CountVectorizer(stop_words="english", max_features=2000)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import hexdag_lab as hx
-from hexdag_lab.core.votes.evidence import Evidence
-from hexdag_lab.core.votes.file_check import BaseComparison, FileCheck, MainScore
-from hexdag_lab.core.votes.finding import Finding
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
+from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.history import FileHistory
 from hexdag_lab.lab.history.reading import read_code

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.proposals.renewal import renewal
-from hexdag_lab.core.votes.proposal import ProposalState
+from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.views.model.decision import expired
 
 

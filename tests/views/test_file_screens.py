@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.votes.file_history import RecordedScore
+from hexdag_lab.core.evidence.file_history import RecordedScore
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.lab.history.recording import record_score
 from hexdag_lab.lab.history.shelf import Shelf
-from hexdag_lab.plain_files.waves.progress import publishing, running_position
+from hexdag_lab.plain_files.source.waves.progress import publishing, running_position
 from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned
 from hexdag_lab.views.model.file_history import ONLY_SECRETS, version_rows
 from hexdag_lab.views.session.followed_file import FollowedFile

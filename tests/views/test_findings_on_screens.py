@@ -14,8 +14,8 @@ from rich.console import Console
 import hexdag_lab as hx
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.core.dag.cells import Place
-from hexdag_lab.core.votes.caveat import Caveat
-from hexdag_lab.core.votes.finding import MARKS, Finding, Option, caution, checklist, passed
+from hexdag_lab.core.evidence.caveat import Caveat
+from hexdag_lab.core.evidence.finding import MARKS, Finding, Option, caution, checklist, passed
 from hexdag_lab.lab.pull.pull import commit_message
 from hexdag_lab.plain_files.cell_search import Search
 from hexdag_lab.views.model.board import head
@@ -114,7 +114,7 @@ def test_every_check_reaches_every_screen(tmp_path, monkeypatch):
         for check, state in zip(CHECKS, states, strict=True)
         if check not in ("pause", "control")  # the cell leaves these two out while they are no news
     ]
-    monkeypatch.setattr("hexdag_lab.plain_files.driver.driver.check_cluster", lambda lab, plan: planted)
+    monkeypatch.setattr("hexdag_lab.plain_files.study.driver.check_cluster", lambda lab, plan: planted)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         study = hx.improve("rows.ipynb", lab=lab, agents=[], folds=1)
         run = study.run

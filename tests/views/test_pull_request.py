@@ -9,11 +9,11 @@ from markdown_it import MarkdownIt
 from rich.console import Console
 
 import hexdag_lab as hx
+from hexdag_lab.core.evidence import text as evidence_text
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.finding import doubt
 from hexdag_lab.core.machine.explain.markdown import as_text, with_code
-from hexdag_lab.core.votes import evidence_text
-from hexdag_lab.core.votes.evidence import Evidence
-from hexdag_lab.core.votes.finding import doubt
-from hexdag_lab.core.votes.subject import TEST_ROWS
+from hexdag_lab.core.studies.subject import TEST_ROWS
 from hexdag_lab.views.model.review import review_data
 from hexdag_lab.views.render.terminal import rows_of
 from hexdag_lab.views.render.terminal_verdict import print_verdict

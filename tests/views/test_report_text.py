@@ -7,11 +7,11 @@ import pytest
 from rich.cells import cell_len
 from rich.console import Console
 
-from hexdag_lab.core.votes.evidence import Evidence
-from hexdag_lab.core.votes.file_check import BaseComparison, MainScore
-from hexdag_lab.core.votes.finding import Finding, Option, not_run, passed
-from hexdag_lab.plain_files.edit_text import EditText
-from hexdag_lab.plain_files.report_text import ReportText, spell_advice
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.file_check import BaseComparison, MainScore
+from hexdag_lab.core.evidence.finding import Finding, Option, not_run, passed
+from hexdag_lab.plain_files.reporting.edit_text import EditText
+from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice
 from hexdag_lab.views.render.terminal_report import print_report
 
 SCORE = MainScore("f1_score", 0.912, "max", "final", "Status", 900, (0.89, 0.93))

@@ -9,8 +9,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.machine.explain.needed import Needed
+from hexdag_lab.core.runs.sandbox import UNCONFINED
 from hexdag_lab.core.votes.policy import Opinion, Verdict, joined, progress_of, waiting_for
-from hexdag_lab.core.votes.study import UNCONFINED
 from hexdag_lab.views.model.decision import decision
 from tests.lab.study.conftest import DAG, improved, slope
 from tests.runtime.kit import until

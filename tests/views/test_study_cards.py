@@ -1,7 +1,7 @@
 """What the screens say about a study's proposal, before and after its approval."""
 
 import hexdag_lab as hx
-from hexdag_lab.core.votes.study import PAUSES
+from hexdag_lab.core.studies.terms import PAUSES
 from hexdag_lab.views.model import board, run_panel
 from hexdag_lab.views.model.decision import decision
 from tests.lab.study.conftest import DAG, improved, slope

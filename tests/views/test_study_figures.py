@@ -9,13 +9,13 @@ import pytest
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.overlay import Overlay
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.evidence.evidence import Evidence, Gain
 from hexdag_lab.core.machine.studies.state import StudyState
 from hexdag_lab.core.runs.experiment import Control, ExperimentRecord
 from hexdag_lab.core.runs.run import Failure, NodeState
 from hexdag_lab.core.runs.sandbox import Measure
-from hexdag_lab.core.votes.evidence import Evidence, Gain
-from hexdag_lab.core.votes.file_plan import FilePlan
-from hexdag_lab.core.votes.study import StudyTerms
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import StudyTerms
 from hexdag_lab.runtime.publish.results_shown import Receipt
 from hexdag_lab.views.model import board, run_panel
 from hexdag_lab.views.model.evidence import evidence_data, steps_data

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.core.votes.verdict_rule import verdict_of
+from hexdag_lab.core.evidence.verdict_rule import verdict_of
 from hexdag_lab.worker.results import plain
 from hexdag_lab.worker.scores.comparison import compared
 from hexdag_lab.worker.scores.score import OrderedScore, ordered_score

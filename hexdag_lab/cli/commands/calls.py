@@ -12,7 +12,7 @@ from typing import Any
 
 from ...core.base.safe_text import quoted, safe_line
 from ...core.base.wording import counted, dollars
-from ...core.votes.study import is_study, parent_of
+from ...core.studies.terms import is_study, parent_of
 from ...lab import Lab
 from ...runtime.publish.call_list import FIGURES, CallList, ModelCall
 from ..parser import Commands, screen, watched

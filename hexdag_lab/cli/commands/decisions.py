@@ -10,7 +10,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.machine.proposals.renewal import renewal_id
-from ...core.votes.proposal import run_of
+from ...core.proposals.proposal import run_of
 from ...lab.lab import connection_of
 from ...lab.proposal import Voted
 from ...lab.tools.saved_votes import count_saved_votes

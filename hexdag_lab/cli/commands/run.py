@@ -15,7 +15,7 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.code_change import same_graph, same_node, with_current_code
 from ...core.dag.dag import Dag
 from ...core.machine.state import RunState
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...lab import Lab, Run
 from ...lab.file_check import checked_state
 from ...lab.inputs import read_inputs

@@ -11,10 +11,10 @@ from typing import Any
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe
+from ...core.proposals.proposal import ProposalState
 from ...core.runs.run import NodeState
-from ...core.runs.sandbox import Sandbox
-from ...core.votes.proposal import ProposalState
-from ...core.votes.study import DEFAULT_COST, DEFAULT_EXPERIMENTS, UNCONFINED, describe_limit
+from ...core.runs.sandbox import UNCONFINED, Sandbox
+from ...core.studies.terms import DEFAULT_COST, DEFAULT_EXPERIMENTS, describe_limit
 from ...lab import Experiment, Lab, Run, Study
 from ...text_files import read_text
 from ..named_agents import add_options, named_agents

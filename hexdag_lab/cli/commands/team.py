@@ -8,13 +8,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...agents import Agent, hosts, name_of
-from ...built_in_agents import built_in_names
+from ...built_in_agents.listing import built_in_names
 from ...command_agents.programs import PROGRAMS
 from ...core.base.errors import Refused
 from ...core.base.wording import listed
 from ...core.machine.studies.team import check_invitation
-from ...core.votes.proposal import ProposalState
-from ...core.votes.study import is_study, parent_of
+from ...core.proposals.proposal import ProposalState
+from ...core.studies.terms import is_study, parent_of
 from ...lab import Experiment, Study
 from ...lab.agents.invitation import invited
 from ...lab.lab import connection_of

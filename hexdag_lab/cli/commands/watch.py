@@ -18,9 +18,9 @@ from typing import Any
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
+from ...core.proposals.proposal import ProposalState, run_of
 from ...core.runs.run import RunStatus
-from ...core.votes.proposal import ProposalState, run_of
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...lab import Lab
 from ...lab.lab import connection_of
 from ...lab.run_index import GOING_ON, RunRow

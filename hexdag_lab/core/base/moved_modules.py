@@ -6,9 +6,10 @@ Users' programs import these names, and pickles in stores contain them.
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from importlib import import_module
 from importlib.machinery import ModuleSpec
+from importlib.util import find_spec
 from types import ModuleType
 from typing import Any
 
@@ -86,6 +87,7 @@ _MERGED = {
     "worker.dask.start_log": "worker.dask.board",
     "worker.earlier_calls": "worker.context",
     "worker.files.ignored": "worker.files.stamps",
+    "worker.process.import_hooks": "import_hooks",
     "worker.results.outline": "worker.results.preview",
     "worker.results.pending": "worker.results.preview",
     "worker.surroundings.modules": "worker.surroundings.process",
@@ -109,10 +111,8 @@ _PLAIN_FILES = {
         "whole_run"
     ),
 }
-#: These stay empty. As aliases, they would let Python load each of their modules a second time.
-_FORMER_PACKAGES = {"plain_files.planning", "plain_files.preparing", "plain_files.replaying"}
-
-MOVED = {
+#: Modules by their name in an earlier release, and in 0.5.
+_UNTIL_0_5 = {
     **_MERGED,
     **{
         f"plain_files.{old}{module}": f"plain_files.{new}.{module}"
@@ -177,12 +177,120 @@ MOVED = {
     "worker.sent_modules": "pickling.sent_modules",
     "worker.ship": "pickling.ship",
 }
-_RELEASED = {_HOME + new: _HOME + old for old, new in MOVED.items() if old not in _MERGED}
+#: Modules of 0.5, by their package then and now.
+_REGROUPED = {
+    ("core.votes", "core.runs"): "budget question",
+    ("core.votes", "core.evidence"): (
+        "caveat digits evidence file_check file_history finding fix_summary proposed_parts"
+    ),
+    ("core.votes", "core.studies"): "file_plan plan_parts plan_text reviewers subject",
+    ("core.votes", "core.proposals"): "proposal steer",
+    ("feature_finder", "built_in_agents.feature_finder"): (
+        "agent candidates categories choosing dates dialect fitted_steps pipeline placing reading recipe screening "
+        "search sites step_routes step_writing wiring writing"
+    ),
+    ("plain_files.bases", "plain_files.source.bases"): "choosing committed revision",
+    ("plain_files", "plain_files.judging"): "check_key summary versions",
+    ("plain_files.checks", "plain_files.facts"): (
+        "changed_labels checked_run copies error_analysis error_groups label_forms main_score merging mismatches "
+        "model_columns model_outputs origins other_units recorded_run result run_inputs run_rows saved_output scoring "
+        "sides stale_predictions transformer_flow uncertainty variant windows wrong_values"
+    ),
+    ("plain_files.checks", "plain_files.judging"): "first_process later_process",
+    ("plain_files.comparison", "plain_files.judging.comparison"): (
+        "base changed_line compare evaluation intervals kept_results pairing verdict version_results"
+    ),
+    ("plain_files.confinement", "plain_files.running.confinement"): (
+        "child copied_files foreign_files isolation outside_folders overlay private_copy private_files repositories "
+        "write_guard"
+    ),
+    ("plain_files.driver", "plain_files.study"): "cell_rerun driver earlier_studies opening options wishes",
+    ("plain_files.driver", "plain_files.judging"): "first_stage measuring reruns",
+    ("plain_files", "plain_files.reporting"): "edit_text report report_text run_progress study_report",
+    ("plain_files.execution", "plain_files.running.execution"): (
+        "colab generators lazy_shell magic_rules namespace running shell"
+    ),
+    ("plain_files", "plain_files.fixes"): "fix_run",
+    ("plain_files.project", "plain_files.source.project"): "code_files installed loaders requirements",
+    ("plain_files.splitters", "plain_files.rows"): "arrangement time_order",
+    ("plain_files.splitters", "plain_files.running.splitters"): (
+        "backtest by_call by_subscript deal given her_folds splitter"
+    ),
+    ("plain_files.step1_source", "plain_files.source"): (
+        "cell_names conditions edits ignoring living_graph namesakes reading request run_all running_cell"
+    ),
+    ("plain_files.step2_first_run", "plain_files.running.first_run"): (
+        "choosing file_accesses first_record flow_recording her_number kernels model_code plain_run planner recording "
+        "settings_files shipped_model statement_facts unfit"
+    ),
+    ("plain_files.step3_folds", "plain_files.judging.folds"): (
+        "baseline changeable columns hiding lag_search openings own_leaks preparation prepared_file survey"
+    ),
+    ("plain_files.step4_study", "plain_files.study"): "change_checks cluster graph time_limit",
+    ("plain_files.step5_experiments", "plain_files.study"): (
+        "attempts experiment first_fold fit_probe rehearsal tidied"
+    ),
+    ("plain_files.step5_experiments", "plain_files.running.replay"): (
+        "backtest_replay dealing frozen_code inputs lag_code lags leak_checks program replay saved_model scheduling "
+        "whole_run"
+    ),
+    ("plain_files.tracing", "plain_files.running.tracing"): (
+        "cross_validation data_flow following hooks instrument model_description model_settings models own_modules "
+        "own_scores readers snapshots trace turns watching"
+    ),
+    ("plain_files.values", "plain_files.rows"): "explained labels rows scorers tables units",
+    ("plain_files.version_runs", "plain_files.judging.version_runs"): (
+        "code_facts label_probe process rerun row_finder scored_run scoring"
+    ),
+    ("plain_files.waves", "plain_files.source.waves"): "blocks graph marks progress titles",
+    ("tuner", "built_in_agents.tuner"): (
+        "agent choices families history lineup locating pipelines reading rounds search space sparsity usage "
+        "vectorizers writing"
+    ),
+}
+#: Modules by their name in 0.5, and today.
+_SINCE_0_5 = {
+    **{
+        f"{old}.{module}": f"{new}.{module}" for (old, new), modules in _REGROUPED.items() for module in modules.split()
+    },
+    "core.votes.calls": "core.runs.agent_calls",
+    "core.votes.evidence_checks": "core.evidence.checks",
+    "core.votes.evidence_figures": "core.evidence.figures",
+    "core.votes.evidence_style": "core.evidence.style",
+    "core.votes.evidence_text": "core.evidence.text",
+    "core.votes.study": "core.studies.terms",
+    "plain_files.project.facts": "plain_files.study.project_facts",
+    "plain_files.step1_source.source": "plain_files.source.cells",
+    "plain_files.step5_experiments.probes": "plain_files.running.replay.partial_runs",
+}
+_FORMER_FOLDERS = (
+    "bases comparison confinement driver execution planning preparing project replaying splitters step1_source "
+    "step2_first_run step3_folds step4_study step5_experiments tracing values version_runs waves"
+)
+#: These stay empty. As aliases, they would let Python load each of their modules a second time.
+_FORMER_PACKAGES = {"feature_finder", "tuner", *(f"plain_files.{name}" for name in _FORMER_FOLDERS.split())}
+
+MOVED = {old: _SINCE_0_5.get(name, name) for old, name in _UNTIL_0_5.items()} | _SINCE_0_5
+_NAME_IN_0_5 = {_HOME + new: _HOME + old for old, new in _SINCE_0_5.items()}
+_FIRST_NAME = {_HOME + new: _HOME + old for old, new in _UNTIL_0_5.items() if old not in _MERGED}
 
 
 def released_name(module: str) -> str:
-    """The name that a module was released under. Digests of users' code contain it, so they outlast a move."""
-    return _RELEASED.get(module, module)
+    """The name that a module was first released under. Digests of users' code contain it, so they outlast a move."""
+    name = _NAME_IN_0_5.get(module, module)
+    return _FIRST_NAME.get(name, name)
+
+
+def names_of_former_module(package: str) -> Callable[[str], Any]:
+    """Return the `__getattr__` for a package that has taken the name of a released module."""
+
+    def find(name: str) -> Any:
+        # The import system asks for a submodule here before it loads it.
+        if name.startswith("__") or find_spec(f"{package}.{name}") is not None:
+            raise AttributeError(f"module {package!r} has no attribute {name!r}")
+        return getattr(import_module(_HOME + MOVED[package.removeprefix(_HOME)]), name)
+
+    return find
 
 
 class _Finder:

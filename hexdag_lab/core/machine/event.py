@@ -6,7 +6,7 @@ from dataclasses import field
 from typing import TYPE_CHECKING
 
 from ..base.codec import record
-from ..votes.proposal import Proposal
+from ..proposals.proposal import Proposal
 
 
 class Base:

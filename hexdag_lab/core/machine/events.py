@@ -14,9 +14,13 @@ from ..dag.catalog import Listed
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
 from ..dag.dag import Dag
+from ..proposals.proposal import Check, Effect, Judgement, Proposal
+from ..runs.agent_calls import Call
+from ..runs.budget import Budget
 from ..runs.files import Files
 from ..runs.items import ItemReport
 from ..runs.model_calls import DEFAULT_MODELS, Models
+from ..runs.question import Ask
 from ..runs.region import Reach
 from ..runs.reuse import Made
 from ..runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
@@ -25,11 +29,7 @@ from ..runs.worker import WorkerState
 from ..votes.advice import Advice
 from ..votes.agent import Seat
 from ..votes.ballot import Ballot
-from ..votes.budget import Budget
-from ..votes.calls import Call
 from ..votes.policy import Policy
-from ..votes.proposal import Check, Effect, Judgement, Proposal
-from ..votes.question import Ask
 from ..votes.signed import Proof
 from ..votes.trust import Trust
 from .event import Base as Base

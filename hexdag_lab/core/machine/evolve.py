@@ -11,11 +11,11 @@ from dataclasses import replace
 from typing import Any
 
 from ..base.frozen import FrozenDict
+from ..runs.budget import budget_of
+from ..runs.question import Question
 from ..runs.rank import ranked
 from ..runs.reuse import UNUSED
 from ..runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
-from ..votes.budget import budget_of
-from ..votes.question import Question
 from . import events as ev
 from .budget.item_costs import expected_cost
 from .budget.limits import charge, clocked

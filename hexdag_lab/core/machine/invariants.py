@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..base.persistent.heap import items
+from ..proposals.proposal import TERMINAL, ProposalState
 from ..runs.experiment import BASELINE
 from ..runs.run import SETTLED, NodeState, RunStatus
 from ..votes.policies.people import opinion_of
 from ..votes.policy import Verdict
-from ..votes.proposal import TERMINAL, ProposalState
 from .execution.attempt_failures import FAULTS
 from .execution.attempts import capable
 from .execution.concurrency import MAIN, lane_of

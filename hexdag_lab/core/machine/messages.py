@@ -13,6 +13,11 @@ from ..base.frozen import FrozenDict
 from ..dag.catalog import Listed
 from ..dag.changeset import Changeset
 from ..dag.dag import Dag
+from ..evidence.evidence import Evidence
+from ..evidence.fix_summary import FixSummary
+from ..proposals.steer import Steer
+from ..runs.agent_calls import Call
+from ..runs.budget import Budget
 from ..runs.change_summary import ChangeSummary
 from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
@@ -20,23 +25,18 @@ from ..runs.files import Files, Stamp
 from ..runs.items import ItemReport
 from ..runs.model_calls import DEFAULT_MODELS, CallIntent, CallReport, Models
 from ..runs.planners import Planners
+from ..runs.question import Ask
 from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
 from ..runs.sandbox import Denial, Measure
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
+from ..studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from ..votes.agent import Seat
 from ..votes.ballot import Choice
-from ..votes.budget import Budget
-from ..votes.calls import Call
-from ..votes.evidence import Evidence
-from ..votes.fix_summary import FixSummary
 from ..votes.policy import Policy
-from ..votes.question import Ask
 from ..votes.signed import Proof
-from ..votes.steer import Steer
-from ..votes.study import RevisionRequest, StudyExtension, StudyTerms
 from ..votes.trust import Trust
 
 # -- commands

@@ -13,20 +13,20 @@ from ..base.speedups import wide
 from ..dag.catalog import Listed
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
+from ..proposals.proposal import Proposal, ProposalState
+from ..runs.agent_calls import Usage
 from ..runs.attempt import Spending
+from ..runs.budget import Budget
 from ..runs.files import Files
+from ..runs.question import Question
 from ..runs.rank import Ranks, ranked
 from ..runs.region import Reach
 from ..runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from ..runs.value import Kept
 from ..votes.agent import Seat
-from ..votes.budget import Budget
-from ..votes.calls import Usage
 from ..votes.policies.people import deadline_of, opinion_of
 from ..votes.policies.presets import solo as _solo
 from ..votes.policy import Electorate, Policy, Verdict
-from ..votes.proposal import Proposal, ProposalState
-from ..votes.question import Question
 from ..votes.trust import Trust
 from .model_calls.ledger import CallLedger
 from .studies.state import StudyState

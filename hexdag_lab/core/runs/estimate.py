@@ -9,7 +9,7 @@ A plan with mean durations would be too optimistic: for parallel work, the mean 
 maximum of the means. `seconds_left`, for screens, is such a plan, because it is computed again for each state.
 
 An approval covers the work and the cost of what the proposal starts, not how much later the run ends, because that
-depends on everything else that runs (`core.votes.proposal.Estimate`).
+depends on everything else that runs (`core.proposals.proposal.Estimate`).
 """
 
 from __future__ import annotations

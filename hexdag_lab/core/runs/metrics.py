@@ -62,6 +62,11 @@ class Ranking(NamedTuple):
         return min(self.values(found).values(), key=self.key, default=None)
 
 
+def better(best: Direction) -> str:
+    """Return "lower" or "higher"."""
+    return "lower" if best == "min" else "higher"
+
+
 def direction_of(metric: str) -> Direction:
     """Return "min" if the name is that of a loss or an error, such as "val/loss" or "test-rmse", and else "max"."""
     return named_direction(metric) or "max"

@@ -22,6 +22,7 @@ from .value import Kept
 MB, GB = 10**6, 10**9
 LEAST_MEMORY = 50 * MB  #: Python itself needs that much
 MIN_DIFFERENCES = 6  #: for a verdict: five rows that all fall one way still have a chance of 1 in 16
+UNCONFINED = "No sandbox: the code runs with the owner's permissions, and can read their files, secrets and keys."
 _UNITS = {"": 1, "k": 1000, "m": MB, "g": GB, "t": 1000 * GB, "ki": 2**10, "mi": 2**20, "gi": 2**30, "ti": 2**40}
 _SIZE = re.compile(r"\s*(\d{1,18}(?:\.\d+)?)\s*([kmgt]i?)?b?\s*", re.IGNORECASE)
 _NONE: FrozenDict[Any] = FrozenDict()

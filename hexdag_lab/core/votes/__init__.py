@@ -1,4 +1,4 @@
-"""Voters, ballots, policies, earned trust, and the states of a proposal."""
+"""Voters, ballots, policies and earned trust."""
 
 # Import all policies to register them with the codec.
 from .policies import custom, delegate, log_odds, people, presets, weights

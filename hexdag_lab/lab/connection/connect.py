@@ -21,7 +21,7 @@ from ...core.machine.effects import Reply
 from ...core.machine.messages import DECISIONS, Message
 from ...core.machine.state import RunState
 from ...core.runs.files import Site
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...ports import Blobs, Store
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.follower import Remote

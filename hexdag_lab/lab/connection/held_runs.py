@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 from ...core.machine.state import RunState
-from ...core.votes.study import is_study, parent_of
+from ...core.studies.terms import is_study, parent_of
 from ...runtime.publish.feed import Feed, Pin
 
 KEPT_FOR = 60.0  #: seconds that a finished run stays in memory, so that its last notice is sent

@@ -25,6 +25,7 @@ from ...core.base.wording import counted
 from ...core.dag.changeset import Changeset, Finished, Handling, Running
 from ...core.dag.code_change import with_current_code
 from ...core.dag.dag import Dag
+from ...core.proposals.proposal import ProposalState
 from ...core.replica import draft as edits
 from ...core.replica.clock import Dot
 from ...core.replica.conflicts import Intent, Resolution, choices, chosen, intents, said
@@ -32,7 +33,6 @@ from ...core.replica.copies import Copy, Told, copies
 from ...core.replica.replica import Replica, Write
 from ...core.replica.view import EMPTY, Held, View, moved
 from ...core.runs.run import PASSED, STARTED
-from ...core.votes.proposal import ProposalState
 from ..connection.connection import Connection
 from ..proposal import ProposalHandle
 from ..run import Run

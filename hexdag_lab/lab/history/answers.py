@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from contextlib import nullcontext
 
 from ...core.base.errors import HexdagError
+from ...core.evidence.file_history import ColumnAnswered
 from ...core.machine.state import RunState
-from ...core.votes.file_history import ColumnAnswered
 from ..connection.connection import Connection
 from ..source_check import plan_of, present_path
 from .log import HistoryLog

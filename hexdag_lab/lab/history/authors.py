@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from ...core.dag.cells import CELLS
 from ...core.dag.regions import changed_regions
+from ...core.evidence.file_history import VersionOrigin
 from ...core.machine.state import RunState, Version
-from ...core.votes.file_history import VersionOrigin
 from ..pull.commit_subject import authors_of
 from .code import FileCode, code_lines, is_prose
 from .log import HistoryLog

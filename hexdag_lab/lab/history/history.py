@@ -13,8 +13,8 @@ from ...core.base import screens
 from ...core.base.errors import Refused, StoreUnavailable
 from ...core.base.frozen import FrozenDict
 from ...core.base.wording import counted
-from ...core.votes.file_check import FileCheck, finite
-from ...core.votes.file_history import (
+from ...core.evidence.file_check import FileCheck, finite
+from ...core.evidence.file_history import (
     ColumnAnswered,
     FileVersionScored,
     FixRunStarted,
@@ -22,8 +22,8 @@ from ...core.votes.file_history import (
     RecordedScore,
     VersionOrigin,
 )
-from ...core.votes.finding import first_mistake
-from ...core.votes.plan_parts import HoldoutUses
+from ...core.evidence.finding import first_mistake
+from ...core.studies.plan_parts import HoldoutUses
 from ..kernel import in_kernel, public_names
 from ..tracebacks import short_refusals
 from .code import FileCode

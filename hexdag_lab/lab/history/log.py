@@ -11,7 +11,7 @@ from pathlib import Path
 
 from ...core.base.errors import SchemaError
 from ...core.base.serial import dumps, loads
-from ...core.votes.file_history import (
+from ...core.evidence.file_history import (
     ColumnAnswered,
     FileBytesSaved,
     FileTextUpdated,

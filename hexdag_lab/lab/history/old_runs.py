@@ -16,10 +16,10 @@ from weakref import WeakKeyDictionary
 from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS, cells_in, cells_text, files_in, is_notebook
+from ...core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
 from ...core.machine.state import RunState, Version
-from ...core.votes.file_history import FileVersionScored, RecordedScore, VersionOrigin
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.study import is_study, parent_of
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.terms import is_study, parent_of
 from ..connection.connection import Connection
 from ..pull.region_merge import script_versions
 from ..run_index import run_rows

@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from ...core.base.safe_text import safe_line
+from ...core.evidence.file_check import finite
+from ...core.evidence.file_history import RecordedScore
+from ...core.evidence.finding import first_mistake
 from ...core.machine.state import RunState, Version
-from ...core.votes.file_check import finite
-from ...core.votes.file_history import RecordedScore
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import first_mistake
+from ...core.studies.file_plan import FilePlan
 from ..pull.commit_subject import authors_of, title_of_versions
 from ..source_check import plan_of
 

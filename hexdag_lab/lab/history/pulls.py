@@ -8,8 +8,8 @@ from pathlib import Path
 
 from ...core.base.errors import HexdagError
 from ...core.dag.cells import CELLS, cells_in, files_in, has_regions
+from ...core.evidence.file_history import RecordedScore
 from ...core.machine.state import RunState
-from ...core.votes.file_history import RecordedScore
 from ..connection.connection import Connection
 from ..pull import pull as files
 from ..pull.changed_cells import cells_that_run

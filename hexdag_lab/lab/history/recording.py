@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from ...core.votes.file_history import (
+from ...core.evidence.file_history import (
     FileTextUpdated,
     FileVersionRecorded,
     FileVersionScored,

@@ -16,7 +16,7 @@ from ...core.base.frozen import FrozenDict
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
 from ...core.dag.cells import is_notebook
-from ...core.votes.file_history import FileBytesSaved
+from ...core.evidence.file_history import FileBytesSaved
 from ..pull.changed_cells import FileEdit
 from ..pull.interrupted import recover
 from .code import FileCode

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.base.serial import dumps, loads
-from ...core.votes.file_check import FileCheck
-from ...core.votes.file_history import StoredCode
+from ...core.evidence.file_check import FileCheck
+from ...core.evidence.file_history import StoredCode
 from ...ports import Blobs
 from ...runtime.journal.hmac_key import HmacKey
 from .code import FileCode

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, shortened
-from ...core.votes.digits import rounded_as_printed
+from ...core.evidence.digits import rounded_as_printed
 from .version import FileVersion
 
 WIDTH = 80

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator
 
 from ...core.machine.state import RunState
-from ...core.votes.plan_parts import HoldoutUses
+from ...core.studies.plan_parts import HoldoutUses
 from ..source_check import plan_of
 from .code import statement_keys
 from .log import HistoryLog

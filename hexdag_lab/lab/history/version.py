@@ -8,9 +8,9 @@ from typing import Any
 
 from ...core.base.errors import SchemaError, StoreUnavailable
 from ...core.base.secrets import masked_text
-from ...core.votes.evidence_figures import HoldoutVerdict
-from ...core.votes.file_check import BaseComparison, FileCheck
-from ...core.votes.file_history import FileVersionScored, RecordedScore, VersionOrigin
+from ...core.evidence.figures import HoldoutVerdict
+from ...core.evidence.file_check import BaseComparison, FileCheck
+from ...core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
 from .code import FileCode
 from .diffs import unified_diff
 from .shelf import Shelf

@@ -29,8 +29,8 @@ from ...core.dag.node import NodeSpec, part_of
 from ...core.machine.history import divergence_of
 from ...core.machine.proposals.other_results import rerun_stale
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import AS_IN, Proposal, ProposalState
 from ...core.runs.inputs import readers
-from ...core.votes.proposal import AS_IN, Proposal, ProposalState
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import Read, RunView
 from ..connection.connection import Connection

@@ -17,7 +17,7 @@ from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import tidied_regions
 from ...core.machine.state import Version
-from ...core.votes.file_plan import FilePlan
+from ...core.studies.file_plan import FilePlan
 from ..source_check import module_path
 from .documents import Document, document_of
 from .notebook_json import source_of, without_outputs

@@ -9,7 +9,7 @@ from ...core.dag.dag import Dag
 from ...core.dag.forms import form_of
 from ...core.machine.explain.title import MAX_TITLE_LENGTH, title_of
 from ...core.machine.state import RunState, Version
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 
 
 def subject_of(old: Dag, new: Dag) -> str:

@@ -14,7 +14,7 @@ from ...core.dag.followers import FollowingRun, followers
 from ...core.dag.forms import form_of
 from ...core.machine.explain.diffs import labels_of, proposal_diff
 from ...core.machine.state import RunState
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 
 MOST_WORK = 20_000  #: nodes times versions of a run; a merge reads the history of each node
 MAX_NODES = 150  #: a merge takes milliseconds for each node, and a page waits for it

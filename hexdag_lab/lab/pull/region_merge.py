@@ -15,8 +15,8 @@ from ...core.dag.cells import Prompts, place
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import RegionKey
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.plan_parts import WholeFile
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.plan_parts import WholeFile
 from .alignment import edited_lines, equal_lines
 from .logical_lines import logical_lines, with_newlines
 from .three_way import SameLine, merge_text

@@ -12,7 +12,7 @@ from ...core.dag.dag import Dag
 from ...core.machine.studies.holdout import holdout_direction, too_small, unchecked
 from ...core.runs.experiment import Fingerprint
 from ...core.runs.sandbox import Measure
-from ...core.votes.study import StudyTerms
+from ...core.studies.terms import StudyTerms
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.publish.run_view import RunView
 from ...worker.results import stored, values

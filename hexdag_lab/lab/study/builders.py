@@ -16,8 +16,8 @@ from ...core.dag.dag import Dag
 from ...core.dag.node import NodeRef, NodeSpec, names_of
 from ...core.dag.node import name_of as node_name
 from ...core.machine.state import RunState
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.study import StudyTerms, parent_of
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.terms import StudyTerms, parent_of
 from ..connection.connection import Connection
 from ..notebook.live_graph import keep_out_of_live_runs
 from .cell_changes import cell_change, how_to_submit

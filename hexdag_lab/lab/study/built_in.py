@@ -12,8 +12,8 @@ from ...agents import Agent
 from ...core.dag.dag import Dag
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.pacing import allowed_seconds
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.study import StudyTerms
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.terms import StudyTerms
 from ...runtime.artifacts.shipping import Shipping
 from .step_writer import KeptStep, RegionTexts
 from .study import Study

@@ -23,7 +23,7 @@ from ...core.dag.node import NodeSpec
 from ...core.dag.regions import regions_in, tidying_in, with_regions, with_tidying
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
-from ...core.votes.file_plan import FilePlan
+from ...core.studies.file_plan import FilePlan
 from ..tidying.tidy import tidy
 
 

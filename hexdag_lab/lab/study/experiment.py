@@ -16,6 +16,7 @@ from ...core.dag.code.source.text_nodes import full_source
 from ...core.dag.dag import Dag
 from ...core.dag.forms import form_of
 from ...core.dag.regions import trace_on_screen
+from ...core.evidence.digits import margin_of, rounded_score
 from ...core.machine import messages as ms
 from ...core.machine.execution.attempts import NOTHING
 from ...core.machine.explain.diffs import experiment_diff
@@ -27,8 +28,7 @@ from ...core.machine.studies.progress import progress
 from ...core.machine.studies.simplest import lines_of
 from ...core.runs.experiment import CONTROL, STOPPED, ExperimentRecord
 from ...core.runs.run import NodeRecord, NodeState
-from ...core.votes.digits import margin_of, rounded_score
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...runtime.publish.run_view import RunView, preview_in
 from ...worker.cell.recording import OutputItem
 from ...worker.results.preview import Preview

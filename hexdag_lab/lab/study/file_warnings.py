@@ -14,7 +14,7 @@ from ...core.dag.code.source.text_nodes import full_source
 from ...core.machine.state import RunState
 from ...core.runs.files import NO_FILES, PATTERNS, Files, Site, Stamp
 from ...core.runs.sandbox import Sandbox, with_reading
-from ...core.votes.study import StudyTerms
+from ...core.studies.terms import StudyTerms
 from ...worker.files.stamps import Disk, is_below
 from ...worker.sandbox.access import Readable, lineage
 from ...worker.sandbox.denials import MOST_SIBLINGS, spelled

@@ -12,7 +12,7 @@ from ...core.base.wording import listed
 from ...core.machine.studies.scope import holdout_counts
 from ...core.runs.inputs import taken
 from ...core.runs.sandbox import Measure
-from ...core.votes.study import StudyTerms
+from ...core.studies.terms import StudyTerms
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.publish.run_view import RunView
 

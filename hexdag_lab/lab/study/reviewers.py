@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ...agents import Agent, name_of
+from ...core.studies.reviewers import BUILT_IN, RULES
 from ...core.votes.advice import Reviewer
 from ...core.votes.agent import Seat
-from ...core.votes.reviewers import BUILT_IN, RULES
 from ...runtime.agents.agent_runner import Functions
 from ..agents.seats import stored_function
 from ..connection.connection import Connection

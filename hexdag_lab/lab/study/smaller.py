@@ -9,11 +9,11 @@ from ...core.base.errors import DagError, Refused
 from ...core.base.wording import listed
 from ...core.dag.cells import CELLS
 from ...core.dag.regions import RegionKey, edited_regions, regions_in
+from ...core.evidence.proposed_parts import ProposedPart
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.runs.change_summary import ChangeSummary, FeatureChange, ModelChange
 from ...core.runs.experiment import BASELINE, ExperimentRecord, RebuiltStep
-from ...core.votes.proposed_parts import ProposedPart
 from ..connection.connection import Connection
 from ..pull.region_merge import carry_over
 from .cell_changes import cell_change

@@ -10,7 +10,7 @@ from ...agents import HumanAgent
 from ...core.base.errors import HexdagError
 from ...core.dag.catalog import Catalog
 from ...core.machine.state import RunState
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ..connection.connect import LeaderOptions
 from ..connection.connection import Connection
 from ..connection.paths import address_of

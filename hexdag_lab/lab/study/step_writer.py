@@ -8,7 +8,7 @@ from typing import NamedTuple, Protocol
 from ...core.base import own_agents
 from ...core.dag.regions import RegionKey
 from ...core.runs.change_summary import ChangeSummary
-from ...core.votes.file_plan import FilePlan
+from ...core.studies.file_plan import FilePlan
 from .experiment import Experiment
 
 RegionTexts = Mapping[RegionKey, str]

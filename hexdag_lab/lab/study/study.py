@@ -20,6 +20,10 @@ from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeRef
 from ...core.dag.options import Amount, exact
+from ...core.evidence.digits import margin_of, rounded_pair
+from ...core.evidence.finding import Finding
+from ...core.evidence.proposed_parts import ProposedPart, parts_to_leave_out
+from ...core.evidence.study_note import StudyNote
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
@@ -31,15 +35,12 @@ from ...core.machine.studies.opening import extended_terms, openings
 from ...core.machine.studies.requests import answer_of, proposals_of
 from ...core.machine.studies.state import StudyState
 from ...core.machine.studies.team import check_invitation
+from ...core.proposals.proposal import Proposal, ProposalState, Request
 from ...core.runs.change_summary import ChangeSummary, unfit_summary
 from ...core.runs.experiment import BASELINE, CONTROL
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.terms import StudyExtension, StudyTerms, describe_count, parent_of
 from ...core.votes.agent import Role
-from ...core.votes.digits import margin_of, rounded_pair
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import Finding
-from ...core.votes.proposal import Proposal, ProposalState, Request
-from ...core.votes.proposed_parts import ProposedPart, parts_to_leave_out
-from ...core.votes.study import StudyExtension, StudyNote, StudyTerms, describe_count, parent_of
 from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal import store_schema
 from ...runtime.publish.call_list import CallList

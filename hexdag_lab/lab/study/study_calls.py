@@ -10,7 +10,7 @@ from ...core.machine.model_calls.ledger import CallEntry
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.scope import chain
-from ...core.votes.study import StudyCalls, StudyTerms
+from ...core.studies.terms import StudyCalls, StudyTerms
 from ...runtime.publish.call_list import CallList
 from ...runtime.publish.item_list import ReadBatch
 from ...runtime.publish.run_view import RunView, why_private

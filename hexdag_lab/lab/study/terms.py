@@ -25,6 +25,8 @@ from ...core.dag.code.source.text_nodes import full_source
 from ...core.dag.code.syntax import body_of
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, part_of
+from ...core.evidence.finding import Finding, doubt, exposure, failed, remark
+from ...core.evidence.study_note import StudyNote
 from ...core.machine.budget.item_costs import expected_cost
 from ...core.machine.execution.attempts import capable
 from ...core.machine.state import RunState
@@ -33,12 +35,11 @@ from ...core.machine.studies.opening import basis_of, openings, unready
 from ...core.machine.studies.progress import NEVER
 from ...core.machine.studies.scope import chain, unfit_graph
 from ...core.machine.studies.withheld import Withheld
-from ...core.runs.metrics import Direction, direction_of, named_direction
+from ...core.runs.metrics import Direction, better, direction_of, named_direction
 from ...core.runs.sandbox import Sandbox
 from ...core.runs.value import Kept
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import Finding, doubt, exposure, failed, remark
-from ...core.votes.study import DEFAULT_COST, PAUSES, Basis, StudyNote, StudyTerms, better, study_id
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.terms import DEFAULT_COST, PAUSES, Basis, StudyTerms, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ...worker.sandbox.access import Readable

@@ -13,7 +13,7 @@ from ...core.dag.cells import is_notebook, statements_of
 from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import RegionKey
 from ...core.dag.text_edits import TextEdit, edited, span
-from ...core.votes.plan_parts import WholeFile
+from ...core.studies.plan_parts import WholeFile
 
 PieceAccess = Literal["all", "imports", "none"]
 """What tidying may change in a region. "imports" includes comments, which do not run."""

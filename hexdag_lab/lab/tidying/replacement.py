@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from ...core.dag.code.syntax import ImportStatement
-from ...core.votes.plan_parts import WholeFile
+from ...core.studies.plan_parts import WholeFile
 from .classes import ModelClasses
 from .code import ParsedCode, PlacedEdits, apply_edits
 from .flow import ModelFlow, ModelSet

@@ -14,8 +14,8 @@ from ...core.dag.cells import Place, is_notebook
 from ...core.dag.code.syntax import first_line
 from ...core.dag.regions import RegionKey
 from ...core.dag.tidying import Tidying
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import Finding, caution
+from ...core.evidence.finding import Finding, caution
+from ...core.studies.file_plan import FilePlan
 from . import stale
 from .code import ParsedCode, apply_edits, read_code
 from .comments import comments_on_arguments, rename_comments

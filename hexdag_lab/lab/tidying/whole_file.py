@@ -13,7 +13,7 @@ from ...core.base.errors import HexdagError
 from ...core.dag.cells import is_notebook
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
-from ...core.votes.plan_parts import WholeFile
+from ...core.studies.plan_parts import WholeFile
 from ..pull.changed_cells import read_cells
 from ..pull.notebook_json import cells_of
 from .kinds import ALL_KINDS, mentions

@@ -14,7 +14,7 @@ from ...core.base.wording import size
 from ...core.machine.execution.pruning import blobs_in, has_pruned_inputs, prunable
 from ...core.machine.state import RunState
 from ...core.machine.studies.file_data import prunable_data
-from ...core.votes.study import is_study, parent_of
+from ...core.studies.terms import is_study, parent_of
 from ...runtime.artifacts.results import being_stored
 from ...runtime.follower import Remote
 from ...runtime.journal import store_schema

@@ -8,8 +8,8 @@ from contextlib import suppress
 from ...core.base.errors import LabInUse
 from ...core.machine import messages as ms
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import ProposalState
 from ...core.votes.ballot import Choice
-from ...core.votes.proposal import ProposalState
 from ...core.votes.signed import LIFETIME
 from ...runtime.leader.saved_commands import decide_saved, saved_commands
 from ...runtime.stores import owner_id

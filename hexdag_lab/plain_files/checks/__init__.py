@@ -8,7 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from ...core.votes.finding import Finding
+from ...core.evidence.finding import Finding
+from ..facts.checked_run import CheckedRun
+from ..facts.result import FixHint
+from ..facts.variant import Suspicion
 from . import (
     beats_guessing,
     chosen_on_test,
@@ -25,9 +28,6 @@ from . import (
     repeatable,
     study_notes,
 )
-from .checked_run import CheckedRun
-from .result import FixHint
-from .variant import Suspicion
 
 CHECKS: dict[str, Callable[[CheckedRun], Iterable[Finding | FixHint | Suspicion]]] = {
     "held_out": held_out.check,

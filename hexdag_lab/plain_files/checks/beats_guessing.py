@@ -7,14 +7,14 @@ from statistics import mean
 
 import numpy as np
 
-from ...core.votes.digits import rounded_as_printed
-from ...core.votes.finding import Finding, caution, not_run, passed
-from ..step2_first_run.her_number import are_close
-from ..values.labels import Array, are_equal, as_array, codes_of
-from .checked_run import CheckedRun, SeenEvaluation, follows_from, is_output
-from .main_score import MeasuredScore, measure_main
-from .scoring import Scoring, class_indicators, needs_probabilities
-from .uncertainty import fold_values, noise_against
+from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.finding import Finding, caution, not_run, passed
+from ..facts.checked_run import CheckedRun, SeenEvaluation, follows_from, is_output
+from ..facts.main_score import MeasuredScore, measure_main
+from ..facts.scoring import Scoring, class_indicators, needs_probabilities
+from ..facts.uncertainty import fold_values, noise_against
+from ..rows.labels import Array, are_equal, as_array, codes_of
+from ..running.first_run.her_number import are_close
 
 CHECK = "beats_guessing"
 MIN_LEAD = 1.5  #: in standard errors. A stricter test would warn of many a weak model on few rows

@@ -10,17 +10,17 @@ from typing import Any, Literal
 import numpy as np
 
 from ...core.dag.code.slicing import bound_by, changed_by, read_by
-from ...core.votes.finding import Finding, caution, not_run, passed
-from ..tracing.data_flow import SeenFit
-from ..tracing.models import predictor_of
-from ..tracing.trace import SeenScore
-from ..values.labels import Array, are_alike, as_array, codes_of, columns_like, length
-from ..values.tables import column_names
-from .checked_run import CheckedRun, SeenEvaluation
+from ...core.evidence.finding import Finding, caution, not_run, passed
+from ..facts.checked_run import CheckedRun, SeenEvaluation
+from ..facts.model_outputs import ModelOutputs, are_same
+from ..facts.run_rows import rows_of
+from ..facts.scoring import Scoring
+from ..rows.labels import Array, are_alike, as_array, codes_of, columns_like, length
+from ..rows.tables import column_names
+from ..running.tracing.data_flow import SeenFit
+from ..running.tracing.models import predictor_of
+from ..running.tracing.trace import SeenScore
 from .label_leak import has_test_labels
-from .model_outputs import ModelOutputs, are_same
-from .run_rows import rows_of
-from .scoring import Scoring
 
 TriedSetting = Literal["settings", "models", "sets of features", "thresholds", "rounds"]
 

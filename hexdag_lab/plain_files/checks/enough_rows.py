@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...core.votes.digits import rounded, rounded_as_printed
-from ...core.votes.finding import Finding, caution, doubt, not_run, passed, remark
+from ...core.evidence.digits import rounded, rounded_as_printed
+from ...core.evidence.finding import Finding, caution, doubt, not_run, passed, remark
 from ...worker.scores.score import FEWEST_OF_A_CLASS
-from ..values.labels import codes_of
+from ..facts.checked_run import CheckedRun
+from ..facts.main_score import MeasuredScore, measure_main
+from ..facts.uncertainty import count_rows
+from ..rows.labels import codes_of
 from .beats_guessing import score_guesses
-from .checked_run import CheckedRun
-from .main_score import MeasuredScore, measure_main
-from .uncertainty import count_rows
 
 CHECK = "enough_rows"
 TOO_FEW_ROWS = 20  #: a verdict is then nearly always unclear

@@ -6,14 +6,14 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from ...core.votes.finding import Finding, caution, not_run, passed, remark
-from ..splitters import Splitter
-from ..tracing.data_flow import SeenFit
-from ..values.labels import length, take
-from .checked_run import CheckedRun
-from .run_rows import rows_of
-from .transformer_flow import Transform, TransformerFlow, fitted_afresh, is_stateless
-from .variant import Suspicion, Variant
+from ...core.evidence.finding import Finding, caution, not_run, passed, remark
+from ..facts.checked_run import CheckedRun
+from ..facts.run_rows import rows_of
+from ..facts.transformer_flow import Transform, TransformerFlow, fitted_afresh, is_stateless
+from ..facts.variant import Suspicion, Variant
+from ..rows.labels import length, take
+from ..running.splitters import Splitter
+from ..running.tracing.data_flow import SeenFit
 
 CHECK = "fitted_before_split"
 ADVICE = "fit it on the training rows only, for example as a step of a Pipeline"

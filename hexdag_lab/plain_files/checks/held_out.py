@@ -11,17 +11,17 @@ from dataclasses import replace
 import numpy as np
 
 from ...core.dag.code.slicing import bound_by, read_by
-from ...core.votes.finding import Finding, caution, failed, not_run, passed
-from ..tracing.data_flow import SeenFit
-from ..tracing.models import predictor_of
-from ..tracing.trace import Division
-from ..values.labels import are_equal, as_array, length
-from .checked_run import CheckedRun, SeenEvaluation
-from .merging import distinct
-from .mismatches import metric_of
-from .run_rows import RunRows, rows_of
-from .scoring import needs_probabilities
-from .sides import Sides
+from ...core.evidence.finding import Finding, caution, failed, not_run, passed
+from ..facts.checked_run import CheckedRun, SeenEvaluation
+from ..facts.merging import distinct
+from ..facts.mismatches import metric_of
+from ..facts.run_rows import RunRows, rows_of
+from ..facts.scoring import needs_probabilities
+from ..facts.sides import Sides
+from ..rows.labels import are_equal, as_array, length
+from ..running.tracing.data_flow import SeenFit
+from ..running.tracing.models import predictor_of
+from ..running.tracing.trace import Division
 
 _HOLD_OUT = (
     "hold test rows out before the fit, and score those: the latest rows, whole groups, "

@@ -10,17 +10,17 @@ from typing import Any, NamedTuple
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
 from ...core.dag.cells import Place
-from ...core.votes.finding import Finding, caution, failed, not_run, passed
-from ..values.labels import Array, are_alike, codes_of, determines
-from ..values.rows import frame_of, numbers_of, spread_rows
-from ..values.tables import column_names
-from . import label_forms, windows
-from .checked_run import CheckedRun
-from .merging import distinct
-from .model_columns import MAX_SAMPLE_ROWS, ModelColumns
-from .origins import Assignment, Origins
-from .run_rows import rows_of
-from .sides import Sides
+from ...core.evidence.finding import Finding, caution, failed, not_run, passed
+from ..facts import label_forms, windows
+from ..facts.checked_run import CheckedRun
+from ..facts.merging import distinct
+from ..facts.model_columns import MAX_SAMPLE_ROWS, ModelColumns
+from ..facts.origins import Assignment, Origins
+from ..facts.run_rows import rows_of
+from ..facts.sides import Sides
+from ..rows.labels import Array, are_alike, codes_of, determines
+from ..rows.rows import frame_of, numbers_of, spread_rows
+from ..rows.tables import column_names
 
 MAX_MODELS = 6
 MAX_NAMED = 5

@@ -16,17 +16,17 @@ import pandas as pd
 
 from ...core.base.safe_text import safe_line
 from ...core.dag.code.secrets import masked_code
-from ...core.votes.finding import Finding, failed, not_run, passed, remark
-from ..execution.generators import generator_states, restore_generators
-from ..tracing.data_flow import SeenFit
-from ..values.labels import Array, are_alike, as_array, length, take
-from ..values.rows import are_among, frame_of, has_rows, hash_rows, is_linear, numbers_of, spread_rows
-from .checked_run import CheckedRun, leads_to
-from .merging import distinct
-from .model_columns import MAX_REFIT_SECONDS, ModelColumns, refitted_score
-from .origins import Origins
-from .run_rows import rows_of
-from .sides import Sides
+from ...core.evidence.finding import Finding, failed, not_run, passed, remark
+from ..facts.checked_run import CheckedRun, leads_to
+from ..facts.merging import distinct
+from ..facts.model_columns import MAX_REFIT_SECONDS, ModelColumns, refitted_score
+from ..facts.origins import Origins
+from ..facts.run_rows import rows_of
+from ..facts.sides import Sides
+from ..rows.labels import Array, are_alike, as_array, length, take
+from ..rows.rows import are_among, frame_of, has_rows, hash_rows, is_linear, numbers_of, spread_rows
+from ..running.execution.generators import generator_states, restore_generators
+from ..running.tracing.data_flow import SeenFit
 
 FIX_ABOVE_SPLIT = "move that step below the split, and let it use only the training rows"
 _FIX_WITHIN_FOLDS = "make that step and the model a Pipeline, so that each fold fits it again"

@@ -9,24 +9,24 @@ from typing import Any
 
 import numpy as np
 
-from ...core.votes.digits import rounded_as_printed
-from ...core.votes.finding import Finding, caution, failed, not_run, passed
-from ..step2_first_run.her_number import are_close
-from ..tracing.data_flow import SeenUse
-from ..values.labels import Array, are_alike, are_equal, as_array, codes_of
-from .checked_run import CheckedRun, SeenEvaluation
-from .mismatches import ArgumentMistake, find_feature, find_other_rows
-from .model_outputs import ModelOutputs
-from .result import FixHint, FixKind
-from .scoring import RANKING_METRICS, Scoring, needs_probabilities, positive_column
-from .stale_predictions import find_stale_predictions, find_stale_validation, find_stray_score
-from .wrong_values import (
+from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.finding import Finding, caution, failed, not_run, passed
+from ..facts.checked_run import CheckedRun, SeenEvaluation
+from ..facts.mismatches import ArgumentMistake, find_feature, find_other_rows
+from ..facts.model_outputs import ModelOutputs
+from ..facts.result import FixHint, FixKind
+from ..facts.scoring import RANKING_METRICS, Scoring, needs_probabilities, positive_column
+from ..facts.stale_predictions import find_stale_predictions, find_stale_validation, find_stray_score
+from ..facts.wrong_values import (
     find_label_units,
     find_other_class,
     find_predicted_labels,
     find_self_comparison,
     find_wrong_pairs,
 )
+from ..rows.labels import Array, are_alike, are_equal, as_array, codes_of
+from ..running.first_run.her_number import are_close
+from ..running.tracing.data_flow import SeenUse
 
 CHECK = "metric_arguments"
 MAX_TURNS = 12  #: of a loop that are checked, the latest

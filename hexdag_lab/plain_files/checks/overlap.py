@@ -10,20 +10,20 @@ from math import isfinite
 import numpy as np
 
 from ...core.dag.code.secrets import masked_code
-from ...core.votes.digits import rounded_as_printed
-from ...core.votes.finding import Finding, caution, doubt, failed, not_run, passed
-from ..step2_first_run.choosing import ScoreCandidate
-from ..step2_first_run.planner import find_duplicates, resampling_above
-from ..tracing.hooks import CallSite
-from ..tracing.trace import Resampling, RunMoment
-from ..values.labels import Array, RowNumbers, are_equal, columns_like, length
-from ..values.tables import column_names
-from .checked_run import CheckedRun, leads_to
-from .copies import Copies, RowComparison
+from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.finding import Finding, caution, doubt, failed, not_run, passed
+from ..facts.checked_run import CheckedRun, leads_to
+from ..facts.copies import Copies, RowComparison
+from ..facts.result import FixHint
+from ..facts.run_rows import rows_of, split_moment
+from ..facts.sides import Sides
+from ..rows.labels import Array, RowNumbers, are_equal, columns_like, length
+from ..rows.tables import column_names
+from ..running.first_run.choosing import ScoreCandidate
+from ..running.first_run.planner import find_duplicates, resampling_above
+from ..running.tracing.hooks import CallSite
+from ..running.tracing.trace import Resampling, RunMoment
 from .label_leak import FIX_ABOVE_SPLIT
-from .result import FixHint
-from .run_rows import rows_of, split_moment
-from .sides import Sides
 
 MIN_RESCORED_ROWS = 5
 MIN_DRAWN_SHARE = 0.05

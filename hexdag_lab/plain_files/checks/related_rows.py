@@ -11,16 +11,16 @@ import numpy as np
 import pandas as pd
 
 from ...core.base.safe_text import safe_line
-from ...core.votes.finding import Finding, caution, passed
-from ..splitters.arrangement import ID_NAME
-from ..splitters.time_order import as_times
-from ..values.explained import MAX_CATEGORIES, MAX_EXPLAINED, as_targets, explained_by_means, explained_by_tree
-from ..values.labels import Array, RowNumbers, codes_of
-from ..values.rows import are_among, combined, hash_rows, numbers_of, spread_rows
-from ..values.tables import hash_values
-from .checked_run import CheckedRun
-from .run_rows import rows_of, split_moment
-from .sides import Sides
+from ...core.evidence.finding import Finding, caution, passed
+from ..facts.checked_run import CheckedRun
+from ..facts.run_rows import rows_of, split_moment
+from ..facts.sides import Sides
+from ..rows.arrangement import ID_NAME
+from ..rows.explained import MAX_CATEGORIES, MAX_EXPLAINED, as_targets, explained_by_means, explained_by_tree
+from ..rows.labels import Array, RowNumbers, codes_of
+from ..rows.rows import are_among, combined, hash_rows, numbers_of, spread_rows
+from ..rows.tables import hash_values
+from ..rows.time_order import as_times
 
 MAX_ROWS = 20_000
 MIN_IDS = 20

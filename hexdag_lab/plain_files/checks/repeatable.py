@@ -11,13 +11,13 @@ from typing import Any
 from ...core.dag.code.slicing import leading_to
 from ...core.dag.code.syntax import ImportStatement, body_of
 from ...core.dag.magics import translate_cell
-from ...core.votes.finding import Finding, caution, not_run, passed
-from ..tracing.hooks import CallSite
-from ..tracing.trace import Division
-from .checked_run import CheckedRun, SeenEvaluation
-from .result import FixHint
-from .saved_output import contradicted_output
-from .variant import Suspicion, Variant
+from ...core.evidence.finding import Finding, caution, not_run, passed
+from ..facts.checked_run import CheckedRun, SeenEvaluation
+from ..facts.result import FixHint
+from ..facts.saved_output import contradicted_output
+from ..facts.variant import Suspicion, Variant
+from ..running.tracing.hooks import CallSite
+from ..running.tracing.trace import Division
 
 CHECK = "repeatable"
 DEFAULT_SEED = 42

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from ...core.base.wording import counted
 from ...core.dag.cells import Place
-from ...core.votes.finding import Finding, caution, not_run, remark
-from ..execution.running import NestedImprove, passed_over
-from ..step2_first_run.late_stops import find_stops
-from ..step2_first_run.plain_run import PlainRun, error_text
-from .checked_run import CheckedRun
+from ...core.evidence.finding import Finding, caution, not_run, remark
+from ..facts.checked_run import CheckedRun
+from ..running.execution.running import NestedImprove, passed_over
+from ..running.first_run.late_stops import find_stops
+from ..running.first_run.plain_run import PlainRun, error_text
 
 
 def check_metric(checked: CheckedRun) -> Iterator[Finding]:

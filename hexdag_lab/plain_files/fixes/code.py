@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from ...core.dag.code.syntax import lines_of
 from ...core.dag.magics import translate_cell
-from ..step1_source.source import PlainFile
-from ..tracing.hooks import CallSite
+from ..running.tracing.hooks import CallSite
+from ..source.cells import PlainFile
 
 CodeKey = int | str
 """The position of a cell, 1 for a script, or the path of a module."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ...core.votes.file_check import MainScore
-from ...core.votes.finding import Finding
-from ..checks.result import FixHint
-from ..step1_source.source import PlainFile
+from ...core.evidence.file_check import MainScore
+from ...core.evidence.finding import Finding
+from ..facts.result import FixHint
+from ..source.cells import PlainFile
 from . import FIXES
 from .code import CannotFix, HerCode, SpanEdit, apply_edits
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...core.votes.finding import Finding, failed, passed
+from ...core.evidence.finding import Finding, failed, passed
 from .probed_change import ProbedChange, is_stable_under
 
 USES_LABELS = (

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from ...core.votes.finding import Finding, failed, passed
-from ..splitters.arrangement import ID_NAME
-from ..values.labels import Array, RowNumbers
-from ..values.tables import column_names, read_column, write_column
+from ...core.evidence.finding import Finding, failed, passed
+from ..rows.arrangement import ID_NAME
+from ..rows.labels import Array, RowNumbers
+from ..rows.tables import column_names, read_column, write_column
 from .probed_change import ProbedChange, is_stable_under
 
 USES_FUTURE = (

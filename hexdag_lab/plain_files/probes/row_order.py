@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.votes.finding import Finding, failed
-from ..values.labels import Array, RowNumbers, codes_of
-from ..values.tables import column_names, read_column, write_column
+from ...core.evidence.finding import Finding, failed
+from ..rows.labels import Array, RowNumbers, codes_of
+from ..rows.tables import column_names, read_column, write_column
 from .probed_change import ProbedChange
 
 USES_ORDER = (

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ...core.votes.finding import Finding, failed, passed
-from ..tracing.models import ScoredModel, SeenModels
+from ...core.evidence.finding import Finding, failed, passed
 from .probed_change import ProbedChange
 
 MAX_REASON_LENGTH = 600  #: changed code has written parts of it, and a finding has to fit into an event
@@ -34,18 +33,6 @@ def saved_model(change: ProbedChange) -> Iterator[Finding]:
         yield failed("saved_model", why_not[:MAX_REASON_LENGTH])
     elif why_not is not None:
         yield passed("saved_model", "The changed file saves the model that was scored")
-
-
-def describe_saves(models: SeenModels, scored: ScoredModel | None) -> list[ModelSave] | None:
-    """Return the saves of a run; None if no model is behind its score."""
-    if scored is None:
-        return None
-    same = models.saves_of(scored.state)
-    saves = []
-    for save in models.saves:
-        difference = None if save in same else save.state.difference_from(scored.state)
-        saves.append(ModelSave(save.state.name, save.file_name, difference))
-    return saves
 
 
 def why_not_saved(expected: Sequence[ModelSave], saves: Sequence[ModelSave] | None, *, is_indirect: bool) -> str:

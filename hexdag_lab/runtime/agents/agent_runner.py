@@ -31,12 +31,12 @@ from ...core.machine.messages import Message
 from ...core.machine.proposals.advice import reviewer_seats
 from ...core.machine.proposals.proposals import REST
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal, ProposalState, Request
+from ...core.runs.agent_calls import Call
 from ...core.runs.model_calls import CallIntent
 from ...core.runs.value import Kept
 from ...core.votes.agent import ANSWER_SECONDS, Seat
 from ...core.votes.ballot import Ballot, Choice, ceiling, choice_of
-from ...core.votes.calls import Call
-from ...core.votes.proposal import Proposal, ProposalState, Request
 from ...model_calls.agent_link import AgentLink
 from ...pickling.ship import parameters_of
 from ...ports import StoreAway

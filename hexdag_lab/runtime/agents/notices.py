@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
 from ...core.base.safe_text import safe_line
+from ...core.evidence.digits import margin_of, rounded_pair
 from ...core.machine.explain.review import new_code, set_by_hand
 from ...core.machine.explain.title import change_without_reasons
 from ...core.machine.questions.questions import may_answer, unanswered
@@ -20,15 +21,14 @@ from ...core.machine.studies.finding import noise_of
 from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.opening import evidence_now
 from ...core.machine.studies.state import StudyState
+from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.runs.experiment import BASELINE, ControlOutcome
+from ...core.runs.question import Question
 from ...core.runs.run import NodeState, RunStatus
+from ...core.studies.terms import describe_count, parent_of
 from ...core.votes.agent import Seat
-from ...core.votes.digits import margin_of, rounded_pair
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Electorate
-from ...core.votes.proposal import Proposal, ProposalState
-from ...core.votes.question import Question
-from ...core.votes.study import describe_count, parent_of
 
 WORDS = 500  #: characters of the proposer's reason that go along
 MOST_NAMES = 20  #: nodes with new code, or with values set by hand, that are named

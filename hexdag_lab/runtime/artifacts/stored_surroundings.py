@@ -18,7 +18,7 @@ from typing import NamedTuple
 from ...core.base.errors import StoreUnavailable
 from ...core.base.field_types import checked
 from ...core.runs.surroundings import RunNotice, Surroundings
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...ports import Pool, Store, Surrounding
 from ..journal import store_schema
 from ..journal.hmac_key import HmacKey

@@ -18,6 +18,9 @@ from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, SchemaError
 from ...core.base.serial import loads
+from ...core.evidence.evidence import Evidence
+from ...core.evidence.text import verdict_line
+from ...core.evidence.verdict_rule import verdict_of
 from ...core.machine import events as ev
 from ...core.machine import messages as ms
 from ...core.machine.budget.budget_requests import ASKER
@@ -35,17 +38,14 @@ from ...core.machine.studies.fits import first_fits, fits_of
 from ...core.machine.studies.opening import extended_terms, opened, openings
 from ...core.machine.studies.requests import requests_of_people, room_to_answer
 from ...core.machine.studies.scope import overstep
+from ...core.proposals.proposal import Proposal
+from ...core.studies.terms import RevisionRequest, StudyExtension, is_study, parent_of
 from ...core.votes.agent import Seat
 from ...core.votes.ballot import BY_DEFAULT, Ballot, Choice
-from ...core.votes.evidence import Evidence
-from ...core.votes.evidence_text import verdict_line
 from ...core.votes.policies.custom import own_parts
 from ...core.votes.policies.people import deadline_of
 from ...core.votes.policy import Verdict
-from ...core.votes.proposal import Proposal
 from ...core.votes.signed import Proof, is_canonical, whole
-from ...core.votes.study import RevisionRequest, StudyExtension, is_study, parent_of
-from ...core.votes.verdict_rule import verdict_of
 from ...ports import Blobs, Row, Store
 from . import hash_chain
 from .agent_keys import good

@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import Refused, SchemaError, StoreUnavailable
 from ...core.base.limits import MOST_BLOB, MOST_JOURNALS
 from ...core.machine.state import RunState
-from ...core.votes.study import MARK, is_study, parent_of
+from ...core.studies.terms import MARK, is_study, parent_of
 from ...ports import Blobs, CommitRefused, Row, Store
 from ..stores.common import packed, unpacked
 from . import missing_blobs, store_schema

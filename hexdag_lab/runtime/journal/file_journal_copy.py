@@ -11,7 +11,7 @@ from pathlib import Path
 
 from ...core.base.errors import Refused, SchemaError, StoreUnavailable
 from ...core.base.serial import loads
-from ...core.votes.file_history import HistoryEvent, blobs_of
+from ...core.evidence.file_history import HistoryEvent, blobs_of
 from ...core.votes.signed import Proof
 from ...ports import Blobs, CommitRefused, Row, Store
 from ..stores.common import packed, unpacked

@@ -6,7 +6,7 @@ import json
 from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused, SchemaError
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...ports import Row, Store
 from . import store_schema
 from .journal import rows_of

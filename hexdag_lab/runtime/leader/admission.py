@@ -20,9 +20,9 @@ from ...core.base.field_types import checked
 from ...core.machine import messages as ms
 from ...core.machine.proposals.signatures import Signable
 from ...core.machine.state import RunState
+from ...core.proposals.steer import Move
 from ...core.runs.items import ItemReport
 from ...core.runs.value import Kept
-from ...core.votes.steer import Move
 from ...worker.context import CodeBlob
 from ...worker.failures import with_sources
 from ..artifacts.shipping import Shipping

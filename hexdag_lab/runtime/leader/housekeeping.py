@@ -16,7 +16,7 @@ from ...core.machine import messages as ms
 from ...core.machine.execution.pruning import may_drop
 from ...core.machine.state import RunState
 from ...core.runs.run import RESTING
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...ports import Store
 from ..artifacts.shipping import Shipping
 from ..journal import store_schema

@@ -18,7 +18,7 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.opening import extensions_of, opened
 from ...core.machine.studies.requests import proposals_of
 from ...core.runs.run import RESTING
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...ports import Store, StoreAway
 from ..agents.agent_runner import AgentRunner
 from ..artifacts.shipping import Shipping

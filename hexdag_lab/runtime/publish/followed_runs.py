@@ -18,7 +18,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...ports import Store
 from ..artifacts.shipping import Shipping
 from ..journal import store_schema

@@ -9,7 +9,7 @@ from ...core.base.errors import InvalidAnswer
 from ...core.base.field_types import builtin, encodable
 from ...core.machine.questions.questions import may_answer
 from ...core.machine.state import RunState
-from ...core.votes.question import Question, chosen
+from ...core.runs.question import Question, chosen
 
 
 class QuestionView:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from ...core.evidence.evidence import Evidence
 from ...core.machine.budget.item_costs import expected_cost
 from ...core.machine.explain.work import (
     affected_in,
@@ -20,8 +21,7 @@ from ...core.machine.studies.opening import terms_of
 from ...core.runs.metrics import Ranking, function_of, rankings
 from ...core.runs.run import NodeRecord
 from ...core.runs.value import Kept
-from ...core.votes.evidence import Evidence
-from ...core.votes.study import MEAN_OF
+from ...core.studies.terms import MEAN_OF
 from .results_shown import Change, Comparison, Receipt
 from .run_view import RunView, preview_in
 

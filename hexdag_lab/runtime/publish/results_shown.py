@@ -14,9 +14,9 @@ from ...core.base.wording import natural
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.diff import Diff, PassCost, diff
 from ...core.dag.node import TEXT_PARAMS
+from ...core.evidence.evidence import Evidence
 from ...core.machine.explain.pass_cost import GraphPass, pass_cost
 from ...core.runs.run import NodeState
-from ...core.votes.evidence import Evidence
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
 from .run_view import RunView, settings_of

@@ -22,6 +22,7 @@ from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, diff
 from ...core.dag.node import NodeSpec
+from ...core.evidence.evidence import Evidence
 from ...core.machine.explain.conversation import Remark, Rival, rivals, thread
 from ...core.machine.explain.diffs import proposal_diff, revision_diff, versions_diff
 from ...core.machine.explain.outdated import outdated, why_outdated
@@ -33,16 +34,15 @@ from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.state import RunState, Version
 from ...core.machine.studies.opening import evidence_now
+from ...core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
+from ...core.runs.budget import Budget
 from ...core.runs.items import Items
 from ...core.runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Tried
 from ...core.runs.value import DATA_CODECS, Kept
+from ...core.studies.terms import StudyTerms
 from ...core.votes.advice import Advice
 from ...core.votes.agent import Seat
-from ...core.votes.budget import Budget
-from ...core.votes.evidence import Evidence
 from ...core.votes.policies.people import deadline_of
-from ...core.votes.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
-from ...core.votes.study import StudyTerms
 from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
 from .call_list import CallList

@@ -20,9 +20,9 @@ from ...core.base.errors import HexdagError
 from ...core.machine import events as ev
 from ...core.machine.events import AnyEvent
 from ...core.machine.model_calls.evolve_calls import receipt_of, source_of
+from ...core.proposals.proposal import TERMINAL, ProposalState
 from ...core.runs.model_calls import CallReceipt, CallSource
 from ...core.runs.run import RunStatus
-from ...core.votes.proposal import TERMINAL, ProposalState
 
 Events = Callable[[int], Iterable[AnyEvent]]
 NAME = "hexdag_lab"

@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 from ...core.base.safe_text import ANSI, safe
 from ...core.base.wording import counted, dollars
+from ...core.evidence.digits import rounded_score
 from ...core.machine.state import RunState
 from ...core.machine.studies.control import describe_control, spread_of
 from ...core.machine.studies.ending import may_end
@@ -17,11 +18,10 @@ from ...core.machine.studies.idle import why_idle
 from ...core.machine.studies.intervening import why_excluded
 from ...core.machine.studies.opening import evidence_now, extensions_of, openings
 from ...core.machine.studies.state import StudyState
+from ...core.proposals.proposal import ProposalState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
 from ...core.runs.run import NodeState
-from ...core.votes.digits import rounded_score
-from ...core.votes.proposal import ProposalState
-from ...core.votes.study import StudyTerms
+from ...core.studies.terms import StudyTerms
 from . import wording
 from .evidence import terms_data
 from .figures import best_figures, column_margin, figures

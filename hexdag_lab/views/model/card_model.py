@@ -26,13 +26,13 @@ from ...core.machine.proposals.impact import reaches_further
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import extensions_of, terms_of
 from ...core.machine.studies.requests import how_to_propose
+from ...core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
 from ...core.runs.plan import Plan, plan
 from ...core.runs.run import is_set_by_hand
 from ...core.votes.ballot import Ballot
 from ...core.votes.policies.people import deadline_of, opinion_of
 from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Opinion, Policy, Verdict, progress_of
-from ...core.votes.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
 from . import wording
 from .review_data import BallotData, Card, CheckData
 from .shown_diff import review

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...core.base.safe_text import python_lines, safe_line, visible
 from ...core.dag.cell_graph import CellNode
-from ...plain_files.waves.marks import MarkedCells
+from ...plain_files.source.waves.marks import MarkedCells
 from .cell_waves_data import CellEdgeData, CellNodeData, CellWavesData, NodeProgress
 from .evidence import metric_name
 

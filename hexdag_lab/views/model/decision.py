@@ -20,10 +20,10 @@ from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over, terms_of
 from ...core.machine.studies.requests import cannot_read
+from ...core.proposals.proposal import Effect, Estimate, Proposal, ProposalState
 from ...core.runs.run import NodeState
+from ...core.studies.terms import StudyTerms
 from ...core.votes.policy import progress_of
-from ...core.votes.proposal import Effect, Estimate, Proposal, ProposalState
-from ...core.votes.study import StudyTerms
 from . import card_model, tally, wording
 from .evidence import evidence_data, fix_data, terms_data
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable

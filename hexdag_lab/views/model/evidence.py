@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Literal
 
 from ...core.base.safe_text import safe_line
-from ...core.votes.digits import (
+from ...core.evidence.digits import (
     margin_of,
     rounded_as_printed,
     rounded_gain,
@@ -14,11 +14,11 @@ from ...core.votes.digits import (
     rounded_pair,
     rounded_share,
 )
-from ...core.votes.evidence import Evidence, Gain
-from ...core.votes.evidence_text import basis_of, condition_of, other_figures, score_line, validation_line
-from ...core.votes.finding import Finding
-from ...core.votes.fix_summary import FixSummary
-from ...core.votes.study import StudyTerms
+from ...core.evidence.evidence import Evidence, Gain
+from ...core.evidence.finding import Finding
+from ...core.evidence.fix_summary import FixSummary
+from ...core.evidence.text import basis_of, condition_of, other_figures, score_line, validation_line
+from ...core.studies.terms import StudyTerms
 from . import wording
 from .figures import MOST_METRICS, plus_minus
 from .review_data import EvidenceData, FindingData, FixData, ScoreChange, SideEffect, StepData, TermsData

@@ -8,13 +8,13 @@ from dataclasses import replace
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import Prompts, is_notebook, place
 from ...core.dag.code.display.text_diff import Differ
-from ...core.votes.digits import rounded_as_printed
-from ...core.votes.file_check import BaseComparison
-from ...core.votes.finding import Finding
+from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.file_check import BaseComparison
+from ...core.evidence.finding import Finding
 from ...lab.history.code import FileCode, is_same_version
 from ...lab.history.diffs import cells_of_hers, pair_cells
 from ...lab.history.version import FileVersion
-from ...plain_files.edit_text import EditText
+from ...plain_files.reporting.edit_text import EditText
 from . import wording
 from .evidence import metric_name
 from .file_data import FileVersionRow, PlottedScore

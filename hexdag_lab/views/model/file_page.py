@@ -6,23 +6,23 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ...core.base.safe_text import safe_line
+from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.file_check import FileCheck, MainScore
+from ...core.evidence.finding import first_mistake, is_only_for_study, worst_first
+from ...core.evidence.text import verdict_line
 from ...core.machine.explain.needed import needed_for
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now
-from ...core.votes.digits import rounded_as_printed
-from ...core.votes.evidence_text import verdict_line
-from ...core.votes.file_check import FileCheck, MainScore
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import first_mistake, is_only_for_study, worst_first
-from ...core.votes.proposal import Proposal, ProposalState
+from ...core.proposals.proposal import Proposal, ProposalState
+from ...core.studies.file_plan import FilePlan
 from ...lab import Study
 from ...lab.history.code import FileCode, is_same_version
 from ...lab.history.history import FileHistory
 from ...lab.history.version import FileVersion
-from ...plain_files.edit_text import EditText
-from ...plain_files.report_text import ReportText, spell_advice
-from ...plain_files.step1_source.edits import changed_cells
-from ...plain_files.waves.marks import MarkedCells, mark_cells
+from ...plain_files.reporting.edit_text import EditText
+from ...plain_files.reporting.report_text import ReportText, spell_advice
+from ...plain_files.source.edits import changed_cells
+from ...plain_files.source.waves.marks import MarkedCells, mark_cells
 from . import wording
 from .decision import heading
 from .evidence import findings_data, metric_name

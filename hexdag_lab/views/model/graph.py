@@ -21,9 +21,9 @@ from ...core.dag.conflict import Conflict
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal
 from ...core.runs.items import ItemRecord
 from ...core.runs.run import STARTED, NodeRecord, NodeState
-from ...core.votes.proposal import Proposal
 from . import wording
 
 #: the order of states in messages; static/graph/theme.js lists shapes and colours in the same order

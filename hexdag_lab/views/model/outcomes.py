@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from ...core.base.wording import counted
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal
 from ...core.votes.ballot import Choice
-from ...core.votes.proposal import Proposal
 from ...runtime.publish.receipts import VersionScore
 from .wording import clean, number
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...core.base.safe_text import safe_line
-from ...core.votes.evidence import Evidence
-from ...core.votes.evidence_text import column_question, hidden_column_question
-from ...core.votes.proposal import Proposal
+from ...core.evidence.evidence import Evidence
+from ...core.evidence.text import column_question, hidden_column_question
+from ...core.proposals.proposal import Proposal
 from .review_data import ChoicesData, ColumnQuestionData
 
 MAX_OFFERS = 5

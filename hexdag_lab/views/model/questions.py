@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from ...core.base.wording import duration
 from ...core.machine.questions.questions import may_answer
 from ...core.machine.state import RunState
-from ...core.votes.question import Question
+from ...core.runs.question import Question
 from . import wording
 
 

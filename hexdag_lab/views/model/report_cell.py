@@ -7,8 +7,8 @@ from weakref import WeakKeyDictionary
 
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted
-from ...plain_files.report import Report
-from ...plain_files.report_text import ReportText, spell_advice
+from ...plain_files.reporting.report import Report
+from ...plain_files.reporting.report_text import ReportText, spell_advice
 from .evidence import findings_data, metric_name
 from .file_history import code_diff
 from .review_data import DiffData

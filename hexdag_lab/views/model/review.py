@@ -7,7 +7,7 @@ from typing import cast
 from ...core.machine.explain.conversation import previous, thread
 from ...core.machine.explain.markdown import pull_request
 from ...core.machine.state import RunState
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 from . import wording
 from .decision import decision, expired
 from .evidence import steps_data

@@ -11,7 +11,7 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.opening import openings
 from ...core.runs.metrics import directed_objective
 from ...core.runs.run import NodeState
-from ...core.votes.study import StudyTerms
+from ...core.studies.terms import StudyTerms
 from ...lab.study.study import Study
 from ...runtime.publish.run_view import RunView
 from . import wording

@@ -10,17 +10,17 @@ from typing import Any
 
 from ...core.base.field_types import full_repr
 from ...core.base.wording import duration, natural
+from ...core.evidence.digits import margin_of, rounded_pair
+from ...core.evidence.evidence import Evidence
 from ...core.machine.events import AnyEvent
 from ...core.machine.execution.holds import held_by
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import ProposalState
+from ...core.runs.budget import Budget
 from ...core.runs.metrics import NodeMetrics, directed_objective, objective_of, rankings
 from ...core.runs.run import SETTLED, NodeState, RunStatus
-from ...core.votes.budget import Budget
-from ...core.votes.digits import margin_of, rounded_pair
-from ...core.votes.evidence import Evidence
-from ...core.votes.proposal import ProposalState
 from ...runtime.publish.node_output import Line
 from ...runtime.publish.receipts import VersionScore
 from ...runtime.publish.results_shown import Receipt, told_apart

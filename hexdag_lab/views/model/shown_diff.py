@@ -13,7 +13,7 @@ from ...core.machine.explain.review import ObjectiveNote, new_code, objective_no
 from ...core.machine.proposals.signatures import origin
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import prompts_of
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 from ...lab.pull.preview import file_stamp, reviewed_diff
 from .review_data import DiffData
 

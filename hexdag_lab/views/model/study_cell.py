@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS
 from ...core.dag.regions import changed_regions, region_name
+from ...core.evidence.finding import Finding, worst_first
 from ...core.machine.state import RunState
 from ...core.machine.studies.requests import proposals_of
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import Finding, worst_first
-from ...core.votes.proposal import Proposal, ProposalState
+from ...core.proposals.proposal import Proposal, ProposalState
+from ...core.studies.file_plan import FilePlan
 from ...lab import Study
 from ...lab.pull.pull import has_version
 from ...lab.pull.region_merge import with_her_edits

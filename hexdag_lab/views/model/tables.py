@@ -7,11 +7,11 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from ...core.base.wording import counted, first_few, size
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal, ProposalState
+from ...core.runs.agent_calls import CallOutcome, Usage
 from ...core.runs.region import Region, clock
 from ...core.runs.worker import Worker
 from ...core.votes.agent import EXECUTOR, Seat
-from ...core.votes.calls import CallOutcome, Usage
-from ...core.votes.proposal import Proposal, ProposalState
 from ...core.votes.trust import Standing
 from ...runtime.publish.receipts import VersionScore
 from . import models, outcomes, wording

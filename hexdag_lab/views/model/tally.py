@@ -8,11 +8,11 @@ from ...core.machine.explain.needed import as_seen_by, leaves, needed_for
 from ...core.machine.explain.review import from_catalog, set_by_hand
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import study_terms_in
+from ...core.proposals.proposal import Proposal
+from ...core.proposals.steer import End, Move
 from ...core.runs.run import SETTLED
 from ...core.votes.ballot import Choice
 from ...core.votes.policies.weights import Supermajority, count
-from ...core.votes.proposal import Proposal
-from ...core.votes.steer import End, Move
 from .shown_diff import review
 
 LOW, MIDDLE, HIGH = "low", "middle", "high"

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...built_in_agents import built_in_names
+from ...built_in_agents.listing import built_in_names
 from ...core.base.safe_text import safe_line
+from ...core.evidence.study_note import StudyNote
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.state import StudyState
 from ...core.machine.studies.team import trust_of
 from ...core.votes.agent import EXECUTOR, Role
-from ...core.votes.study import StudyNote
 from .review_data import NoteData
 from .study_data import FlagData, LaneData, TeamData
 

@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Sequence
 
 from ...core.base.safe_text import safe_line
+from ...core.evidence.digits import rounded_gain
+from ...core.evidence.evidence import Evidence
 from ...core.machine.studies.requests import proposals_of
 from ...core.runs.experiment import BASELINE, ExperimentRecord
-from ...core.votes.digits import rounded_gain
-from ...core.votes.evidence import Evidence
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.study import describe_count
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.terms import describe_count
 from ...lab import Study
 from . import wording
 

@@ -14,7 +14,7 @@ from IPython.display import publish_display_data
 
 from ...core.base.errors import Refused
 from ...lab.history.history import FileHistory
-from ...plain_files.step1_source.running_cell import RunningCell, running_notebook
+from ...plain_files.source.running_cell import RunningCell, running_notebook
 from ..render.study_cell import HTML, PLAIN
 from ..session.file_history import HistoryPart
 from .study_outputs import WITHOUT_DEAD_WIDGET

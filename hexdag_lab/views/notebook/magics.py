@@ -36,7 +36,7 @@ from ...core.dag.followers import followers
 from ...core.dag.node import node
 from ...core.machine.explain.diffs import proposal_diff
 from ...core.machine.explain.review import objective_note
-from ...core.votes.proposal import Proposal, run_of
+from ...core.proposals.proposal import Proposal, run_of
 from ...lab import Lab, Run
 from ...lab.kernel import in_kernel
 from ...lab.lab import open_labs

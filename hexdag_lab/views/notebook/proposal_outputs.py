@@ -10,7 +10,7 @@ from typing import Any
 from IPython.display import DisplayHandle
 
 from ...core.base.errors import HexdagError
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 from ...lab.kernel import current_shell, in_kernel
 from ...runtime.publish.feed import Feed
 

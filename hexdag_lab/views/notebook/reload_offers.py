@@ -16,7 +16,7 @@ from ...core.dag.code_change import renewed, same_code
 from ...core.dag.dag import Dag
 from ...core.dag.node import Node, NodeSpec
 from ...core.machine.state import RunState
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...lab import Run
 from ...lab.kernel import current_shell
 from ...lab.lab import connection_of, open_labs

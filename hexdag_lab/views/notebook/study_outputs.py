@@ -19,7 +19,7 @@ from ...core.base.errors import HexdagError
 from ...core.dag.cells import statements_of
 from ...lab.kernel import NEEDS_IPYKERNEL_7, current_shell, deaf_in_cells
 from ...plain_files.cell_search import Search
-from ...plain_files.report import Report
+from ...plain_files.reporting.report import Report
 from ..model.study_data import SavedPicture
 from ..render.study_cell import HTML, PLAIN, study_cell_pictures
 from ..session.study_cell import StudyCellSession

@@ -16,7 +16,7 @@ from ...core.dag.code_change import same_node
 from ...core.dag.regions import changed_regions
 from ...core.machine.history import divergence_of, revisions_of
 from ...core.machine.state import RunState
-from ...core.votes.proposal import ProposalState
+from ...core.proposals.proposal import ProposalState
 from ...lab import ProposalHandle
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.notebook.taken_cells import new_imports

@@ -12,15 +12,15 @@ from ...core.base.safe_text import safe_line, visible
 from ...core.dag.cells import CELLS
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.regions import region_name, tidied_regions
+from ...core.evidence.evidence import Evidence
+from ...core.evidence.finding import MARKS, count_passed
+from ...core.evidence.text import method_of, score_line, verdict_line
 from ...core.machine.explain import checklist
 from ...core.machine.explain.title import title_of
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, prompts_of
 from ...core.machine.studies.state import StudyState
-from ...core.votes.evidence import Evidence
-from ...core.votes.evidence_text import method_of, score_line, verdict_line
-from ...core.votes.finding import MARKS, count_passed
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 from ..model.figures import score_column
 from ..model.shown_diff import review
 from .pictures import listing

@@ -10,7 +10,7 @@ from ...core.dag.cells import has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.diff import diff
 from ...core.machine.state import RunState
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 from ..model import card_model
 from .pictures import HTML, SVG, change_svg, listing
 from .prose import prose_html

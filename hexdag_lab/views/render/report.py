@@ -22,9 +22,9 @@ from ...core.machine.evolve import evolve
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal
 from ...core.runs.run import NodeState
 from ...core.runs.value import Kept
-from ...core.votes.proposal import Proposal
 from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.run_view import RunView
 from ...worker.results.preview import Preview, fitted, size_of

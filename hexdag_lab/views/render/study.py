@@ -7,7 +7,7 @@ from html import escape
 
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.state import StudyState
-from ...core.votes.study import better
+from ...core.runs.metrics import better
 from ..model import wording
 from ..model.figures import best_figures, figures
 

@@ -7,12 +7,12 @@ from html import escape
 
 from ...core.base.safe_text import python_lines, safe_line, visible
 from ...core.dag.code.secrets import masked_code
+from ...core.evidence.finding import checklist
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE
-from ...core.votes.finding import checklist
 from ...lab import Study
 from ...plain_files.cell_search import Search
-from ...plain_files.report import Report
+from ...plain_files.reporting.report import Report
 from ..model import wording
 from ..model.evidence import metric_name
 from ..model.figures import score_column

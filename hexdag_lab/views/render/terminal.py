@@ -22,13 +22,13 @@ from rich.text import Text
 
 from ...core.base.safe_text import UNSAFE, safe, safe_line
 from ...core.base.wording import dots_more, duration
+from ...core.evidence.finding import Reader
+from ...core.evidence.text import verdict_line
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
+from ...core.proposals.proposal import Proposal
 from ...core.runs.run import NodeState
-from ...core.votes.evidence_text import verdict_line
-from ...core.votes.finding import Reader
-from ...core.votes.proposal import Proposal
-from ...core.votes.study import UNCONFINED
+from ...core.runs.sandbox import UNCONFINED
 from ...runtime.publish.receipts import VersionScore
 from ..model import card_model, models, outcomes, wording
 from ..model.calls import money_line

@@ -9,11 +9,11 @@ from rich.console import Console
 from rich.text import Text
 
 from ...core.base.safe_text import safe_line
-from ...core.votes.digits import rounded_as_printed
-from ...core.votes.finding import MARKS
-from ...plain_files.first_answer import FirstAnswer
-from ...plain_files.report_text import ReportText, spell_advice, spell_problem
-from ...plain_files.waves.marks import MarkedCells
+from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.finding import MARKS
+from ...plain_files.reporting.first_answer import FirstAnswer
+from ...plain_files.reporting.report_text import ReportText, spell_advice, spell_problem
+from ...plain_files.source.waves.marks import MarkedCells
 from .terminal import rows_of
 
 MAX_WIDTH = 100

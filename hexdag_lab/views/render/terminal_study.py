@@ -11,15 +11,15 @@ from rich.text import Text
 
 from ...core.base.safe_text import safe, safe_line
 from ...core.base.wording import span
+from ...core.evidence.digits import rounded
+from ...core.evidence.finding import checklist
 from ...core.machine.studies.control import describe_control
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.intervening import describe_flags, why_excluded
 from ...core.machine.studies.notes import latest_notes
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, STOPPED, ExperimentRecord
-from ...core.votes.digits import rounded
-from ...core.votes.finding import checklist
-from ...core.votes.study import better
+from ...core.runs.metrics import better
 from ...lab import Experiment, Study
 from ..model import wording
 from ..model.board import study_money

@@ -8,13 +8,13 @@ from rich.console import Console
 from rich.text import Text
 
 from ...core.base.wording import shortened
+from ...core.evidence.text import score_line, validation_line, verdict_line
 from ...core.machine.explain import checklist
 from ...core.machine.explain.title import title_of
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now
+from ...core.proposals.proposal import Proposal
 from ...core.votes.ballot import Choice
-from ...core.votes.evidence_text import score_line, validation_line, verdict_line
-from ...core.votes.proposal import Proposal
 from ..model import card_model
 from ..model.shown_diff import review
 from .terminal import VERDICT_STYLES, print_diff, rows_of, say

@@ -11,7 +11,7 @@ from ...core.base.errors import HexdagError
 from ...core.machine.state import RunState
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE, ExperimentRecord
-from ...core.votes.study import parent_of
+from ...core.studies.terms import parent_of
 from ...lab import Experiment, Study
 from ..model import board
 from ..model.messages import BoardMessage, DoMessage, ToPage, ToServer

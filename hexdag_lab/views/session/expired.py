@@ -9,7 +9,7 @@ from contextlib import suppress
 from ...core.base.errors import HexdagError
 from ...core.machine.proposals.renewal import renewable
 from ...core.machine.state import RunState
-from ...core.votes.proposal import Proposal
+from ...core.proposals.proposal import Proposal
 from ...lab import Lab
 from ...lab.run_index import GOING_ON, RunRow
 

@@ -11,13 +11,13 @@ from pathlib import Path
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
-from ...core.votes.file_plan import FilePlan
+from ...core.studies.file_plan import FilePlan
 from ...lab.history.code import FileCode
 from ...lab.history.history import FileHistory
 from ...lab.history.reading import read_code
-from ...plain_files.step1_source.cell_names import prompts_of
-from ...plain_files.waves.marks import MarkedCells
-from ...plain_files.waves.progress import running_position
+from ...plain_files.source.cell_names import prompts_of
+from ...plain_files.source.waves.marks import MarkedCells
+from ...plain_files.source.waves.progress import running_position
 from ..model.cell_waves import cell_waves_data
 from ..model.file_data import CheckAnswer, FileHistoryData, FileVersionRow, FileWavesData, RestoredData
 from ..model.file_history import code_diff, version_rows

@@ -9,7 +9,7 @@ from collections.abc import MutableMapping
 from urllib.parse import urlencode
 
 from ...core.base.errors import HexdagError, NotAllowed, Refused
-from ...core.votes.proposal import run_of
+from ...core.proposals.proposal import run_of
 from ...lab import Lab
 from ...lab.lab import connection_of
 from ...lab.reviewers import add_reviewer

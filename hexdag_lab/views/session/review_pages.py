@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from typing import cast
 
 from ...core.base.errors import HexdagError, StoreUnavailable
-from ...core.votes.proposal import run_of
-from ...core.votes.study import parent_of
+from ...core.proposals.proposal import run_of
+from ...core.studies.terms import parent_of
 from ...lab import Run
 from ...lab.history.answers import answers_for
 from ...lab.lab import connection_of, study_ids

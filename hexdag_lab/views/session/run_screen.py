@@ -10,13 +10,13 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.persistent.overlay import Overlay
+from ...core.evidence.text import verdict_line
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import story
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.runs.items import ItemRow
 from ...core.runs.run import NodeRecord, NodeState
-from ...core.votes.evidence_text import verdict_line
-from ...core.votes.proposal import Proposal, ProposalState
 from ...lab import Run
 from ...runtime.publish.item_list import ItemReader
 from ...runtime.publish.receipts import VersionScores

@@ -8,18 +8,18 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ...built_in_agents import built_in_agent, built_in_names
+from ...built_in_agents.listing import built_in_agent, built_in_names
 from ...core.base.encoding import composed
 from ...core.base.errors import DagError, HexdagError, Refused
 from ...core.base.frozen import FrozenDict
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
+from ...core.proposals.proposal import run_of
 from ...core.replica.conflicts import Resolution
+from ...core.studies.terms import parent_of
 from ...core.votes.agent import Role
 from ...core.votes.ballot import choice_of
-from ...core.votes.proposal import run_of
-from ...core.votes.study import parent_of
 from ...lab import Lab, Run, SharedDraft, Study
 from ...lab.proposal import Voted
 from ...lab.run_index import GOING_ON

@@ -22,8 +22,8 @@ from tornado.web import RequestHandler, stream_request_body
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
+from ...core.proposals.proposal import run_of
 from ...core.votes.ballot import choice_of
-from ...core.votes.proposal import run_of
 from ...lab import Lab
 from ...lab.proposal import ProposalHandle, Voted
 from ..model.decision import decision, expired

@@ -11,8 +11,8 @@ from hexdag_lab.core.base.errors import SchemaError
 from hexdag_lab.core.base.field_types import checked
 from hexdag_lab.core.base.serial import dumps
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.agent_calls import Call
 from hexdag_lab.core.votes.ballot import Choice
-from hexdag_lab.core.votes.calls import Call
 
 
 def test_a_record_that_fits_is_returned_as_it_is():

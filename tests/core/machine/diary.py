@@ -27,6 +27,7 @@ from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.story import sentence
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.steer import End
 from hexdag_lab.core.runs.attempt import Task
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.value import Kept
@@ -34,7 +35,6 @@ from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import choice_of
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Policy
-from hexdag_lab.core.votes.steer import End
 
 QUIET = (ev.PoolOffered, ev.HooksSeen)
 

@@ -16,9 +16,9 @@ from hexdag_lab.core.runs.experiment import Fingerprint
 from hexdag_lab.core.runs.run import Failure, NodeState, Outcome
 from hexdag_lab.core.runs.sandbox import Measure, Sandbox
 from hexdag_lab.core.runs.value import Kept
+from hexdag_lab.core.studies.terms import Basis, StudyTerms
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.core.votes.study import Basis, StudyTerms
 from tests.core.machine.diary import _fold, graph, result
 
 DAG = graph("rows > model > loss, labels > loss, model > final, held_out > final")

@@ -9,15 +9,15 @@ import pytest
 
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.dag.code_review import CodeChange
+from hexdag_lab.core.evidence.evidence import Evidence, SimplerExperiment
+from hexdag_lab.core.evidence.finding import doubt, not_run
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import unasked
+from hexdag_lab.core.studies.reviewers import BUILT_IN, auditor, engineer, statistician
 from hexdag_lab.core.votes.advice import Reviewer
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
-from hexdag_lab.core.votes.evidence import Evidence, SimplerExperiment
-from hexdag_lab.core.votes.finding import doubt, not_run
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.core.votes.reviewers import BUILT_IN, auditor, engineer, statistician
 from hexdag_lab.demo.reviewers import POLICY, reviewers
 from hexdag_lab.views.model.card_model import standing
 from tests.core.machine.diary import Diary, spec

@@ -11,16 +11,16 @@ from hexdag_lab.core.dag.catalog import Listed, key_of
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.proposals.proposal import ProposalState
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome, Usage
+from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
-from hexdag_lab.core.votes.budget import Budget
-from hexdag_lab.core.votes.calls import Call, CallOutcome, Usage
 from hexdag_lab.core.votes.policies.people import HumanApproval
 from hexdag_lab.core.votes.policies.presets import autopilot
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
-from hexdag_lab.core.votes.proposal import ProposalState
 from tests.core.machine.diary import Diary, seats, spec
 
 P = ProposalState

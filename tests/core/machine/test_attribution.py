@@ -11,9 +11,9 @@ from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.evolve import replayed
 from hexdag_lab.core.machine.proposals.apply_proposal import deciders
+from hexdag_lab.core.proposals.proposal import run_of
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.core.votes.proposal import run_of
 from tests.core.machine.diary import Diary, spec
 
 SEATS = (Seat("ann", human=True), Seat("bob"), Seat("cy"), Seat("dan"))

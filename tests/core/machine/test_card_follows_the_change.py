@@ -10,14 +10,14 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
 from hexdag_lab.core.dag.regions import with_tidying
 from hexdag_lab.core.dag.tidying import Tidying
+from hexdag_lab.core.evidence.evidence import Evidence, Gain
+from hexdag_lab.core.evidence.finding import caution, not_run
 from hexdag_lab.core.machine.explain.title import title_of
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.machine.studies.opening import _without_settled_seed
+from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.change_summary import ModelChange, ModelName
-from hexdag_lab.core.votes.evidence import Evidence, Gain
-from hexdag_lab.core.votes.finding import caution, not_run
-from hexdag_lab.core.votes.plan_parts import CodePlace, ModelFacts
-from hexdag_lab.core.votes.proposal import Proposal
+from hexdag_lab.core.studies.plan_parts import CodePlace, ModelFacts
 from hexdag_lab.lab.pull.commit_subject import subject_of
 
 HERS = {"2": "m = Forest()", "3": "other = Forest()"}

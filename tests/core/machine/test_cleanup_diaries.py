@@ -7,8 +7,8 @@ import pytest
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.proposals.other_results import rerun, retried
+from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.votes.agent import Seat
-from hexdag_lab.core.votes.budget import Budget
 from hexdag_lab.core.votes.policies.people import OwnerDecides
 from tests.core.machine.diary import Diary, graph
 

@@ -29,13 +29,13 @@ from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.steer import End
 from hexdag_lab.core.runs.files import Files, Stamp
+from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.reuse import Found, Made
 from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import Choice
-from hexdag_lab.core.votes.question import Ask
-from hexdag_lab.core.votes.steer import End
 from hexdag_lab.testing import crowd
 from hexdag_lab.testing.audit import differences
 from tests.core.machine.diary import graph, result, seats, spec

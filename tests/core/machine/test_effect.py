@@ -8,7 +8,7 @@ from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import messages as ms
-from hexdag_lab.core.votes.proposal import Effect, Estimate
+from hexdag_lab.core.proposals.proposal import Effect, Estimate
 from tests.core.machine.diary import Diary, result, spec
 
 

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from hexdag_lab.core.studies.plan_parts import ModelFacts, ProjectFacts
+from hexdag_lab.core.studies.subject import FileSubject, GraphSubject
 from hexdag_lab.core.votes.agent import Role, Seat
-from hexdag_lab.core.votes.plan_parts import ModelFacts, ProjectFacts
-from hexdag_lab.core.votes.subject import FileSubject, GraphSubject
 from tests.core.machine.study_diary import StudyDiary, kept
 from tests.lab.study.test_regions_of_files import PLAN, graph
 

@@ -13,12 +13,12 @@ from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.persistent.heap import push
 from hexdag_lab.core.machine.invariants import violations
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Check, ProposalState
+from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.reuse import Reuse
 from hexdag_lab.core.runs.run import NodeState, RunStatus
 from hexdag_lab.core.votes.ballot import Ballot, Choice
-from hexdag_lab.core.votes.budget import Budget
 from hexdag_lab.core.votes.policies.people import OwnerDecides
-from hexdag_lab.core.votes.proposal import Check, ProposalState
 from hexdag_lab.testing.audit import differences
 from tests.core.machine.diary import Diary, graph, result, spec
 

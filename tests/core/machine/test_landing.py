@@ -14,10 +14,10 @@ from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.proposals.proposal import ProposalState, effect_digest
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.people import OwnerDecides
 from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.core.votes.proposal import ProposalState, effect_digest
 from tests.core.machine.diary import Diary, result, spec, text
 
 P = ProposalState

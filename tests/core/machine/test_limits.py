@@ -17,13 +17,13 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.evolve import evolve
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Check, ProposalState
+from hexdag_lab.core.runs.budget import Budget, budget_of
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.core.votes.agent import UNCAPPED, Caps, Seat
-from hexdag_lab.core.votes.budget import Budget, budget_of
 from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
-from hexdag_lab.core.votes.proposal import Check, ProposalState
 from tests.core.machine.diary import Diary, graph, result, seats, spec, text
 
 P = ProposalState

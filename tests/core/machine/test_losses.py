@@ -6,10 +6,10 @@ import pytest
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.proposals.proposal import Effect, covered, objection
 from hexdag_lab.core.votes.ballot import Choice
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
-from hexdag_lab.core.votes.proposal import Effect, covered, objection
 from tests.core.machine.diary import Diary, spec
 
 

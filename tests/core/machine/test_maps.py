@@ -6,11 +6,11 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.proposals.steer import Move
+from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.items import ItemReport
 from hexdag_lab.core.runs.value import Kept
-from hexdag_lab.core.votes.budget import Budget
 from hexdag_lab.core.votes.policies.people import OwnerDecides
-from hexdag_lab.core.votes.steer import Move
 from tests.core.machine.diary import Diary, spec
 
 BATCH = Kept("json", 2, "0" * 64, b"[]")

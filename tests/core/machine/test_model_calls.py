@@ -10,9 +10,9 @@ import pytest
 
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.model_calls import CallIntent, CallReceipt, CallReport, dollars
 from hexdag_lab.core.runs.worker import WorkerState
-from hexdag_lab.core.votes.budget import Budget
 from tests.core.machine.diary import Diary, graph
 from tests.depth import either
 

@@ -6,8 +6,8 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.studies.idle import why_idle
 from hexdag_lab.core.machine.studies.simplest import simplest_within
 from hexdag_lab.core.runs.run import Failure
+from hexdag_lab.core.studies.terms import StudyExtension
 from hexdag_lab.core.votes.agent import Role, Seat
-from hexdag_lab.core.votes.study import StudyExtension
 from tests.core.machine.study_diary import StudyDiary
 
 SAMPLER = Seat("sampler", Role.EXECUTOR, experiments="here")

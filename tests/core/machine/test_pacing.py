@@ -8,8 +8,8 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.early_stop import EarlyStop, FirstFoldResult, FirstFoldRule
 from hexdag_lab.core.runs.experiment import Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.run import Failure, NodeState
+from hexdag_lab.core.studies.subject import GraphSubject
 from hexdag_lab.core.votes.agent import Role, Seat
-from hexdag_lab.core.votes.subject import GraphSubject
 from hexdag_lab.lab.study.short_search import seconds_to_add
 from hexdag_lab.views.model.waits import waits_for
 from tests.core.machine.study_diary import StudyDiary, kept
@@ -47,7 +47,7 @@ class TimedDiary(StudyDiary):
 def file_diary(monkeypatch):
     """The diary's graph stands for that of a file: `model` has the predictions."""
     subject = GraphSubject(("model",), "loss", "final", "lower")
-    monkeypatch.setattr("hexdag_lab.core.votes.study.StudyTerms.subject", subject)
+    monkeypatch.setattr("hexdag_lab.core.studies.terms.StudyTerms.subject", subject)
     plan = replace(PLAN, folds=4, request=replace(PLAN.request, is_short_search=True))
     return lambda **terms: TimedDiary(plan=plan, counts_from_first_experiment=True, **terms)
 

@@ -7,11 +7,11 @@ from fractions import Fraction
 from hexdag_lab.core.base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.policies.people import HumanApproval, OwnerDecides, Veto
 from hexdag_lab.core.votes.policies.weights import Majority, Quorum, Unanimous
 from hexdag_lab.core.votes.policy import Deadline
-from hexdag_lab.core.votes.proposal import ProposalState
 from tests.core.machine.diary import Diary, graph, result, seats, spec, text
 
 

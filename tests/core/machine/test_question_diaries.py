@@ -12,8 +12,8 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.execution.attempts import NOTHING
 from hexdag_lab.core.machine.explain.why import why
 from hexdag_lab.core.machine.questions.questions import unanswered
+from hexdag_lab.core.runs.question import Ask, chosen, misfit
 from hexdag_lab.core.votes.agent import Role, Seat
-from hexdag_lab.core.votes.question import Ask, chosen, misfit
 from tests.core.machine.diary import Diary
 
 SEATS = (Seat("ada", human=True), Seat("bob", human=True), Seat("cy", answers="here"), Seat("obi", Role.OBSERVER))

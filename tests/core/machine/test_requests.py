@@ -10,11 +10,11 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.conversation import thread
 from hexdag_lab.core.machine.studies.opening import START_ANEW, _left_baseline, basis_of
+from hexdag_lab.core.studies.file_plan import FilePlan
+from hexdag_lab.core.studies.terms import UNLIMITED
 from hexdag_lab.core.votes.agent import Role, Seat
-from hexdag_lab.core.votes.file_plan import FilePlan
 from hexdag_lab.core.votes.policies.presets import policy_of
 from hexdag_lab.core.votes.policies.weights import Majority, Unanimous
-from hexdag_lab.core.votes.study import UNLIMITED
 from hexdag_lab.views.model.card_model import revision_notes
 from hexdag_lab.views.model.decision import decision
 from tests.core.machine.diary import Diary, spec

@@ -9,13 +9,13 @@ import pytest
 
 from hexdag_lab.core.base.errors import NotAllowed
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.proposals.proposal import ProposalState
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import BY_DEFAULT, Ballot, Choice
 from hexdag_lab.core.votes.policies.delegate import Delegate
 from hexdag_lab.core.votes.policies.people import HumanApproval
 from hexdag_lab.core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
 from hexdag_lab.core.votes.policy import Deadline, Electorate, Policy, Verdict
-from hexdag_lab.core.votes.proposal import ProposalState
 from hexdag_lab.core.votes.trust import Lesson
 from tests.core.machine.diary import Diary, spec
 

@@ -7,10 +7,10 @@ from typing import Any
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
+from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.run import NodeState
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.core.votes.policies.people import OwnerDecides
-from hexdag_lab.core.votes.steer import Move
 from tests.core.machine.diary import Diary, spec, text
 
 

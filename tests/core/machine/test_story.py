@@ -12,24 +12,24 @@ from hexdag_lab.core.machine import events as ev
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.explain.story import sentence, story
 from hexdag_lab.core.machine.explain.why import why
+from hexdag_lab.core.proposals.proposal import Effect, Judgement, Proposal
+from hexdag_lab.core.runs.agent_calls import Call, CallOutcome
+from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.experiment import Control, Evaluation, ExperimentRecord
 from hexdag_lab.core.runs.items import ItemReport
 from hexdag_lab.core.runs.model_calls import CallReceipt, CallSource, Models
+from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.ballot import Ballot, Choice
-from hexdag_lab.core.votes.budget import Budget
-from hexdag_lab.core.votes.calls import Call, CallOutcome
 from hexdag_lab.core.votes.policies.people import OwnerDecides
 from hexdag_lab.core.votes.policies.weights import Majority
 from hexdag_lab.core.votes.policy import Deadline
-from hexdag_lab.core.votes.proposal import Effect, Judgement, Proposal
-from hexdag_lab.core.votes.question import Ask
-from hexdag_lab.core.votes.study import StudyExtension, StudyTerms
 from tests.core.machine.diary import Diary, graph, result, seats, spec, text
 
 DAG = graph("load > fit")

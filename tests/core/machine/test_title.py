@@ -5,9 +5,11 @@ import pytest
 from hexdag_lab.core.base.codec import decode, encode
 from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.dag import Dag
+from hexdag_lab.core.evidence.evidence import Evidence, Gain
 from hexdag_lab.core.machine.explain.parts import parts_of
 from hexdag_lab.core.machine.explain.title import MAX_TITLE_LENGTH, title_of
 from hexdag_lab.core.machine.state import RunState
+from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.runs.change_summary import (
     AddedFeature,
     DescribedChange,
@@ -16,8 +18,6 @@ from hexdag_lab.core.runs.change_summary import (
     ModelName,
     unfit_summary,
 )
-from hexdag_lab.core.votes.evidence import Evidence, Gain
-from hexdag_lab.core.votes.proposal import Proposal
 
 LOGISTIC = ModelName("LogisticRegression", "logistic regression")
 BOOSTING = ModelName("HistGradientBoostingClassifier", "gradient boosting")

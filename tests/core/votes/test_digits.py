@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from hexdag_lab.core.base.wording import counted, span
-from hexdag_lab.core.votes.digits import rounded, rounded_gain, rounded_interval, rounded_pair, rounded_share
+from hexdag_lab.core.evidence.digits import rounded, rounded_gain, rounded_interval, rounded_pair, rounded_share
 
 
 @pytest.mark.parametrize(

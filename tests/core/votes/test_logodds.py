@@ -10,11 +10,11 @@ import pytest
 from hexdag_lab.core.base.frozen import FrozenDict
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.dag.changeset import Changeset
+from hexdag_lab.core.proposals.proposal import Proposal
 from hexdag_lab.core.votes.agent import Role, Seat
 from hexdag_lab.core.votes.policies.log_odds import LogOdds
 from hexdag_lab.core.votes.policies.people import HumanApproval
 from hexdag_lab.core.votes.policy import Electorate
-from hexdag_lab.core.votes.proposal import Proposal
 from hexdag_lab.core.votes.trust import Earned
 from tests.core.votes.build import NO, PENDING, YES, person, says
 

@@ -12,11 +12,7 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.dag.code.identity.function_code import Code, Param
 from hexdag_lab.core.dag.dag import Dag
 from hexdag_lab.core.dag.node import NodeSpec
-from hexdag_lab.core.votes.ballot import Ballot, Choice, choice_of
-from hexdag_lab.core.votes.budget import Budget
-from hexdag_lab.core.votes.policies.weights import Majority
-from hexdag_lab.core.votes.policy import Deadline
-from hexdag_lab.core.votes.proposal import (
+from hexdag_lab.core.proposals.proposal import (
     ENVELOPE,
     MEANING,
     TERMINAL,
@@ -30,6 +26,10 @@ from hexdag_lab.core.votes.proposal import (
     kind_of,
     objection,
 )
+from hexdag_lab.core.runs.budget import Budget
+from hexdag_lab.core.votes.ballot import Ballot, Choice, choice_of
+from hexdag_lab.core.votes.policies.weights import Majority
+from hexdag_lab.core.votes.policy import Deadline
 from tests.core.votes.build import house, says
 
 P = ProposalState

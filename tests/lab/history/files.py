@@ -2,8 +2,8 @@
 
 import json
 
-from hexdag_lab.core.votes.evidence import Evidence
-from hexdag_lab.core.votes.file_check import BaseComparison, FileCheck, MainScore
+from hexdag_lab.core.evidence.evidence import Evidence
+from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.reading import read_code
 from tests.plain_files.samples import notebook_text

@@ -7,9 +7,9 @@ import pytest
 
 from hexdag_lab.core.dag.cells import CELLS
 from hexdag_lab.lab.pull.pull import write_version
-from hexdag_lab.plain_files.step1_source import running_cell
-from hexdag_lab.plain_files.step1_source.reading import file_request
-from hexdag_lab.plain_files.step1_source.running_cell import RunningCell, wait_until_saved
+from hexdag_lab.plain_files.source import running_cell
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.source.running_cell import RunningCell, wait_until_saved
 from tests.plain_files.samples import notebook_text
 
 OLD = "%matplotlib inline\nmodel = Ridge(alpha=9)"

@@ -14,10 +14,10 @@ from math import ceil
 from ...base.frozen import FrozenDict
 from ...base.wording import dollars
 from ...dag.changeset import Changeset
+from ...proposals.proposal import Proposal, ProposalState
+from ...runs.budget import Budget
 from ...runs.estimate import Draws, Pace, draws_for, makespans, spread
 from ...runs.run import RunStatus
-from ...votes.budget import Budget
-from ...votes.proposal import Proposal, ProposalState
 from ..execution.cleanup import to_clean_up
 from ..execution.run_control import end_run, pause
 from ..model_calls.estimates import money_for_remaining_items

@@ -11,8 +11,8 @@ from typing import Any
 from ...base.speedups import last_answer
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
+from ...runs.budget import Budget
 from ...runs.run import SETTLED, NodeRecord, NodeState
-from ...votes.budget import Budget
 from ..model_calls.estimates import money_for_refused
 from ..state import RunState
 from .item_costs import remaining_cost

@@ -16,6 +16,7 @@ from ...base.speedups import last_answer
 from ...dag.dag import Entry
 from ...dag.keys import item_key, reusable
 from ...dag.node import NodeSpec
+from ...proposals.proposal import Proposal, ProposalState
 from ...runs.attempt import Input, Task, content_of
 from ...runs.items import Each
 from ...runs.model_calls import DEFAULT_MODELS, CallSettings
@@ -23,7 +24,6 @@ from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
 from ...runs.value import Kept
 from ...votes.agent import EXECUTOR
-from ...votes.proposal import Proposal, ProposalState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

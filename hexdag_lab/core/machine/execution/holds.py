@@ -13,9 +13,9 @@ from functools import cached_property
 from typing import Any, get_args
 
 from ...base.speedups import last_answer
+from ...proposals.proposal import Proposal, ProposalState
 from ...runs.run import NodeState
 from ...votes.agent import Seat
-from ...votes.proposal import Proposal, ProposalState
 from .. import events as ev
 from ..state import AgentHold, RunState
 from .concurrency import queued

@@ -9,10 +9,10 @@ moved, only restarted.
 
 from __future__ import annotations
 
+from ...proposals.proposal import Check, Proposal
+from ...proposals.steer import End, Move
+from ...runs.budget import Budget
 from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
-from ...votes.budget import Budget
-from ...votes.proposal import Check, Proposal
-from ...votes.steer import End, Move
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ...base.safe_text import safe_line
+from ...evidence.finding import MARKS
+from ...proposals.proposal import Proposal
 from ...votes.advice import Advice
-from ...votes.finding import MARKS
-from ...votes.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import terms_of
 

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
 from ...base.speedups import last_answer
+from ...proposals.proposal import Proposal
 from ...votes.ballot import Choice
-from ...votes.proposal import Proposal
 from ..state import RunState
 
 

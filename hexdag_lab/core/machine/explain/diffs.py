@@ -19,10 +19,10 @@ from ...dag.code.source.literals import literal, quoted
 from ...dag.dag import Dag
 from ...dag.regions import with_tidying
 from ...dag.tidying import Tidying
+from ...proposals.proposal import Proposal
 from ...runs.experiment import BASELINE, CONTROL
 from ...runs.run import Outcome
 from ...runs.value import Kept
-from ...votes.proposal import Proposal
 from ..state import RunState
 from ..studies.evolve_studies import study_of
 from .conversation import previous

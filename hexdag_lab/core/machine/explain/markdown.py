@@ -9,11 +9,11 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from ...base.safe_text import safe, safe_line
-from ...votes.evidence import Evidence
-from ...votes.evidence_text import column_question, method_of, score_line, steps_of, verdict_line
-from ...votes.finding import count_passed
-from ...votes.fix_summary import NO_VERDICT
-from ...votes.proposal import Proposal
+from ...evidence.evidence import Evidence
+from ...evidence.finding import count_passed
+from ...evidence.fix_summary import NO_VERDICT
+from ...evidence.text import column_question, method_of, score_line, steps_of, verdict_line
+from ...proposals.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import evidence_now
 from . import checklist

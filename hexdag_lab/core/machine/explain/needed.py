@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 from ...base.safe_text import safe_line
 from ...base.wording import listed
+from ...proposals.proposal import Proposal, ProposalState
 from ...votes.ballot import Ballot, Choice
 from ...votes.policies.people import opinion_of
 from ...votes.policies.weights import Supermajority
 from ...votes.policy import Policy, Verdict
-from ...votes.proposal import Proposal, ProposalState
 from ..state import RunState
 
 MOST_TRIED = 12  #: missing voters up to which the policy is asked about each

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from ...base.safe_text import safe_line
+from ...evidence.evidence import Gain
 from ...runs.change_summary import ChangeSummary, DescribedChange
-from ...votes.evidence import Gain
 
 #: A full stop after a short word, as in "vs. Ridge", ends no sentence.
 _SENTENCE_END = re.compile(r"(?<=\w{3})\. (?=[A-Z])")

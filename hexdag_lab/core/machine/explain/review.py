@@ -14,9 +14,9 @@ from ...dag.conflict import Conflict
 from ...dag.dag import Dag
 from ...dag.forms import form_of
 from ...dag.node import SOURCE, NodeSpec, part_of
+from ...proposals.proposal import Proposal
 from ...runs.inputs import readers
 from ...runs.metrics import Ranking, directed_objective, objective_of
-from ...votes.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import terms_of
 from .work import objective_in, studies_before

@@ -9,13 +9,13 @@ from typing import NamedTuple
 from ...base.frozen import FrozenDict
 from ...base.safe_text import safe_line
 from ...base.wording import counted, span
+from ...evidence.digits import margin_of, rounded_score
+from ...proposals.proposal import Proposal, made_by
 from ...replica.clock import Clock
 from ...replica.order import Happened, OrderPlace, merged
 from ...runs.items import ItemReport
 from ...runs.model_calls import dollars
 from ...runs.region import clock
-from ...votes.digits import margin_of, rounded_score
-from ...votes.proposal import Proposal, made_by
 from .. import events as ev
 from ..state import RunState
 

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from ...base.safe_text import safe_line
 from ...base.wording import counted
 from ...dag.forms import form_of
-from ...votes.evidence import Gain
-from ...votes.proposal import Proposal
+from ...evidence.evidence import Gain
+from ...proposals.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import prompts_of
 from .parts import parts_of

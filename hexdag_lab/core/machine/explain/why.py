@@ -13,9 +13,9 @@ from ...base.frozen import FrozenDict
 from ...base.safe_text import safe
 from ...base.speedups import last_answer
 from ...dag.node import NodeSpec
+from ...proposals.proposal import MEANING
 from ...runs.region import LABEL, regions_of
 from ...runs.run import SETTLED, NodeRecord, NodeState, RunStatus
-from ...votes.proposal import MEANING
 from ..budget.budget_requests import paused
 from ..execution.attempts import capable, cut_off
 from ..execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of

@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 from ...base.speedups import last_answer
 from ...dag.dag import Dag
+from ...proposals.proposal import Proposal, ProposalState
 from ...runs.metrics import Ranking, directed_objective, objective_of
 from ...runs.run import SETTLED, NodeRecord, NodeState
-from ...votes.proposal import Proposal, ProposalState
-from ...votes.study import StudyTerms
+from ...studies.terms import StudyTerms
 from ..state import RunState
 
 

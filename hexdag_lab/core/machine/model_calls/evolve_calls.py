@@ -9,9 +9,9 @@ from typing import Any
 
 from ...base.frozen import FrozenDict
 from ...dag.changeset import FROM_SCRATCH
+from ...runs.agent_calls import CallOutcome
 from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
 from ...runs.run import NodeState
-from ...votes.calls import CallOutcome
 from .. import events as ev
 from ..state import RunState
 from .ledger import CallAccount, CallEntry, RecordedAnswer

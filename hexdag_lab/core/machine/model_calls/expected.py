@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from ...dag.code.source.text_nodes import is_text
 from ...dag.node import SOURCE, NodeSpec
+from ...proposals.proposal import Proposal
 from ...runs.model_calls import FREE
 from ...runs.run import NodeRecord, NodeState
-from ...votes.proposal import Proposal
 from ..state import RunState
 
 

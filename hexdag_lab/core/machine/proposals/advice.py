@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from ...base.wording import shortened
 from ...dag.code_review import code_change
+from ...proposals.proposal import Proposal
+from ...studies.reviewers import RULES
 from ...votes.advice import Advice, Reviewer
 from ...votes.agent import Seat
 from ...votes.ballot import Ballot, Choice
-from ...votes.proposal import Proposal
-from ...votes.reviewers import RULES
 from .. import events as ev
 from .. import messages as ms
 from ..state import RunState

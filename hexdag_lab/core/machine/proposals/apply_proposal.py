@@ -12,14 +12,14 @@ from dataclasses import replace
 from ...dag.changeset import Changeset
 from ...dag.conflict import Conflict
 from ...dag.structure.levels import reached
+from ...proposals.proposal import Check, Effect, Proposal, ProposalState, asked_again
+from ...proposals.steer import Steer
 from ...runs.inputs import readers
 from ...runs.run import SETTLED, NodeState, RunStatus
+from ...studies.terms import StudyExtension, StudyTerms
 from ...votes.ballot import Choice
 from ...votes.policies.people import opinion_of
 from ...votes.policy import Verdict
-from ...votes.proposal import Check, Effect, Proposal, ProposalState, asked_again
-from ...votes.steer import Steer
-from ...votes.study import StudyExtension, StudyTerms
 from .. import effects as ef
 from .. import events as ev
 from ..execution.readiness import current_wave

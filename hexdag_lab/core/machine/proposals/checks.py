@@ -11,12 +11,12 @@ from fractions import Fraction
 from ...dag.catalog import least_cost
 from ...dag.changeset import Changeset
 from ...dag.dag import unbound_params
+from ...proposals.proposal import Check, Effect, Proposal, ProposalState
+from ...runs.budget import Budget
 from ...runs.inputs import inputs_after
 from ...runs.plan import Plan, plan
 from ...runs.run import SETTLED
 from ...votes.agent import EXECUTOR, Seat
-from ...votes.budget import Budget
-from ...votes.proposal import Check, Effect, Proposal, ProposalState
 from ..budget.limits import changed, counts_dollars, wanted
 from ..execution.attempts import capable, cut_off
 from ..state import RunState

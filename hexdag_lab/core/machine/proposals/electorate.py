@@ -7,10 +7,10 @@ from fractions import Fraction
 
 from ...dag.catalog import HIGH, operation_of
 from ...dag.code.source.text_nodes import is_text
+from ...proposals.proposal import Proposal
+from ...proposals.steer import Move
 from ...votes.agent import Role, Seat
 from ...votes.policy import Electorate, Verdict
-from ...votes.proposal import Proposal
-from ...votes.steer import Move
 from ...votes.trust import Earned
 from ..state import RunState
 from ..studies.opening import extended_terms, study_terms_in

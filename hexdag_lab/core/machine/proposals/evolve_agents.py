@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from ...base.frozen import FrozenDict
+from ...runs.agent_calls import Usage
 from ...votes.agent import Seat
 from ...votes.ballot import Ballot, Choice
-from ...votes.calls import Usage
 from .. import events as ev
 from ..execution.concurrency import requeued
 from ..execution.holds import with_new_time

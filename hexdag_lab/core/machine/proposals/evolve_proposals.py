@@ -7,8 +7,8 @@ from dataclasses import replace as _replace
 from typing import Any
 
 from ...base.frozen import FrozenDict
+from ...proposals.proposal import TERMINAL, Proposal, ProposalState
 from ...votes.ballot import Ballot, Choice
-from ...votes.proposal import TERMINAL, Proposal, ProposalState
 from ...votes.signed import Proof
 from .. import events as ev
 from ..state import RunState

@@ -13,10 +13,10 @@ from fractions import Fraction
 from ...dag.changeset import Changeset
 from ...dag.dag import Dag
 from ...dag.node import NodeSpec
+from ...proposals.proposal import Effect, Estimate, Proposal
 from ...runs.estimate import Draws, Pace, Usual, draws_for, load, makespans, spread
 from ...runs.plan import Plan, is_blocked
 from ...runs.run import NodeRecord, NodeState
-from ...votes.proposal import Effect, Estimate, Proposal
 from ..budget.item_costs import expected_cost
 from ..state import RunState
 

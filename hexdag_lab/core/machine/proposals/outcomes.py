@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 from ...base.errors import NotAllowed, Refused
 from ...dag.changeset import Changeset
+from ...evidence.digits import margin_of, rounded_pair
+from ...proposals.proposal import Effect, Judgement, Proposal, ProposalState
 from ...runs.metrics import NodeMetrics
 from ...runs.result_metrics import journaled_metric
 from ...runs.run import NodeRecord, NodeState, RunStatus
 from ...votes.agent import Role
-from ...votes.digits import margin_of, rounded_pair
-from ...votes.proposal import Effect, Judgement, Proposal, ProposalState
 from ...votes.trust import Lesson, Trust
 from .. import events as ev
 from .. import messages as ms

@@ -11,14 +11,14 @@ from dataclasses import fields, replace
 from ...base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
 from ...base.limits import large_graph, long_reason, many_open
 from ...dag.conflict import Conflict
+from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.steer import End, Move
+from ...runs.budget import Budget
+from ...studies.terms import StudyExtension, StudyTerms
 from ...votes.agent import Role, Seat
 from ...votes.ballot import BY_DEFAULT, Ballot, Choice
-from ...votes.budget import Budget
 from ...votes.policies.people import deadline_of, opinion_of
 from ...votes.policy import Electorate, Verdict
-from ...votes.proposal import Proposal, ProposalState
-from ...votes.steer import End, Move
-from ...votes.study import StudyExtension, StudyTerms
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import counts_dollars

@@ -11,8 +11,8 @@ from dataclasses import replace
 from ...base.errors import Refused
 from ...base.limits import many_open
 from ...dag.conflict import Conflict
+from ...proposals.proposal import Proposal, ProposalState
 from ...votes.agent import Role
-from ...votes.proposal import Proposal, ProposalState
 from ..execution.pruning import needs_pruned
 from ..state import RunState
 from .apply_proposal import MOVED, steering_checks

@@ -13,8 +13,8 @@ from ...base.codec import signable
 from ...base.errors import NotAllowed, Refused
 from ...base.wording import shortened
 from ...dag.changeset import Changeset
+from ...proposals.proposal import Proposal, effect_digest
 from ...votes.agent import Seat
-from ...votes.proposal import Proposal, effect_digest
 from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, PROPOSAL, TRIAL, Claims, Proof
 from .. import messages as ms
 from ..state import RunState

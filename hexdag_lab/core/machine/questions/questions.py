@@ -9,10 +9,10 @@ from __future__ import annotations
 from itertools import count
 
 from ...base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
+from ...runs.question import Ask, Question, misfit, same_question
 from ...runs.run import NodeState
 from ...votes.agent import Role
 from ...votes.ballot import BY_DEFAULT
-from ...votes.question import Ask, Question, misfit, same_question
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

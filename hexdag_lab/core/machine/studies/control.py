@@ -9,11 +9,11 @@ from statistics import stdev
 
 from ...base.wording import listed
 from ...dag.changeset import Changeset
+from ...evidence.digits import rounded, rounded_pair
 from ...runs.experiment import BASELINE, CONTROL, EXACT, ROUNDED, Control, ControlOutcome, ExperimentRecord, Fingerprint
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import explain_denials
-from ...votes.digits import rounded, rounded_pair
-from ...votes.study import StudyTerms
+from ...studies.terms import StudyTerms
 from .. import events as ev
 from ..state import RunState
 from ..step import Step

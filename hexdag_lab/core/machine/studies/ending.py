@@ -10,8 +10,8 @@ from ...base.wording import listed, number, span
 from ...dag.changeset import Handling
 from ...runs.experiment import BASELINE, CONTROL, STOPPED, Evaluation, ExperimentRecord
 from ...runs.run import Failure, NodeState, RunStatus
+from ...studies.terms import MARK, THE_STUDY, describe_count, parent_of
 from ...votes.agent import Role
-from ...votes.study import MARK, THE_STUDY, describe_count, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

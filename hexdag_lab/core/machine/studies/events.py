@@ -9,8 +9,8 @@ from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
 from ...runs.planners import Planners
 from ...runs.run import Failure
 from ...runs.value import Kept
+from ...studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from ...votes.signed import Proof
-from ...votes.study import RevisionRequest, StudyExtension, StudyTerms
 from ..event import Event
 
 

@@ -9,9 +9,9 @@ from typing import Any
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...dag.changeset import Changeset
+from ...evidence.study_note import StudyNote
 from ...runs.experiment import BASELINE, Evaluation, ExperimentRecord
 from ...runs.run import NodeState
-from ...votes.study import StudyNote
 from .. import events as ev
 from ..state import RunState
 from .ranking import beats_best, rank_again, update_excluded

@@ -9,10 +9,10 @@ from typing import Any, NamedTuple
 
 from ...base.codec import decode
 from ...base.wording import listed
+from ...evidence.finding import Finding, caution, doubt, failed, not_run, remark
 from ...runs.experiment import ExperimentRecord
 from ...runs.sandbox import Measure
-from ...votes.file_plan import FilePlan
-from ...votes.finding import Finding, caution, doubt, failed, not_run, remark
+from ...studies.file_plan import FilePlan
 from ..state import RunState
 from .evolve_studies import study_of
 from .progress import Progress, progress

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ...dag.cells import CELLS, has_regions
+from ...proposals.proposal import Proposal
 from ...runs.run import RunStatus
-from ...votes.proposal import Proposal
 from .. import events as ev
 from .. import messages as ms
 from ..execution import pruning

@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...base.wording import listed
+from ...evidence.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
+from ...evidence.finding import Finding, caution, not_run, passed, worst_first
+from ...evidence.verdict_rule import MeasuredChange, rule_on, verdict_of
 from ...runs.experiment import BASELINE, ExperimentRecord
 from ...runs.metrics import named_direction
 from ...runs.sandbox import Measure
-from ...votes.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
-from ...votes.finding import Finding, caution, not_run, passed, worst_first
-from ...votes.verdict_rule import MeasuredChange, rule_on, verdict_of
 from ..state import RunState
 from .columns import columns_by_step
 from .control import describe_control, spread_of

@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 from ...base.canon import hash_of
 from ...dag.node import SOURCE
+from ...evidence.digits import rounded_pair
+from ...evidence.finding import Finding
 from ...runs.experiment import BASELINE, EXACT, Evaluation, ExperimentRecord
 from ...runs.run import NodeState
 from ...runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
-from ...votes.digits import rounded_pair
-from ...votes.finding import Finding
-from ...votes.study import StudyTerms
+from ...studies.terms import StudyTerms
 from ..state import RunState
 from ..step import Step
 from .control import FIRST_RUN, describe_change, differing_node, reuses_output, sentence

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ...dag.dag import Dag
-from ...runs.metrics import Direction, named_direction
+from ...runs.metrics import Direction, better, named_direction
 from ...runs.sandbox import MIN_DIFFERENCES, Measure
-from ...votes.study import StudyTerms, better
+from ...studies.terms import StudyTerms
 from .scope import holdout_counts
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from ...evidence.verdict_rule import FIRST_USES, confidence_for
 from ...runs.experiment import BASELINE, ExperimentRecord
-from ...votes.verdict_rule import FIRST_USES, confidence_for
 from ..state import RunState
 from .evolve_studies import study_of
 from .file_checks import file_checks

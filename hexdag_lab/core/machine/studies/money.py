@@ -10,7 +10,7 @@ from fractions import Fraction
 
 from ...base.wording import counted
 from ...runs.model_calls import FREE, CallGrant, CallSource, dollars
-from ...votes.study import parent_of
+from ...studies.terms import parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
+from ...evidence.study_note import StudyNote
 from ...runs.experiment import ExperimentRecord
-from ...votes.study import StudyNote
 from .state import StudyState
 
 MAX_PASSED_ON = 30  #: notes in a proposal, or for the file's next study

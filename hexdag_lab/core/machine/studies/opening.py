@@ -9,13 +9,13 @@ from ...base.frozen import FrozenDict
 from ...dag.cells import CELLS, Prompts
 from ...dag.conflict import Conflict
 from ...dag.regions import changed_regions
+from ...evidence.evidence import Evidence
+from ...proposals.proposal import Check, Proposal, ProposalState
 from ...runs.reuse import Made
 from ...runs.run import NodeRecord, NodeState, Outcome
 from ...runs.value import Kept
-from ...votes.evidence import Evidence
-from ...votes.plan_parts import ModelFacts
-from ...votes.proposal import Check, Proposal, ProposalState
-from ...votes.study import Basis, StudyExtension, StudyTerms, is_study, parent_of
+from ...studies.plan_parts import ModelFacts
+from ...studies.terms import Basis, StudyExtension, StudyTerms, is_study, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

@@ -15,7 +15,7 @@ from ...runs.early_stop import EarlyStop, FirstFoldRule
 from ...runs.experiment import BASELINE, CONTROL, STOPPED, ExperimentRecord
 from ...runs.run import Failure, NodeState
 from ...runs.value import Kept
-from ...votes.study import StudyTerms
+from ...studies.terms import StudyTerms
 from .. import messages as ms
 from .state import StudyState
 

@@ -15,10 +15,10 @@ from ...dag.code.source.text_nodes import full_source, is_text
 from ...dag.dag import Dag
 from ...dag.formats.spec_data import spec_from_data, spec_to_data
 from ...dag.node import TEXT_PARAMS, NodeSpec
+from ...proposals.proposal import Proposal, ProposalState
 from ...runs.attempt import content_of
 from ...runs.planners import PlannerNode, Planners
-from ...votes.proposal import Proposal, ProposalState
-from ...votes.study import StudyTerms
+from ...studies.terms import StudyTerms
 from ..state import RunState
 from .withheld import holdout_only
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 from math import ceil
 
 from ...base.wording import listed
+from ...evidence.digits import rounded_pair
+from ...proposals.proposal import Proposal, ProposalState
+from ...studies.terms import RevisionRequest, StudyExtension, StudyTerms, parent_of
 from ...votes.ballot import Choice
-from ...votes.digits import rounded_pair
-from ...votes.proposal import Proposal, ProposalState
-from ...votes.study import RevisionRequest, StudyExtension, StudyTerms, parent_of
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

@@ -11,7 +11,7 @@ from ...dag.code.source.text_nodes import is_text
 from ...dag.dag import Dag, unbound_params
 from ...runs.inputs import taken
 from ...runs.value import Kept
-from ...votes.study import StudyTerms
+from ...studies.terms import StudyTerms
 from .withheld import Withheld
 
 

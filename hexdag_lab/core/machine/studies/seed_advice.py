@@ -8,8 +8,8 @@ from contextlib import suppress
 
 from ...dag.cells import statements_of
 from ...dag.regions import RegionKey
-from ...votes.finding import Finding
-from ...votes.plan_parts import ModelFacts
+from ...evidence.finding import Finding
+from ...studies.plan_parts import ModelFacts
 
 
 def is_about_seed_of(finding: Finding, model: ModelFacts) -> bool:

@@ -9,9 +9,10 @@ from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...dag.cells import CELLS
 from ...dag.regions import tidying_in
+from ...evidence.study_note import StudyNote
 from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
 from ...runs.planners import Planners
-from ...votes.study import RevisionRequest, StudyNote, StudyTerms
+from ...studies.terms import RevisionRequest, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
 #: For a verdict, her holdout is predicted twice as it is, and once each with reshuffled labels, in another order, and

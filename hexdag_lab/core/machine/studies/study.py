@@ -7,8 +7,8 @@ from dataclasses import replace
 from typing import Any
 
 from ...base.errors import Refused
+from ...studies.terms import parent_of
 from ...votes.agent import Seat
-from ...votes.study import parent_of
 from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed

@@ -6,9 +6,9 @@ from collections.abc import Collection
 from fractions import Fraction
 
 from ...base.errors import NotAllowed, Refused
+from ...evidence.study_note import StudyNote
 from ...runs.experiment import BASELINE, ExperimentRecord
 from ...votes.agent import Role
-from ...votes.study import StudyNote
 from .. import events as ev
 from .. import messages as ms
 from ..state import RunState

@@ -13,14 +13,14 @@ from typing import Any
 
 from ...base.errors import AlreadyDecided, NotAllowed, Refused
 from ...dag.conflict import Conflict
+from ...proposals.proposal import Proposal, ProposalState
+from ...runs.budget import Budget
 from ...runs.reuse import Made
 from ...runs.run import SETTLED, Failure, NodeState, Trial, Tried
 from ...votes.agent import Role
 from ...votes.ballot import Ballot, Choice
-from ...votes.budget import Budget
 from ...votes.policies.people import opinion_of
 from ...votes.policy import Verdict
-from ...votes.proposal import Proposal, ProposalState
 from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms

@@ -38,7 +38,7 @@ from ....core.machine.messages import (
 from ....core.runs.attempt import AttemptId, Task
 from ....core.runs.surroundings import Surroundings, WorkerSurroundings
 from ....core.runs.worker import Worker, WorkerState
-from ....core.votes.study import is_study
+from ....core.studies.terms import is_study
 from ....ports import Blobs, Put, ReadCode
 from ....worker.dask import internals, lab_worker
 from ....worker.dask.attempt_runner import labs_here

@@ -1,4 +1,4 @@
-// Numbers as people read them. The server decides on the digits of a study's scores: core/votes/digits.py.
+// Numbers as people read them. The server decides on the digits of a study's scores: core/evidence/digits.py.
 
 /** A number on an axis, with five significant digits and all those before the point: "44,238", "0.91237", "3.1e-7". */
 export function score(value: number): string {

@@ -1,0 +1,1 @@
+"""What checks and comparisons have found: findings, evidence, the one rule for a verdict, and the history of a file."""

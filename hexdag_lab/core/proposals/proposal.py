@@ -1,0 +1,574 @@
+"""A proposal: a changeset that is voted on, and the table of its states."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from enum import StrEnum
+from fractions import Fraction
+from typing import NamedTuple
+
+from ..base.canon import hash_of
+from ..base.codec import enum, record
+from ..base.safe_text import safe_line
+from ..base.wording import natural
+from ..dag.cells import CELLS
+from ..dag.changeset import Changeset
+from ..dag.conflict import Conflict
+from ..dag.regions import tidying_in
+from ..evidence.evidence import Evidence
+from ..evidence.fix_summary import FixSummary
+from ..evidence.proposed_parts import ProposedPart, proposed_parts
+from ..runs.budget import Budget
+from ..runs.experiment import Evaluation
+from ..studies.terms import THE_STUDY, StudyExtension, StudyTerms
+from ..votes.advice import Advice, Reviewer
+from ..votes.agent import EXECUTOR
+from ..votes.ballot import Ballot, Choice
+from ..votes.policies.people import opinion_of
+from ..votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
+from ..votes.signed import Proof
+from .steer import End, Steer
+
+AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
+MANY_NODES = 10  #: with this many nodes or more, a title gives their number
+
+
+@enum
+class ProposalState(StrEnum):
+    """The state of a proposal. The page *Architecture* has tables of the meanings and transitions."""
+
+    DRAFT = "DRAFT"
+    CHECKING = "CHECKING"
+    OPEN = "OPEN"
+    APPROVED = "APPROVED"
+    APPLIED = "APPLIED"
+    REJECTED = "REJECTED"
+    EXPIRED = "EXPIRED"
+    WITHDRAWN = "WITHDRAWN"
+    CONFLICTED = "CONFLICTED"
+    SUPERSEDED = "SUPERSEDED"
+
+
+P = ProposalState
+
+#: the allowed transitions; a state without any is terminal
+TRANSITIONS: dict[ProposalState, frozenset[ProposalState]] = {
+    P.DRAFT: frozenset({P.CHECKING, P.WITHDRAWN}),
+    P.CHECKING: frozenset({P.OPEN, P.REJECTED, P.CONFLICTED, P.SUPERSEDED}),
+    P.OPEN: frozenset({P.APPROVED, P.REJECTED, P.EXPIRED, P.WITHDRAWN, P.CONFLICTED, P.SUPERSEDED}),
+    P.APPROVED: frozenset({P.APPLIED, P.OPEN, P.REJECTED, P.WITHDRAWN, P.CONFLICTED, P.SUPERSEDED}),
+    P.APPLIED: frozenset(),
+    P.REJECTED: frozenset(),
+    P.EXPIRED: frozenset(),
+    P.WITHDRAWN: frozenset(),
+    P.CONFLICTED: frozenset(),
+    P.SUPERSEDED: frozenset(),
+}
+
+#: one line for each state, for display
+MEANING: dict[ProposalState, str] = {
+    P.DRAFT: "being written",
+    P.CHECKING: "its checks run",
+    P.OPEN: "open to votes",
+    P.APPROVED: "approved, and waiting to be applied",
+    P.APPLIED: "applied: it is part of the graph",
+    P.REJECTED: "rejected",
+    P.EXPIRED: "nobody decided in time",
+    P.WITHDRAWN: "withdrawn by its proposer",
+    P.CONFLICTED: "the graph has changed, and the change no longer applies",
+    P.SUPERSEDED: "nothing left to do: the graph has it already, or another proposal takes its place",
+}
+
+TERMINAL = frozenset(state for state, following in TRANSITIONS.items() if not following)
+
+
+@record
+class Check:
+    """A fact about a proposal that no vote can overrule.
+
+    Attributes:
+        rule: The name of the rule.
+        ok: Whether the proposal meets it.
+        message: What the check found.
+        node: The node concerned, if any.
+        fix: What to do if the rule is not met.
+    """
+
+    rule: str
+    ok: bool
+    message: str = ""
+    node: str = ""
+    fix: str = ""
+
+    def __str__(self) -> str:
+        mark = "ok" if self.ok else "no"
+        return safe_line(f"{mark}  {self.message or self.rule}" + (f"; {self.fix}" if self.fix and not self.ok else ""))
+
+
+ENVELOPE = 1.25  #: an approval covers up to this many times the work, cost (P90) and lost work that voters were shown
+MORE_LOST = 60.0  #: seconds of additional lost work that an approval always covers
+
+
+def covered(lost: float) -> float:
+    """The seconds of lost work that an approval covers if voters were shown `lost` seconds."""
+    return max(ENVELOPE * lost, lost + MORE_LOST)
+
+
+@record
+class Estimate:
+    """The estimated impact of a proposal, from a Monte Carlo simulation. Pairs are P50 and P90.
+
+    Attributes:
+        later: How many seconds later the run ends; negative if sooner.
+        cost: The additional cost of the run; negative if it costs less.
+        work: The seconds of work of the nodes that the proposal starts.
+        spend: The cost of these nodes.
+        ends: The seconds from the estimate until the run ends, if the proposal is applied.
+        usual: The assumption for code that has not run yet: log seconds, and the variances between and within kinds of
+            nodes.
+        known: Whether the code of all nodes that it starts has been measured a few times. If not, the estimate of the
+            work is too uncertain to limit an approval, and only the cost does.
+        untimed: How many of these nodes have code that has never finished in this run. Their time is only a guess.
+    """
+
+    later: tuple[float, float] = (0.0, 0.0)
+    cost: tuple[float, float] = (0.0, 0.0)
+    work: tuple[float, float] = (0.0, 0.0)
+    spend: tuple[float, float] = (0.0, 0.0)
+    ends: tuple[float, float] = (0.0, 0.0)
+    usual: tuple[float, float, float] | None = None
+    known: bool = True
+    untimed: int = 0
+
+    def objection(self, now: Estimate) -> str:
+        """Explain why an approval of this estimate does not cover a later one.
+
+        The new P50 is compared with the old P90, so that small changes do not cause another vote.
+
+        Args:
+            now: The later estimate.
+
+        Returns:
+            The reason; empty if the approval covers it.
+        """
+        if now.spend[0] > ENVELOPE * self.spend[1]:
+            return f"it is now likely to cost {now.spend[0]:.2f}, and {self.spend[1]:.2f} (P90) was voted on"
+        if self.known and now.work[0] > ENVELOPE * self.work[1]:
+            return f"it is now likely to take {now.work[0]:.1f} s of work, and {self.work[1]:.1f} (P90) was voted on"
+        return ""
+
+
+@record
+class Effect:
+    """What applying a proposal does to the work in progress. Names of nodes are sorted.
+
+    Attributes:
+        keep: The number of finished or running nodes that are not affected.
+        start: The nodes that will run because of it.
+        restart: The nodes that lose their work and start again.
+        cancel: The nodes that lose their work and are cancelled.
+        rerun: The nodes that lose their result and run again.
+        losses: The attempts that are lost, as (node, fence).
+        cost: The cost of the additional attempts, one for each node.
+        seconds: The duration of the work that starts, P50.
+        lost: The seconds of lost work as shown to voters, or the actual amount once it is applied.
+        waves: The number of waves in the graph before and after.
+        estimate: The impact on the run; None in older journals.
+        asked: How often the voters had to vote again.
+    """
+
+    keep: int = 0
+    start: tuple[str, ...] = ()
+    restart: tuple[str, ...] = ()
+    cancel: tuple[str, ...] = ()
+    rerun: tuple[str, ...] = ()
+    losses: tuple[tuple[str, int], ...] = ()
+    cost: Fraction = Fraction(0)
+    seconds: float = 0.0
+    lost: float = 0.0
+    waves: tuple[int, int] | None = None
+    estimate: Estimate | None = None
+    asked: int = 0
+
+    def verbs(self) -> dict[str, str]:
+        """Return "start", "restart", "cancel" or "re-run" for each affected node."""
+        named = (("start", self.start), ("restart", self.restart), ("cancel", self.cancel), ("re-run", self.rerun))
+        return {name: verb for verb, names in named for name in names}
+
+    def __str__(self) -> str:
+        parts = [f"keeps {self.keep}"]
+        named = (("starts", self.start), ("restarts", self.restart), ("cancels", self.cancel), ("re-runs", self.rerun))
+        parts += [f"{verb} {', '.join(names)}" for verb, names in named if names]
+        if not (self.restart or self.cancel or self.rerun):
+            parts.append("nothing cancelled")
+        return " · ".join(parts)
+
+
+class Tally(NamedTuple):
+    """The state of a vote. Its `text` explains it, as in "0.41 of 0.66, needs marie or critic".
+
+    Attributes:
+        opinion: The policy's opinion so far.
+        ballots: The ballots that were cast.
+        weights: Each voter with its weight.
+    """
+
+    opinion: Opinion
+    ballots: tuple[Ballot, ...]
+    weights: tuple[tuple[str, Fraction], ...]
+
+    @property
+    def verdict(self) -> str:
+        """The verdict so far: "yes", "no", "pending" or "no opinion"."""
+        return self.opinion.verdict.value
+
+    @property
+    def text(self) -> str:
+        """The result so far and the missing votes, in a sentence."""
+        return self.opinion.text
+
+    @property
+    def needs(self) -> tuple[str, ...]:
+        """The voters whose ballots could still decide it, sorted."""
+        return self.opinion.needs
+
+    def __str__(self) -> str:
+        return safe_line(self.text)
+
+
+def run_of(id_: str) -> str:
+    """The run in the id of a proposal or a question, or "". The rest is a user's text, and may have slashes too."""
+    run, slash, _ = id_.partition("/")
+    return run if slash else ""
+
+
+class Request(NamedTuple):
+    """A voter's request for changes, and the nodes that it is about (none: the whole proposal)."""
+
+    by: str
+    text: str
+    nodes: tuple[str, ...]
+
+
+@record
+class Judgement:
+    """A person's verdict on a decided proposal: whether it was good, or would have been."""
+
+    good: bool
+    by: str
+    reason: str = ""
+    at: float = 0.0
+
+    def __str__(self) -> str:
+        said = f"{self.by} calls it {'good' if self.good else 'bad'}"
+        return safe_line(said + (f": {self.reason}" if self.reason else ""))
+
+
+@record
+class Proposal:
+    """A changeset that is voted on; times are unix seconds.
+
+    base         the number of the version it was made on;  checked  that of the version it was last checked on
+    raises       an increase of the budget, instead of a change of the graph
+    steers       a move of a node, the end of the run or the terms of a study, instead of a change of the graph
+    in_reply_to  the earlier proposal that it replaces, after its voters asked for changes
+    depth        the length of the chain of proposals that led to it: 1 for a first one
+    approved     seq of its approval, 0 before;  waits  the nodes that have to finish before it is applied
+    conflict     why it no longer fits;  other  the proposal that was applied first and caused the conflict
+    proof        the text that its proposer signed, if the seat has a key
+    sent         the signed changeset, if parts of it were already in the graph and are not voted on
+    idle_at      the version at which the run had nothing left to do when it was made; 0 if the run had work
+    first        the changeset as it was first put to the vote, if it has been revised since
+    renews       the expired proposal that it is a copy of
+    evidence     what a study has measured;  made  the study's results, not signed before the proposal is applied
+    notebook     the name of the notebook whose cells it follows;  node  the running node that made it. Each is empty
+                 if there is none, and None in the journals of releases that did not record it
+    chosen_by    who has told a study to propose it; empty if the study has ended by itself
+    answer       what its study does about the requests for changes, in a sentence; empty until the study has them
+    advice       what reviewers and agents of its study think of it;  reviewing  the reviewers that have not answered
+    broken       the check that has failed since the vote; `checks` stay as the voters saw them
+    fix          what it does about the mistakes that `check` has found in a file
+    voided       the voter of each ballot that no longer counts, because the proposal needed a new vote
+    portable     of a node's change: the digest by which a study knows it again; empty up to release 0.5
+    in_dollars   whether the cost in `raises` is money, because no node of the run declared a cost
+    """
+
+    id: str
+    by: str
+    changeset: Changeset
+    base: int
+    reason: str = ""
+    priority: int = 0
+    apply_from: str = "now"
+    at: float = 0.0
+    state: ProposalState = ProposalState.CHECKING
+    why: str = ""
+    checks: tuple[Check, ...] = ()
+    effect: Effect | None = None
+    electorate: Electorate | None = None
+    ballots: tuple[Ballot, ...] = ()
+    decided_at: float | None = None
+    decided_by: str = ""
+    version: int | None = None
+    proof: Proof | None = None
+    sent: Changeset | None = None
+    raises: Budget | None = None
+    in_reply_to: str = ""
+    depth: int = 1
+    checked: int = 0
+    approved: int = 0
+    waits: tuple[str, ...] = ()
+    conflict: Conflict | None = None
+    other: str = ""
+    judged: Judgement | None = None
+    steers: Steer | None = None
+    idle_at: int = 0
+    first: Changeset | None = None
+    renews: str = ""
+    evidence: Evidence | None = None
+    made: tuple[Evaluation, ...] = ()
+    notebook: str | None = None
+    node: str | None = None
+    chosen_by: str = ""
+    answer: str = ""
+    advice: tuple[Advice, ...] = ()
+    reviewing: tuple[Reviewer, ...] = ()
+    broken: Check | None = None
+    fix: FixSummary | None = None
+    voided: tuple[str, ...] = ()
+    portable: bytes = b""
+    in_dollars: bool = False
+
+    @property
+    def increase(self) -> str:
+        """By how much it raises the budget: "$3.00"; empty if it does not."""
+        return "" if self.raises is None else self.raises.describe(in_dollars=self.in_dollars)
+
+    @property
+    def awaited_reviewers(self) -> dict[str, Reviewer]:
+        """The reviewers whose advice can still inform the vote, by the id under which they are called."""
+        if self.state is not ProposalState.OPEN:
+            return {}
+        return {reviewer.seat.id: reviewer for reviewer in self.reviewing if reviewer.seat is not None}
+
+    @property
+    def proposer(self) -> str:
+        """The name to show. It differs from `by` for a fix, a node without an agent, and people's work in a study."""
+        if self.by == EXECUTOR and self.fix is not None:
+            return "check"
+        if self.by == EXECUTOR and self.node:
+            return self.node
+        if self.by != THE_STUDY or self.evidence is None or not self.evidence.steps:
+            return self.by
+        return self.chosen_by or self.evidence.steps[-1].by
+
+    @property
+    def byline(self) -> str:
+        """The proposer, with the node that has proposed in an agent's name: "scout (node search)"."""
+        if self.node and self.node != self.proposer:
+            return f"{self.proposer} (node {self.node})"
+        return self.proposer
+
+    @property
+    def follows(self) -> str:
+        """The name of the notebook whose cells it follows; empty if it comes from elsewhere."""
+        if self.notebook is not None:
+            return self.notebook
+        if self.evidence is None and self.reason.startswith(AS_IN):  # all that an earlier release has recorded
+            return self.reason.removeprefix(AS_IN)
+        return ""
+
+    @property
+    def changes_graph(self) -> bool:
+        """Whether it becomes a version of the graph once it is applied."""
+        return self.raises is None and self.steers is None
+
+    @property
+    def opens(self) -> StudyTerms | None:
+        """The terms of the study that it opens, if it does."""
+        return self.steers if isinstance(self.steers, StudyTerms) else None
+
+    @property
+    def extends(self) -> StudyExtension | None:
+        """What it adds to the limits of a study, if it does."""
+        return self.steers if isinstance(self.steers, StudyExtension) else None
+
+    @property
+    def kind(self) -> str:
+        """Its kind: see `kind_of`, or "budget", "move", "cancel" or "study"."""
+        if self.opens is not None or self.extends is not None:
+            return "study"
+        if self.steers is not None:
+            return "cancel" if isinstance(self.steers, End) else "move"
+        return "budget" if self.raises is not None else kind_of(self.changeset)
+
+    @property
+    def summary(self) -> str:
+        """One line: "+3 nodes, +1 edge", "the budget raised by 3.00", "train moves to w1"."""
+        if self.steers is not None:
+            return str(self.steers)
+        if self.fix is not None:
+            return self.fix.title
+        return self.changeset.summary if self.raises is None else f"the budget raised by {self.increase}"
+
+    @property
+    def keeps_her_model(self) -> bool:
+        """Whether its new model joins a comparison in her file, where hers stays."""
+        return tidying_in(self.changeset.new_specs.get(CELLS)).keeps_hers
+
+    @property
+    def parts(self) -> list[ProposedPart]:
+        """What she may leave out; nothing unless the study of a file has proposed it."""
+        return proposed_parts(self.id, self.evidence, keeps_her_model=self.keeps_her_model)
+
+    @property
+    def action(self) -> str:
+        """A title with a verb and names: "add fit_10 … fit_15"."""
+        if not self.changes_graph:
+            return str(self.steers) if self.raises is None else f"raise the budget by {self.increase}"
+        if self.fix is not None:
+            return self.fix.title
+        change = self.changeset
+        named = {*change.added, *change.removed, *change.changed}
+        removed = set(change.removed)
+        rewired = sorted({down for up, down in change.edges if down not in named and up not in removed})
+        verbs = (("add", change.added), ("remove", change.removed), ("change", change.changed), ("rewire", rewired))
+        return ", ".join(f"{verb} {_span(names)}" for verb, names in verbs if names) or change.summary
+
+    @property
+    def seen(self) -> str:
+        """The effect digest (hex) that ballots refer to; empty if there is no effect."""
+        return "" if self.effect is None else effect_digest(self.changeset, self.effect).hex()
+
+    @property
+    def requests(self) -> tuple[Request, ...]:
+        """The changes that its voters ask for."""
+        asked = (b for b in self.ballots if b.choice == Choice.REQUEST_CHANGES)
+        return tuple(Request(b.voter, b.reason, b.nodes) for b in asked)
+
+    @property
+    def terminal(self) -> bool:
+        """Whether its state is final."""
+        return self.state in TERMINAL
+
+    def cast(self) -> Ballots:
+        """The ballots by voter."""
+        return {ballot.voter: ballot for ballot in self.ballots}
+
+    def tally(self, policy: Policy, now: float, viewer: str | None = None) -> Tally:
+        """The result of the vote at a time, as visible to `viewer`; None sees everything."""
+        if self.electorate is None:
+            return Tally(Opinion(Verdict.NO, self.why), (), ())
+        at = now if self.decided_at is None else self.decided_at
+        opinion = opinion_of(policy, self.cast(), self.electorate, at)
+        earned = policy.weights(self.electorate) if policy.learns() else {s.id: s.weight for s in self.electorate.seats}
+        weights = tuple((seat.id, earned.get(seat.id, Fraction(0))) for seat in self.electorate.seats)
+        if viewer is not None and self.sealed_to(viewer, policy):
+            text = f"{len(self.ballots)} of {len(self.electorate.seats)} have answered; sealed until you vote"
+            opinion = Opinion(opinion.verdict, text, opinion.needs)
+        return Tally(opinion, self.seen_by(viewer, policy), weights)
+
+    def sealed_to(self, viewer: str, policy: Policy) -> bool:
+        """Whether the ballots of others are hidden from `viewer`: until she has voted, or the vote is decided."""
+        ballot = self.cast().get(viewer)
+        return policy.seals() and not self.terminal and (ballot is None or ballot.choice is Choice.ABSENT)
+
+    def seen_by(self, viewer: str | None, policy: Policy) -> tuple[Ballot, ...]:
+        """The ballots as visible to `viewer`; None sees everything."""
+        if viewer is None:
+            return self.ballots
+        return tuple(self.shown_to(viewer, ballot, policy) for ballot in self.ballots)
+
+    def shown_to(self, viewer: str, ballot: Ballot, policy: Policy) -> Ballot:
+        """A ballot as visible to `viewer`. A request for changes is meant for the proposer, who reads it at once."""
+        for_viewer = viewer == self.by and ballot.choice is Choice.REQUEST_CHANGES
+        return ballot.sealed if policy.seals() and not for_viewer and self.sealed_to(viewer, policy) else ballot
+
+
+def _span(names: Sequence[str]) -> str:
+    ordered = sorted(names, key=natural)
+    if len(ordered) <= 2:
+        return " and ".join(ordered)
+    span = f"{ordered[0]} … {ordered[-1]}"
+    return span if len(ordered) < MANY_NODES else f"{len(ordered):,} nodes ({span})"
+
+
+def effect_digest(changeset: Changeset, effect: Effect) -> bytes:
+    """The digest that an approval refers to. It covers the net change with its code, and the work that is lost.
+
+    It also changes each time that voters are asked again, so that old ballots do not count for the new vote."""
+    return hash_of((changeset.digest, effect.losses, *([effect.asked] if effect.asked else [])))
+
+
+def objection(voted: tuple[Changeset, Effect], now: tuple[Changeset, Effect]) -> str:
+    """Why an approval of one effect does not cover another; empty if it does.
+
+    It does if the change is the same, and work, cost and loss are within the envelope. Which attempts are lost does not
+    count: on a busy run, they differ after every vote."""
+    if voted[0].digest != now[0].digest:
+        return "part of it is in the graph already"
+    return _more(voted[1], now[1])
+
+
+def _more(before: Effect, after: Effect) -> str:
+    """Why more is lost, or likely to be spent, than an approval covers."""
+    if after.lost > covered(before.lost):
+        return f"it now throws away {after.lost:.0f} s of work, and {before.lost:.0f} s was voted on"
+    was, will = before.estimate, after.estimate
+    return "" if was is None or will is None else was.objection(will)
+
+
+def asked_again(proposal: Proposal, change: Changeset, now: Effect) -> tuple[str, tuple[str, ...]]:
+    """Why an approved proposal needs another vote with the effect that it has now, and whose; no names: everybody's.
+
+    Each yes covers what its voter was shown, with some room, or what she has set as its limits."""
+    assert proposal.effect is not None
+    if proposal.evidence is not None and now.verbs().items() <= proposal.effect.verbs().items():
+        now = replace(now, lost=0.0, estimate=None)  # the run continued while it waited
+    voted, before = (proposal.changeset, proposal.effect), proposal.effect
+    approving = [ballot for ballot in proposal.ballots if ballot.choice is Choice.APPROVE and ballot.present]
+    if all(ballot.most_lost is None and ballot.most_cost is None for ballot in approving):
+        return objection(voted, (change, now)), ()
+    if why := objection(voted, (change, replace(now, lost=0.0, estimate=None))):
+        return why, ()
+    doubts = {ballot.voter: why for ballot in approving if (why := _beyond(ballot, before, now))}
+    everybody = len(doubts) == len(approving)
+    return next(iter(doubts.values()), ""), () if everybody else tuple(doubts)
+
+
+def _beyond(ballot: Ballot, before: Effect, now: Effect) -> str:
+    """Why a yes does not cover an effect; empty if it does."""
+    if ballot.most_lost is not None and now.lost > ballot.most_lost:
+        lost = f"{now.lost:.0f}" if now.lost >= 10 else f"{now.lost:.1f}"
+        return f"it now throws away {lost} s of work, and {ballot.voter} accepts {ballot.most_lost:g} s at most"
+    cost = max(float(now.cost), now.estimate.spend[0] if now.estimate else 0.0)
+    if ballot.most_cost is not None and cost > ballot.most_cost:
+        return f"it is now likely to cost {cost:.2f}, and {ballot.voter} accepts {ballot.most_cost:g} at most"
+    seen, will = before, now
+    if ballot.most_lost is not None:
+        will = replace(will, lost=0.0)
+    if ballot.most_cost is not None and will.estimate is not None:
+        will = replace(will, estimate=replace(will.estimate, spend=(0.0, 0.0)))
+    return _more(seen, will)
+
+
+def made_by(by: str, proposal: Proposal | None) -> str:
+    """The name to show for a version that is recorded as made by `by`: that of the node, if one has proposed it."""
+    return proposal.proposer if proposal is not None and proposal.node else by
+
+
+def kind_of(changeset: Changeset) -> str:
+    """The kind of a change: add_node, add_subgraph, replace_node, remove, rewire, results, or composite."""
+    added = set(changeset.added)
+    removed = set(changeset.removed)
+    changed = set(changeset.changed)
+    if (changeset.results or changeset.inputs) and not changeset.nodes and not changeset.edges:
+        return "results"
+    if added and not removed and not changed and all(down in added for _, down in changeset.edges):
+        return "add_node" if len(added) == 1 else "add_subgraph"
+    if len(changed) == 1 and not added and not removed and all(down in changed for _, down in changeset.edges):
+        return "replace_node"
+    if removed and not added and not changed and all(set(edge) & removed for edge in changeset.edges):
+        return "remove"
+    return "rewire" if not changeset.nodes else "composite"

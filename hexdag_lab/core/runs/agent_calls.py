@@ -1,0 +1,114 @@
+"""`Call`: one request of an agent to a language model, as it is journaled; `Usage`: the totals of an agent's calls.
+
+A call has the digest of the prompt and the outcome. The prompt itself and the answer are in a blob.
+"""
+
+from __future__ import annotations
+
+from dataclasses import field
+from enum import StrEnum
+from fractions import Fraction
+from typing import Any
+
+from ..base.codec import enum, record
+from ..base.errors import SchemaError
+from ..base.wording import counted
+from .model_calls import CallText
+
+MAX_RECENT = 20  #: the latest calls of an agent that a run's state keeps
+
+
+@enum
+class CallOutcome(StrEnum):
+    """How a call ended. Only ANSWERED gives the agent an answer."""
+
+    ANSWERED = "answered"
+    DOWN = "down"  # the endpoint is unreachable
+    SLOW = "slow"  # no answer in time
+    UNAUTHORISED = "unauthorised"  # the endpoint refuses the key
+    RATE_LIMITED = "rate limited"
+    SERVER_ERROR = "server error"
+    REFUSED = "refused"  # the endpoint refuses the request
+    MALFORMED = "malformed"  # the answer did not fit the schema, after all retries
+    TRUNCATED = "truncated"  # the answer was cut off at the limit of its tokens
+    OVER_LIMIT = "over its limit"  # no request, or no retry, because of the limit of tokens or the budget
+    NOT_RECORDED = "not recorded"  # a rehearsal has no recorded answer for this prompt
+
+
+@record
+class Call:
+    """One call. `prompt`: the SHA-256 of the prompt (hex); `about`: the proposal, event or node that it was for.
+
+    purpose   "vote", "propose", "run" or "experiment"
+    model     its name at the endpoint;  endpoint  the host, without secrets
+    tokens    (in, out), as counted by the endpoint;  requests  how many were sent, including retries
+    seconds   its duration;  cost  in money; 0 if the price is unknown, or it is rehearsed
+    price     what it costs if it is not rehearsed; None if that is unknown
+    is_estimate  the cost is an upper bound, because an answer was lost
+    item      in a map, the position or key of its item;  reservation  its id in the run's ledger
+    text      its last request, with the response
+    """
+
+    purpose: str
+    model: str
+    prompt: str
+    outcome: CallOutcome = CallOutcome.ANSWERED
+    about: str = ""
+    endpoint: str = ""
+    tokens: tuple[int, int] = (0, 0)
+    requests: int = 1
+    seconds: float = 0.0
+    cost: Fraction = Fraction(0)
+    rehearsed: bool = False
+    price: Fraction | None = None
+    is_estimate: bool = False
+    item: Any = None
+    reservation: str = field(default="", repr=False, compare=False)
+    text: CallText | None = field(default=None, repr=False, compare=False)
+
+    def __str__(self) -> str:
+        """ "vote p1: answered by gpt-5, 310 + 24 tokens, 1.2 s, cost 0.0004, prompt 3fa4…"."""
+        said = "answered by" if self.outcome is CallOutcome.ANSWERED else f"{self.outcome}:"
+        text = f"{self.purpose} {self.about}: {said} {self.model}, {self.tokens[0]} + {self.tokens[1]} tokens"
+        rehearsed = ", rehearsed" if self.rehearsed else ""
+        return f"{text}, {self.seconds:.1f} s, cost {float(self.cost):.4g}, prompt {self.prompt[:12]}…{rehearsed}"
+
+    def __post_init__(self) -> None:
+        if min(self.cost, self.price or 0) < 0 or min(self.tokens) < 0 or self.requests < 0:
+            raise SchemaError("cost, tokens and requests of a call must be 0 or more")
+
+
+@record
+class Usage:
+    """The totals of an agent's calls in a run; `recent`: the latest ones in order. The journal has all of them."""
+
+    calls: int = 0
+    answered: int = 0
+    tokens: tuple[int, int] = (0, 0)
+    seconds: float = 0.0
+    cost: Fraction = Fraction(0)
+    recent: tuple[Call, ...] = ()
+    rehearsed: Fraction = Fraction(0)  # the price of rehearsed calls, so that a rehearsal ends at the same limit
+
+    @property
+    def last(self) -> Call | None:
+        """The latest call."""
+        return self.recent[-1] if self.recent else None
+
+    def plus(self, call: Call) -> Usage:
+        """With one more call."""
+        tokens = (self.tokens[0] + call.tokens[0], self.tokens[1] + call.tokens[1])
+        answered = self.answered + (call.outcome is CallOutcome.ANSWERED)
+        recent = (*self.recent, call)[-MAX_RECENT:]
+        rehearsed = self.rehearsed + (call.price or 0) if call.rehearsed else self.rehearsed
+        seconds = self.seconds + call.seconds
+        cost = self.cost + call.cost
+        return Usage(self.calls + 1, answered, tokens, seconds, cost, recent, rehearsed)
+
+    def __str__(self) -> str:
+        """ "3 calls, 1 without an answer, 1240 + 96 tokens, 2.1 s, 0.00"."""
+        failed = self.calls - self.answered
+        parts = [counted(self.calls, "call")]
+        parts += [f"{failed} without an answer"] if failed else []
+        parts += [f"{self.tokens[0]} + {self.tokens[1]} tokens", f"{self.seconds:.1f} s"]
+        return ", ".join([*parts, f"{float(self.cost):.4f}"])

@@ -1,0 +1,1 @@
+"""What a run has shown: the values and helpers from which the checks reason."""

@@ -1,0 +1,76 @@
+"""What the checks of a file send back from the process in which it has run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Literal, NamedTuple
+
+from ...core.base.errors import Refused
+from ...core.evidence.file_check import MainScore
+from ...core.evidence.finding import Finding
+from ...core.runs.files import StampKind
+from ...core.runs.model_errors import ModelErrors
+from ...core.studies.file_plan import FilePlan
+from ..running.tracing.hooks import CallSite
+from .heard_calls import FileCall
+from .variant import Suspicion
+
+FixKind = Literal[
+    "transform", "resample_below_split", "swap_arguments", "predict_proba", "class_probabilities", "random_state"
+]
+
+
+class FixHint(NamedTuple):
+    """A finding that an automatic fix may remove, with the calls that the fix has to change."""
+
+    finding: Finding
+    kind: FixKind
+    sites: tuple[CallSite, ...]
+
+
+class RunInputs(NamedTuple):
+    """What the first run has depended on.
+
+    Attributes:
+        modules: The texts of her modules, by their path from her file's folder. They keep their secrets.
+        reads: The files and folders that it has read, with her modules.
+        is_complete: False if it has also read what cannot be watched, such as a server.
+        is_copied: Whether it ran in a private copy, so that it has written none of those files itself.
+        has_saved_output: Whether a check has compared the score with what the saved notebook shows.
+    """
+
+    modules: Mapping[str, str] = {}
+    reads: tuple[tuple[str, StampKind], ...] = ()
+    is_complete: bool = False
+    is_copied: bool = True
+    has_saved_output: bool = False
+
+
+class CheckOutcome(NamedTuple):
+    """All that is known of a file from its run.
+
+    Attributes:
+        score: None if it scores nothing.
+        errors: Where the model of that score is wrong; None if that cannot be told.
+        suspicions: The mistakes that only a further run can show.
+        failure: Why the file does not reach a further score, below this one; None if it has lost none.
+        inputs: Known only for the first run. So are its `calls` of language models.
+    """
+
+    findings: tuple[Finding, ...]
+    score: MainScore | None = None
+    hints: tuple[FixHint, ...] = ()
+    errors: ModelErrors | None = None
+    suspicions: tuple[Suspicion, ...] = ()
+    failure: Refused | None = None
+    inputs: RunInputs = RunInputs()
+    calls: tuple[FileCall, ...] = ()
+
+    def add_to(self, plan: FilePlan) -> FilePlan:
+        """Return a plan with the figures of the run. Agents read it, so it gets no errors on the test rows."""
+        if self.errors is not None and self.errors.is_of_training_rows:
+            plan = replace(plan, errors=self.errors)
+        if self.score is None:
+            return plan
+        return replace(plan, is_perfect=self.score.is_perfect, visible_gain=self.score.visible_gain)

@@ -1,0 +1,87 @@
+"""Do two versions have the same test rows, labels and metric, and print that metric as it is?"""
+
+from __future__ import annotations
+
+from math import isclose
+from typing import NamedTuple
+
+from ....core.dag.forms.seeds import dump_without_seeds
+from ...rows.labels import are_equal
+from ...running.first_run.her_number import NEGLIGIBLE, TOLERANCE
+from ...source.bases.base_code import BaseCode
+from ..version_runs.scored_run import MetricFacts, PredictedRows, ScoredRun
+from .changed_line import Aspect
+from .pairing import pair_test_rows
+
+
+class OtherEvaluation(NamedTuple):
+    """What has changed, in the words before and after the line that did it."""
+
+    aspect: Aspect
+    change: str
+    detail: str = ""
+
+    def spell(self, place: str, base: str) -> str:
+        """Return it as the reason of a verdict."""
+        detail = f", {self.detail}" if self.detail else ""
+        where = f" ({place})" if place else ""
+        if self.aspect == "printed":
+            return f"{self.change}{where}. Print the metric's value as it is."
+        fix = f"For a verdict, evaluate as {base} does."
+        return f"{self.change}{detail}{where}, so the two scores cannot be compared. {fix}"
+
+
+def pair_evaluations(old: ScoredRun, new: ScoredRun) -> PredictedRows | OtherEvaluation:
+    """Return the test rows of a base in the order of her file's, unless the two are evaluated otherwise."""
+    before = pair_test_rows(old, new)
+    if not isinstance(before, PredictedRows):
+        return _other_rows(old, new) if before == "rows" else OtherEvaluation("labels", "The test labels have changed")
+    if not is_same_metric(old.metric, new.metric):
+        detail = "" if old.metric.name == new.metric.name else f"from {old.metric.name} to {new.metric.name}"
+        return OtherEvaluation("metric", "The metric has changed", detail)
+    if not are_equal(before.weights, new.test.weights):
+        return OtherEvaluation("metric", "The weights of the test rows have changed")
+    # The line that showed the score is still printed, but with another number.
+    if not new.code.printed_as and not set(old.code.printed_as).isdisjoint(new.code.other_lines):
+        return OtherEvaluation("printed", f"The printed score is no longer the value of {new.metric.name}")
+    return before
+
+
+def _other_rows(old: ScoredRun, new: ScoredRun) -> OtherEvaluation:
+    before = len(old.test.labels)
+    after = len(new.test.labels)
+    if before != after:
+        return OtherEvaluation("rows", "The test rows have changed", f"from {before:,} to {after:,}")
+    if len(old.test.folds) and len(new.test.folds):
+        return OtherEvaluation("rows", "The folds have other test rows")
+    return OtherEvaluation("rows", "The test rows have changed")
+
+
+def is_same_metric(old: MetricFacts, new: MetricFacts) -> bool:
+    """Return whether two metrics give the same for the same predictions. She may rename or rewrite hers."""
+    if old.is_mean_of_folds != new.is_mean_of_folds:
+        return False
+    if old.best is None or new.best is None:
+        return old.name == new.name
+    samples = zip(old.samples, new.samples, strict=True)
+    pairs = [(before, after) for before, after in samples if before is not None and after is not None]
+    if not pairs:
+        return old.name == new.name
+    are_close = (isclose(before, after, rel_tol=TOLERANCE, abs_tol=NEGLIGIBLE) for before, after in pairs)
+    return old.best == new.best and all(are_close)
+
+
+def differ_only_in_seeds(old: tuple[BaseCode, ScoredRun], new: tuple[BaseCode, ScoredRun]) -> bool:
+    """Return whether two versions have the same code, or the same model on the same rows, apart from seeds."""
+    old_code, before = old
+    new_code, after = new
+    if before.code.recipe and before.code.recipe == after.code.recipe:
+        return True
+    if old_code.settings:
+        return False
+    paths = sorted({*before.modules, *after.modules})
+    old_text, new_text = (
+        dump_without_seeds([*(code.modules.get(path, "") for path in paths), *code.cells.values()])
+        for code in (old_code, new_code)
+    )
+    return bool(old_text) and old_text == new_text and before.code.model == after.code.model

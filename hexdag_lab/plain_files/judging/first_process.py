@@ -1,0 +1,135 @@
+"""The process of the first run: it runs her file, checks it, and drafts the plan of a study if the file fits one."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from ...core.base.errors import Refused
+from ...core.dag.cells import is_notebook
+from ...core.evidence.finding import Finding, not_run
+from ...core.runs.model_errors import ModelErrors
+from ...model_calls import tap
+from ...model_calls.listener import CallListener
+from ...model_calls.recorder import recording
+from ..checks import CHECKS
+from ..facts.checked_run import CheckedRun
+from ..facts.heard_calls import calls_heard_by
+from ..facts.main_score import main_score
+from ..facts.recorded_run import record_run
+from ..facts.result import CheckOutcome, FixHint
+from ..facts.run_inputs import InputWatch
+from ..facts.variant import Suspicion
+from ..running.confinement.child import FailedCell, Sender
+from ..running.confinement.private_copy import PrivateCopy
+from ..running.execution.running import Names
+from ..running.first_run.choosing import ScoreChoice
+from ..running.first_run.late_stops import are_below_all_scores, find_stops
+from ..running.first_run.plain_run import PlainRun, error_text
+from ..running.first_run.planner import Planner
+from ..running.tracing.own_modules import module_finder
+from ..source.request import FileRequest
+
+
+def run_first(
+    send: Sender,
+    copy: PrivateCopy,
+    request: FileRequest,
+    will_rerun: bool,
+    describe: Callable[[CheckedRun, list[str]], object],
+    finds_errors: bool,
+) -> None:
+    """Send the `CheckOutcome`, the `RecordedRun` or None, the `ModelErrors` or None, and then the `PlanDraft`.
+
+    `describe` gets the run and the names of her modules, for a comparison. Its result is sent before the errors.
+    Raises `FailedCell` if the file fails."""
+    path = copy.twin(request.path)
+    names: Names = {} if is_notebook(path) else {"__file__": path}
+    sys.argv[:] = [path, *request.args]
+    sys.path.insert(0, str(Path(path).parent))
+    watch = InputWatch()
+    run = PlainRun(request.file, Path(path), names, copy)
+    tap.install()
+    with recording(listener := CallListener()):
+        run.run(send)
+    modules = module_finder().imported(copy.twin(str(Path(request.path).parent)))
+    choice = ScoreChoice(run, modules)
+    paths = [module.path for module in modules.values()]
+
+    def send_checks(checked: CheckedRun) -> None:
+        result = run_checks(checked)._replace(failure=_failure_above_score(run, choice))
+        inputs = watch.inputs_of(run, modules)._replace(has_saved_output=checked.has_read_saved_output)
+        send(result._replace(inputs=inputs, calls=calls_heard_by(listener)))
+        # It has her data, which the parent would hold for nothing if no further run can follow.
+        send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
+        send(describe(checked, list(modules)))
+        # This takes a fit, for which neither the first answer nor a further run waits.
+        send(_find_errors(checked) if finds_errors else None)
+
+    try:
+        chosen = choice.choose(request.cell, request.metric)
+    except (Refused, FailedCell) as error:
+        if isinstance(error, FailedCell) and not _stops_only_below_score(run, choice):
+            raise
+        named = choice.scores_named(request.cell, request.metric)  # raises if she has named a score that does not exist
+        send_checks(CheckedRun(run, choice, None, paths, named))
+        raise
+    scoring = chosen.seen.moment.statement
+    run.excuse_side_branches(scoring)
+    # One call of `main()` may score the model, and then ask for a new case.
+    end = scoring if _failure_above_score(run, choice) is None else scoring + 1
+    if failures := run.failures(end):
+        raise run.failed_cell(failures[0])
+    send_checks(CheckedRun(run, choice, chosen, paths))
+    draft = Planner(request, run, choice, chosen).draft()
+    run.release()  # the draft is about to be in two processes
+    send(draft)
+
+
+def _find_errors(checked: CheckedRun) -> ModelErrors | None:
+    from ..facts.error_analysis import find_errors  # the command imports this module, and `scipy.stats` is slow to load
+
+    return find_errors(checked)
+
+
+def _failure_above_score(run: PlainRun, choice: ScoreChoice) -> Refused | None:
+    if are_below_all_scores(run, find_stops(run), has_test_score=bool(choice.candidates)):
+        return None
+    return run.late_failure()
+
+
+def _stops_only_below_score(run: PlainRun, choice: ScoreChoice) -> bool:
+    """Whether a file that fails, and fits no study, has scored a model first."""
+    stops = find_stops(run)
+    if choice.candidates or not any(score.model for score in run.trace.scores):
+        return False
+    is_late = {*stops.errors, *stops.passed_over}.issuperset(run.failures())
+    return is_late and are_below_all_scores(run, stops, has_test_score=False)
+
+
+def run_checks(checked: CheckedRun) -> CheckOutcome:
+    """Run every check. One that crashes did not run, and stops no other."""
+    findings: list[Finding] = []
+    hints: list[FixHint] = []
+    suspicions: list[Suspicion] = []
+
+    def note(finding: Finding) -> Finding:
+        findings.append(replace(finding, file=finding.file or checked.run.file.name))
+        return findings[-1]
+
+    for name, check in CHECKS.items():
+        try:
+            outcomes = list(check(checked))
+        except Exception as error:  # her values can be anything
+            outcomes = [not_run(name, f"The check {name} has crashed: {error_text(error)}")]
+        for item in outcomes:
+            if isinstance(item, FixHint):
+                hints.append(item._replace(finding=note(item.finding)))
+            elif isinstance(item, Suspicion):
+                cleared = replace(item.cleared, file=item.cleared.file or checked.run.file.name)
+                suspicions.append(item._replace(pending=note(item.pending), cleared=cleared))
+            else:
+                note(item)
+    return CheckOutcome(tuple(dict.fromkeys(findings)), main_score(checked), tuple(hints), suspicions=tuple(suspicions))

@@ -1,0 +1,1 @@
+"""Finds where the test labels can be hidden and what may change, and makes the folds."""

@@ -1,0 +1,35 @@
+"""`PreparedFile`: all that the study of a file needs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ....core.studies.file_plan import FilePlan
+
+if TYPE_CHECKING:  # NumPy loads only while the file runs
+    from ...rows.labels import Array, RowNumbers
+
+
+class PredictedFolds(NamedTuple):
+    """What her unchanged code predicts on the folds. A comparison needs only this, so it is sent first.
+
+    Attributes:
+        scored: The rows of each fold, among those that she divides.
+        labels: The true ones of all folds.
+        groups: The group, or the block of time, of each of these rows.
+    """
+
+    scored: Sequence[RowNumbers]
+    predictions: Sequence[Array]
+    labels: Array
+    groups: Array | None
+
+
+class PreparedFile(NamedTuple):
+    """A plan, the text of the changeable cells and modules, and the inputs of the run that `graph` makes."""
+
+    plan: FilePlan
+    texts: dict[int, str]
+    files: dict[str, str]
+    inputs: dict[str, Any]

@@ -1,0 +1,20 @@
+"""Our own part of what the warm parent imports: the modules that work in the processes of the cells."""
+
+from __future__ import annotations
+
+import sys
+
+from .judging import first_stage, reruns
+from .judging.folds import preparation
+from .judging.version_runs import process
+from .running.tracing.watching import watcher
+from .study import graph
+
+MODULES = (first_stage, reruns, preparation, process, graph)  #: they import the others
+
+
+def preload() -> None:
+    """Do once what each process would do before its first cell."""
+    watcher()  # before any estimator is imported, because those take their metrics then
+    # At its first call, scikit-learn looks through all installed packages for plugins.
+    sys.modules["sklearn.metrics"].mean_absolute_error([0.0], [0.0])

@@ -1,0 +1,222 @@
+"""The words of a report, from which its text, its Markdown and its screens are made."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from math import isfinite
+from typing import NamedTuple
+
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import counted
+from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.file_check import MainScore
+from ...core.evidence.finding import MARKS, Finding, FindingState, Reader, count_passed, spell_options
+from ...core.machine.explain.markdown import as_text, diff_fold, with_code
+from .edit_text import EditText
+
+MAX_MARKDOWN_BYTES = 1_000_000  #: GitHub drops the whole summary of a step if it passes 1 MiB
+_OPTIONS_OF_CHECK = {"score", "args", "in_place"}
+_BECAUSE = ", because "
+
+
+class ReportText(NamedTuple):
+    """What a report says.
+
+    Attributes:
+        score: None if the file scores nothing.
+        findings: The worst first.
+        remarks: Those of them that have passed, and still have something to say about her code.
+        fixable: Those that have an automatic fix.
+        silenced: The number of findings that a comment in her code has silenced.
+        edit: The verdict against its base; None without one.
+    """
+
+    file: str
+    score: MainScore | None
+    findings: Sequence[Finding]
+    remarks: Sequence[Finding]
+    fixable: Sequence[Finding]
+    silenced: int
+    edit: EditText | None = None
+
+    def having(self, *states: FindingState) -> list[Finding]:
+        """Return the findings in some states."""
+        return [finding for finding in self.findings if finding.state in states]
+
+    @property
+    def problems(self) -> list[Finding]:
+        """The failed and the warned findings. They say what a mistake is worth only if that is another number."""
+        score = None if self.score is None else rounded_as_printed(self.score.value)
+        return [
+            replace(finding, honest_value=None)
+            if finding.honest_value is not None and rounded_as_printed(finding.honest_value) == score
+            else finding
+            for finding in self.having("failed", "warned")
+        ]
+
+    @property
+    def headline(self) -> str:
+        """The answer: whether the edit has helped, or else whether the score is true."""
+        if self.score is None:
+            return safe_line(f"{self.file} runs, but no score was found that could be checked")
+        if self.edit is not None and not self.having("failed"):
+            return self.edit.headline(self.score)
+        failures = self.having("failed")
+        if failures and all(finding.is_of_other_score for finding in failures):
+            return safe_line(f"Another score has a mistake. The main one is {self._spell_score(self.score)}")
+        return safe_line(f"{self._answer(self.score)}: {self._spell_score(self.score)}")
+
+    def _answer(self, score: MainScore) -> str:
+        failed = {finding.check for finding in self.having("failed") if not finding.is_of_other_score}
+        if failed == {"your_number"}:  # as with weights, which are no mistake
+            return "Your score could not be reproduced"
+        if failed:
+            return "Your score is not true"
+        if self.having("warned") or not isfinite(score.value):
+            return "Your score needs a second look"
+        if any(finding.check == "held_out" for finding in self.having("not_run")):
+            return "Your score could not be confirmed"
+        if self.having("not_run") or self.silenced:
+            return "Your score holds, as far as it was checked"
+        return "Your score holds"
+
+    def _spell_score(self, score: MainScore) -> str:
+        of_score = [finding for finding in self.findings if not finding.is_of_other_score]
+        is_held_out = all(finding.state == "passed" for finding in of_score if finding.check == "held_out")
+        rows = "test row" if is_held_out else "row"
+        if score.rows != 1:
+            rows += "s"
+        text = f"{score.metric} {rounded_as_printed(score.value)} on {score.rows:,} {rows}"
+        if score.interval is None:
+            return text
+        low, high = map(rounded_as_printed, score.interval)
+        return f"{text} (95 % CI {low} to {high})"
+
+    @property
+    def subject(self) -> str:
+        """Which model predicts which column; "" if the column is not known."""
+        if self.score is None or not self.score.label:
+            return ""
+        model = f"`{self.score.model}`" if self.score.model else "The model"
+        return safe_line(f"{model} predicts `{self.score.label}`")
+
+    @property
+    def about(self) -> str:
+        """The `subject`, and the versions that are compared."""
+        return " · ".join(filter(None, (self.subject, "" if self.edit is None else self.edit.against)))
+
+    def edit_lines(self, reader: Reader) -> list[str]:
+        """Return what stands behind the verdict: its reason, what else the comparison has found, and its figures."""
+        edit = self.edit
+        if edit is None:
+            return []
+        if self.having("failed"):  # the headline is about that
+            return [safe_line(f"{edit.subject} is {edit.verdict}, because a check has failed.")]
+        found = (finding for finding in edit.findings if finding not in self.findings)
+        others = [f"{spell_finding(finding, reader)} {spell_advice(finding, reader)}".rstrip() for finding in found]
+        if edit.comparison.removed:
+            return [*(f"Removed: {spell_problem(finding, reader)}" for finding in edit.comparison.removed), *others]
+        return [line for line in (edit.why, *others, " ".join(edit.figures)) if line]
+
+    @property
+    def counts(self) -> str:
+        """How many checks have passed, did not run, and were silenced."""
+        # One check may have several findings, and has passed only if all of them have.
+        others = {finding.check for finding in self.findings if finding.state != "passed"}
+        passed = {finding.check for finding in self.having("passed")} - others
+        parts = ["No score was checked" if self.score is None else f"{MARKS['passed']} {count_passed(len(passed))}"]
+        if skipped := {finding.check for finding in self.having("not_run")}:
+            parts.append(f"{counted(len(skipped), 'check') if self.score is None else len(skipped)} could not run")
+        if self.silenced:
+            parts.append(f"{_count_findings(self.silenced)} silenced")
+        return " · ".join(parts)
+
+    def fix_offer(self, how: str) -> str:
+        """Return how to get the automatic fixes; "" if there are none."""
+        if not self.fixable or not how:
+            return ""
+        return safe_line(f"To see the automatic fix of {_count_findings(len(self.fixable))}: {how}")
+
+    def not_checked(self, reader: Reader) -> list[str]:
+        """Return a line for each reason why checks could not run."""
+        by_reason: dict[str, list[Finding]] = {}
+        for finding in self.having("not_run"):
+            by_reason.setdefault(spell_finding(finding, reader).split(_BECAUSE, 1)[-1], []).append(finding)
+        return [_spell_not_run(findings, reason, reader) for reason, findings in by_reason.items()]
+
+    def lines(self, reader: Reader, how_to_fix: str) -> list[str]:
+        """Return all of it, as lines of any length."""
+        lines = [self.headline, self.about, *self.edit_lines(reader)]
+        for finding in self.problems:
+            lines.append(spell_problem(finding, reader))
+            if advice := spell_advice(finding, reader):
+                lines.append(f"  {advice}")
+        lines += self.not_checked(reader)
+        lines += [spell_problem(finding, reader) for finding in self.remarks]
+        lines += [self.counts, self.fix_offer(how_to_fix)]
+        return [line for line in lines if line]
+
+    def to_markdown(self, how_to_fix: str) -> str:
+        """Return all of it. Her names and values are shown as text."""
+        items = []
+        for finding in self.problems:
+            items.append(f"- {with_code(spell_problem(finding, 'terminal'))}")
+            if advice := spell_advice(finding, "terminal"):
+                items.append(f"  - {with_code(advice)}")
+        items += [f"- {with_code(line)}" for line in self.not_checked("terminal")]
+        items += [f"- {with_code(spell_problem(finding, 'terminal'))}" for finding in self.remarks]
+        subject = as_text(self.about) if "<" in self.about else with_code(self.about)  # code is not escaped
+        about = ": ".join(filter(None, (as_text(self.file), subject)))
+        parts = [f"## {as_text(self.headline)}", about, *map(with_code, self.edit_lines("terminal"))]
+        parts += ["\n".join(items), as_text(self.counts), as_text(self.fix_offer(how_to_fix))]
+        if self.edit is not None and self.edit.diff:
+            heading = f"The code against {self.edit.comparison.base}"
+            room = MAX_MARKDOWN_BYTES - sum(len(part.encode(errors="replace")) for part in parts)
+            parts.append(diff_fold(heading, self.edit.diff.splitlines(), room))
+        return "\n\n".join(filter(None, parts)) + "\n"
+
+
+def refusal_in_markdown(file: str, reason: str) -> str:
+    """Return why a file has no report."""
+    return f"## {as_text(file)} could not be checked\n\n{with_code(reason)}\n"
+
+
+def spell_finding(finding: Finding, reader: Reader) -> str:
+    """Return what is the case, with its place and what it is worth."""
+    text = replace(finding, advice="").spell(reader)
+    return safe_line(text if text.endswith((".", "?")) else f"{text}.")
+
+
+def spell_problem(finding: Finding, reader: Reader) -> str:
+    """Return a finding with its mark, and with the id under which the manual has it."""
+    return f"{MARKS[finding.state]} {spell_finding(finding, reader)} [{finding.check}]"
+
+
+def spell_advice(finding: Finding, reader: Reader) -> str:
+    """Return the fix of a finding. Options that `check` does not take are named as those of `improve`."""
+    if not finding.options:
+        return safe_line(finding.spell_fix(reader))
+    advice = replace(finding, options=()).spell_fix(reader).removesuffix(".")
+    verb = "check" if all(option.name in _OPTIONS_OF_CHECK for option in finding.options) else "improve"
+    if reader == "terminal":
+        return safe_line(f"{advice}: hexdag-lab {verb} … {spell_options(finding.options, reader)}")
+    return safe_line(f"{advice}: hx.{verb}(…, {', '.join(option.in_python() for option in finding.options)})")
+
+
+def _spell_not_run(findings: Sequence[Finding], reason: str, reader: Reader) -> str:
+    """A single check says what it would have looked for; of several, their ids do."""
+    ids = ", ".join(dict.fromkeys(finding.check for finding in findings))
+    advice = dict.fromkeys(filter(None, (spell_advice(finding, reader) for finding in findings)))
+    text = spell_finding(findings[0], reader)
+    if text == reason:
+        parts = [f"Not checked ({ids}): {text}", *advice]
+    elif len(findings) > 1:
+        parts = [f"Not checked ({ids}){_BECAUSE}{reason}", *advice]
+    else:
+        parts = [text, *advice, f"[{ids}]"]
+    return " ".join([MARKS["not_run"], *parts])
+
+
+def _count_findings(count: int) -> str:
+    return "1 finding" if count == 1 else f"{count} findings"

@@ -1,0 +1,51 @@
+"""The report with which `improve` begins. If she has edited the file, it has the verdict on that edit."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+from dataclasses import replace
+
+from ...core.base.safe_text import safe_line
+from ...core.evidence.file_check import BaseComparison, finite
+from ...core.studies.plan_parts import LastEdit
+from ...lab import Lab
+from ..judging.first_stage import PlannedFile, Reporter
+from ..judging.versions import VersionJudge
+from ..source.request import FileRequest
+from ..study.driver import Driver
+from .report import Report
+
+
+def check_before_study(
+    driver: Driver, request: FileRequest, lab: Lab | None, progress: Reporter | None = None
+) -> Report:
+    """Run and check a file once. Its study can go on until `report.checked` is closed. Raises `Refused` if it fails.
+
+    Without a lab, or an earlier version in it, nothing is compared or recorded."""
+    judge = None if lab is None else VersionJudge(request, lab)
+    if judge is None or judge.base is None:
+        return Report(driver.check(request, lab), lab)
+    judged = judge.earlier_result()
+    with ExitStack() as stack:
+        checked = stack.enter_context(driver.check(request, lab, will_rerun=judged is None))
+        if judged is None:
+            judged = judge.judge(checked, is_final=False, report=progress)
+        if isinstance(planned := checked.study, PlannedFile):
+            planned.plan = replace(planned.plan, edit=_last_edit(judged.result.comparison))
+        stack.pop_all()
+    return Report(checked, lab, judged)
+
+
+def _last_edit(comparison: BaseComparison | None) -> LastEdit | None:
+    if comparison is None:
+        return None
+    evidence = comparison.evidence
+    needs_reason = evidence.verdict == "unchecked" and not comparison.removed
+    return LastEdit(
+        base=comparison.base,
+        verdict=evidence.verdict,
+        before=finite(evidence.holdout_before),
+        after=finite(evidence.holdout_after),
+        why=safe_line(evidence.why) if needs_reason else "",
+        was_untrue=bool(comparison.removed),
+    )

@@ -1,0 +1,1 @@
+"""Runs a file once in a private copy, and chooses its model and its score."""

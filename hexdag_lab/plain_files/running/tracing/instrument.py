@@ -1,0 +1,210 @@
+"""Rewrites her syntax trees so that they call `hooks`. Lines and columns stay, so tracebacks show her own code."""
+
+from __future__ import annotations
+
+import ast
+import copy
+import re
+from functools import lru_cache
+from typing import Any, TypeVar
+
+from ....core.dag.code.slicing import bound_by, changed_by
+from ....core.dag.code.syntax import attribute_chain
+from ...rows.units import is_half
+from ...source.cells import CellStatement
+from . import hooks
+
+MAX_CALL_LENGTH = 90
+MAX_CACHED_STATEMENTS = 2_000
+Tree = TypeVar("Tree", bound=ast.AST)
+
+_COMPILING_DECORATOR = re.compile(r"\b(n?jit|(gu)?vectorize|jitclass|cfunc|script|compile|tf\.function)\b")
+_PLAIN_BUILTINS = {"abs", "float", "int", "isinstance", "len", "max", "min", "print", "range", "str", "super"}
+_ORDERINGS = {ast.Lt: "lt", ast.LtE: "le", ast.Gt: "gt", ast.GtE: "ge"}
+
+
+@lru_cache(MAX_CACHED_STATEMENTS)  # each fold runs the same ones
+def instrument_statement(statement: CellStatement, *, traces_assignments: bool = False) -> CellStatement:
+    """Return a statement that calls the hooks."""
+    node = instrument(copy.deepcopy(statement.node), statement.filename, traces_assignments=traces_assignments)
+    return statement._replace(node=node)
+
+
+def instrument(tree: Tree, file: str, *, traces_assignments: bool = False) -> Tree:
+    """Let a tree call the hooks. It is changed in place."""
+    rewritten: Tree = _Instrumenter(file, traces_assignments).visit(tree)
+    return ast.fix_missing_locations(rewritten)
+
+
+def site_text(node: ast.expr | ast.stmt) -> str:
+    """Return some code as a `CallSite` has it."""
+    text = ast.unparse(node)
+    if len(text) <= MAX_CALL_LENGTH:
+        return text
+    start = text[: MAX_CALL_LENGTH - 4]
+    start = start[: start.rfind(", ") + 2] if ", " in start else start
+    return f"{start}…{')' * (start.count('(') - start.count(')'))}"
+
+
+class _Instrumenter(ast.NodeTransformer):
+    def __init__(self, file: str, traces_assignments: bool) -> None:
+        self._file = file
+        self._traces_assignments = traces_assignments
+        self._scopes: list[str] = []
+        self._unused: ast.expr | None = None
+        self._formulas: dict[ast.expr, tuple[ast.expr, str, str]] = {}
+
+    def _site(self, node: ast.expr | ast.stmt) -> ast.expr:
+        end = (node.end_lineno or 0, node.end_col_offset or 0)
+        return _constant((site_text(node), _outline(node), self._file, node.lineno, end, node is self._unused))
+
+    def visit(self, node: ast.AST) -> Any:
+        if not (self._traces_assignments and isinstance(node, ast.Assign | ast.AugAssign | ast.AnnAssign | ast.Expr)):
+            return super().visit(node)
+        names = tuple(sorted(bound_by(node) | changed_by(node)))
+        if not names:
+            return super().visit(node)
+        report = ast.Expr(_hook("assigned", node, self._site(node), _constant(names)))
+        return ast.copy_location(ast.If(_constant(True), [super().visit(node), report], []), node)
+
+    def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) -> ast.AST:
+        if any(_COMPILING_DECORATOR.search(ast.unparse(decorator)) for decorator in node.decorator_list):
+            return node  # Numba and its like cannot compile our hooks
+        self._scopes.append(node.name)
+        node.body = [self.visit(statement) for statement in node.body]
+        if not isinstance(node, ast.ClassDef):
+            start = _hook("function_starts", node, _constant(self._file), _constant(".".join(self._scopes)))
+            node.body.insert(ast.get_docstring(node) is not None, ast.Expr(start))
+        self._scopes.pop()
+        return node
+
+    visit_AsyncFunctionDef = visit_ClassDef = visit_FunctionDef
+
+    def visit_AnnAssign(self, node: ast.AnnAssign) -> ast.AST:
+        if node.value is not None:  # dataclasses read the annotation's text
+            node.value = self.visit(node.value)
+        return node
+
+    def visit_Expr(self, node: ast.Expr) -> ast.AST:
+        self._unused = node.value
+        return self.generic_visit(node)
+
+    def visit_For(self, node: ast.For | ast.comprehension) -> ast.AST:
+        self.generic_visit(node)
+        if not getattr(node, "is_async", False):
+            node.iter = _hook("loop", node.iter, node.iter)
+        return node
+
+    visit_comprehension = visit_For
+
+    def visit_ExceptHandler(self, node: ast.ExceptHandler) -> ast.AST:
+        catches_all = node.type is None or "BaseException" in ast.unparse(node.type)
+        self.generic_visit(node)
+        if catches_all:
+            node.body.insert(0, ast.Expr(_hook("catches_all", node)))
+        return node
+
+    def visit_Call(self, node: ast.Call) -> ast.AST:
+        site = self._site(node)
+        takes_root = _callee_name(node) == "sqrt" and len(node.args) == 1
+        self._find_formula(node)
+        self.generic_visit(node)
+        if takes_root:
+            node.args = [_hook("root", node, *node.args)]
+        is_builtin = isinstance(node.func, ast.Name) and node.func.id in _PLAIN_BUILTINS
+        if not is_builtin and _callee_name(node) not in ("Lab", "improve"):  # `attempt` must still see ours
+            node.func = _hook("call", node, site, node.func)
+        return node
+
+    def visit_Subscript(self, node: ast.Subscript) -> ast.AST:
+        if not isinstance(node.ctx, ast.Load) or isinstance(node.slice, ast.Constant):
+            return self.generic_visit(node)
+        site = self._site(node)
+        self.generic_visit(node)
+        node.value = _hook("Selecting", node, site, node.value)
+        return node
+
+    def visit_Compare(self, node: ast.Compare) -> ast.AST:
+        self.generic_visit(node)
+        if node in self._formulas:
+            return self._formula(node, node.left, node.comparators[0])
+        if len(node.ops) == 1 and type(node.ops[0]) in _ORDERINGS:
+            return _hook("compare", node, _constant(_ORDERINGS[type(node.ops[0])]), node.left, node.comparators[0])
+        return node
+
+    def visit_BinOp(self, node: ast.BinOp) -> ast.AST:
+        self._find_formula(node)
+        self.generic_visit(node)
+        if node in self._formulas:
+            return self._formula(node, node.left, node.right)
+        if isinstance(node.op, ast.Pow) and is_half(node.right):
+            node.left = _hook("root", node, node.left)
+        return node
+
+    def _find_formula(self, node: ast.expr) -> None:
+        averaged = _operand_of_mean(node)
+        if averaged is not None and (spelled := _spelled_metric(averaged)):
+            operands, metric, operation = spelled
+            self._formulas[operands] = (self._site(node), metric, operation)
+
+    def _formula(self, node: ast.expr, left: ast.expr, right: ast.expr) -> ast.expr:
+        site, metric, operation = self._formulas[node]
+        return _hook("formula", node, site, _constant(metric), _constant(operation), left, right)
+
+
+def _constant(value: Any) -> ast.expr:
+    return ast.Constant(value)
+
+
+def _hook(name: str, place: ast.AST, *arguments: ast.expr) -> ast.expr:
+    function = ast.Attribute(ast.Name(hooks.NAME, ast.Load()), name, ast.Load())
+    return ast.copy_location(ast.Call(function, list(arguments), []), place)
+
+
+def _callee_name(node: ast.Call) -> str:
+    return str(getattr(node.func, "attr", None) or getattr(node.func, "id", ""))
+
+
+def _operand(node: ast.expr, *functions: str) -> ast.expr | None:
+    """Return `x` of `f(x)`, `np.f(x)` or `x.f()`."""
+    if not isinstance(node, ast.Call) or _callee_name(node) not in functions or node.keywords or len(node.args) > 1:
+        return None
+    return node.args[0] if node.args else getattr(node.func, "value", None)
+
+
+def _operand_of_mean(node: ast.expr) -> ast.expr | None:
+    match node:
+        case ast.BinOp(left=total, op=ast.Div(), right=ast.Call(func=ast.Name(id="len"))):
+            return _operand(total, "sum")
+    return _operand(node, "mean")
+
+
+def _spelled_metric(node: ast.expr) -> tuple[ast.expr, str, str] | None:
+    """Return the operation on labels and predictions within what is averaged, the metric, and the operator."""
+    difference = _operand(node, "square")
+    metric = "mean_squared_error"
+    match _operand(node, "float") or node:
+        case ast.Compare(ops=[ast.Eq()]) as comparison:
+            return comparison, "accuracy_score", "eq"
+        case ast.Compare(ops=[ast.NotEq()]) as comparison:
+            return comparison, "zero_one_loss", "ne"
+        case ast.BinOp(left=base, op=ast.Pow(), right=ast.Constant(value=2)):
+            difference = base
+        case _ if difference is None:
+            difference = _operand(node, "abs", "absolute")
+            metric = "mean_absolute_error"
+    if isinstance(difference, ast.BinOp) and isinstance(difference.op, ast.Sub):
+        return difference, metric, "sub"
+    return None
+
+
+def _outline(node: ast.AST) -> str:
+    if not isinstance(node, ast.Call):
+        return "…"
+    function = ".".join(attribute_chain(node.func)) or f"….{_callee_name(node)}"
+    arguments = [_outline_of_argument(argument) for argument in node.args]
+    return f"{function}({', '.join(arguments)})"
+
+
+def _outline_of_argument(node: ast.expr) -> str:
+    return ".".join(attribute_chain(node)) or "…"

@@ -1,1 +1,0 @@
-"""Step 2: runs her file once in a private copy, and chooses its model and its score."""

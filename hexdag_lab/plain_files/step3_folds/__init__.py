@@ -1,1 +1,0 @@
-"""Step 3: finds where the test labels can be hidden and what may change, and makes the folds."""

@@ -1,1 +1,0 @@
-"""Step 5: runs changed code on a fold with hidden labels, and has the records that a study stores for that."""

@@ -1,0 +1,1 @@
+"""The study of a file: its small graph, its experiments, and the way to it. Start at `driver.py`."""

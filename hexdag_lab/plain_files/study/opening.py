@@ -1,0 +1,103 @@
+"""Starts the run of a prepared file, and opens the study on it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from ...agents import name_of
+from ...core.base.errors import HexdagError, Refused, RunFailed
+from ...core.dag.cells import CELLS
+from ...core.machine.studies.notes import latest_notes
+from ...core.studies.file_plan import FilePlan
+from ...core.studies.plan_parts import RequestKeys
+from ...lab import Lab, Run, Study
+from ...lab.lab import connection_of
+from ...lab.source_check import gaps_between
+from ...lab.study.opening import agents_for, open_study
+from ...lab.study.terms import StudyRequest
+from ...lab.tidying.whole_file import read_whole_file
+from ..judging.folds.prepared_file import PreparedFile
+from ..running.confinement.isolation import seen_from
+from ..source.request import FileRequest
+from ..source.run_all import code_digest, options_digest
+from .cluster import STAY_HERE, with_worker_memory
+from .earlier_studies import studies_of_file
+from .options import StudyOptions
+
+
+def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None = None) -> Run:
+    """Start the run of a prepared file, and wait for its baseline."""
+    from .graph import graph, spread_folds  # pandas takes a while to load
+
+    connection = connection_of(lab)
+    dag = graph(prepared.plan.file, prepared.texts, prepared.files)
+    if connection.cluster is not None:  # on one machine, a process for each fold costs more than it gains
+        dag = spread_folds(dag, len(prepared.inputs["folds"].fits))
+        dag = with_worker_memory(dag, prepared.plan)
+    run = lab.start(dag, prepared.inputs, run_id)
+    try:
+        run.wait()
+    except KeyboardInterrupt:
+        with suppress(HexdagError):  # it has just ended
+            run.cancel()  # the next call starts another run
+        raise
+    except RunFailed as error:
+        if connection.cluster is not None:  # the preparation has computed the same on this machine
+            text = f"the cluster cannot compute {prepared.plan.call}: {error}"
+            versions = connection.other_versions(prepared.plan.first_run.packages)
+            fix = versions or f"see the logs of its workers, or {STAY_HERE}"
+            raise Refused(text, rule="baseline", fix=fix) from None
+        text = f"{prepared.plan.call} cannot be computed on folds of the training rows: {error}"
+        raise Refused(text, rule="baseline", fix="choose another score, or use more rows") from None
+    if connection.cluster is not None:
+        connection.keep_results_of(run.id)  # or a lost worker would take the baseline along
+    return run
+
+
+def open_file_study(
+    lab: Lab, run: Run, request: FileRequest, prepared: PreparedFile, options: StudyOptions, *, is_shown: bool = False
+) -> Study:
+    """Open the study of a file on its run. `is_shown`: a view has its warnings, so they are not printed."""
+    connection = connection_of(lab)
+    earlier = studies_of_file(lab, prepared.plan.path)
+    plan = _with_request(prepared, request, options)
+    plan = replace(plan, earlier_studies=sum(study.proposal is not None for study in earlier))
+    if plan.first_run.sources is not None:
+        sources = replace(plan.first_run.sources, home=connection.site.home)
+        plan = replace(plan, first_run=replace(plan.first_run, sources=sources))
+    asked = StudyRequest(
+        objective=f"score.{plan.metric}",
+        may_change=(CELLS,),
+        best=None,
+        holdout="test_score",
+        agents=agents_for(connection, run.id, options.team(lab.agents)),
+        goal=options.goal,
+        experiments=options.max_experiments,
+        seconds=options.time_limit(plan.seconds),
+        timeout=options.timeout,
+        sandbox=seen_from(plan.directory, options.allowed),
+        repeats=options.repeats,
+        plan=plan,
+        earlier_notes=latest_notes(earlier[-1].notes) if earlier else (),
+        is_shown=is_shown,
+        reviewers=options.reviewers,
+    )
+    return open_study(connection, run.id, asked, name_of(options.by or lab.owner))
+
+
+def _with_request(prepared: PreparedFile, request: FileRequest, options: StudyOptions) -> FilePlan:
+    """Record what a later call needs to tell whether her code or her wishes have changed."""
+    plan = prepared.plan
+    keys = RequestKeys(
+        arguments=options.digest(request),
+        options=options_digest(request),
+        code_digest=code_digest(request.file.texts.values()),
+        is_short_search=options.is_short_search,
+    )
+    gaps = gaps_between(request.file.name, request.file.texts, prepared.texts)
+    whole = read_whole_file(
+        Path(request.path), request.file.texts, prepared.files, is_limited=request.cells is not None
+    )
+    return replace(plan, request=keys, context=replace(plan.context, gaps=gaps, whole=whole))
