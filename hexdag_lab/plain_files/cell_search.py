@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, TypeV
 from ..core.base import screens
 from ..core.base.errors import AlreadyDecided, Refused
 from ..core.base.safe_text import safe
-from ..core.votes.file_plan import FilePlan
-from ..core.votes.finding import Finding, caution, worst_first
-from ..core.votes.plan_text import finding_rows, format_rows
-from ..core.votes.proposal import ProposalState
+from ..core.evidence.finding import Finding, caution, worst_first
+from ..core.proposals.proposal import ProposalState
+from ..core.studies.file_plan import FilePlan
+from ..core.studies.plan_text import finding_rows, format_rows
 from ..lab import ProposalHandle, Study
 from ..lab.histories import open_history
 from ..lab.history.history import FileHistory
 from ..lab.kernel import current_shell, in_main_thread
 from ..lab.lab import connection_of
 from ..lab.tracebacks import short_refusals
-from .report import Report
-from .run_progress import RunProgress
-from .step1_source.running_cell import RunningCell, find_notebook
+from .reporting.report import Report
+from .reporting.run_progress import RunProgress
+from .source.running_cell import RunningCell, find_notebook
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -157,9 +157,11 @@ class Search(RunProgress):
         outputs = self._show()
         try:
             return self.check_again()
-        except BaseException:
+        except BaseException as error:
             if outputs is not None:
                 outputs.remove()
+            if isinstance(error, KeyboardInterrupt) and self.first_answer is not None:
+                print("\n".join(self.first_answer.lines_after_interrupt("python")))
             raise
 
     def check_again(self, *, may_go_unconfined: bool = False) -> Report:
@@ -167,9 +169,11 @@ class Search(RunProgress):
         assert self._check is not None
         with self._starting:
             self.may_go_unconfined = may_go_unconfined
+            self.first_answer = None
             self.show_step("Starting")
             try:
                 self.report = self._check(self)
+                self.first_answer = None
             finally:
                 self.show_step("")
         return self.report

@@ -14,20 +14,21 @@ from ..core.runs.sandbox import Sandbox
 from ..lab import Lab
 from ..lab.tracebacks import short_refusals
 from ..worker.sandbox.confine import obstacle
-from .bases.choosing import BaseName
 from .cell_check import check_in_cell
 from .cell_search import Search
-from .confinement.child import INSIDE
-from .driver.first_stage import CellReporter, CheckedFile, Reporter, check_file
-from .execution.running import NestedImprove
-from .report import Report, RunAgain
-from .step1_source.reading import file_request
-from .step1_source.request import FileRequest, with_options
-from .step1_source.running_cell import RunningCell, wait_until_saved
-from .versions import VersionJudge
+from .judging.first_stage import CellReporter, CheckedFile, Reporter, check_file
+from .judging.versions import VersionJudge
+from .reporting.first_answer import FirstAnswer, first_answer
+from .reporting.report import Report, RunAgain
+from .running.confinement.child import INSIDE
+from .running.execution.running import NestedImprove
+from .source.bases.choosing import BaseName
+from .source.reading import file_request
+from .source.request import FileRequest, with_options
+from .source.running_cell import RunningCell, wait_until_saved
 
 if TYPE_CHECKING:
-    from .checks.result import CheckOutcome
+    from .facts.result import CheckOutcome
 
 
 def check(
@@ -87,42 +88,54 @@ def check(
         search.show_file(request)
         progress = search.show_step if search.is_shown else None
         options = CheckOptions(base, in_place, may_go_unconfined=search.may_go_unconfined or not sandbox)
-        return check_request(request, lab, options, CheckScreen(progress, search.show_result, search.show_cell))
+        return check_request(request, lab, options, CheckScreen(progress, search.show_answer, search.show_cell))
 
     with short_refusals():
         return check_in_cell(read, check_for, lab, in_place=in_place)
 
 
 class CheckOptions(NamedTuple):
-    """What she has asked for, beyond the file and its score. `store` has the history if there is no lab."""
+    """What she has asked for, beyond the file and its score. `store` has the history if there is no lab.
+
+    Without `finds_errors`, the report does not say where the model is wrong, which saves a fit."""
 
     base: BaseName | None = None
     in_place: bool = False
     may_go_unconfined: bool = False
     store: str | None = None
+    finds_errors: bool = True
 
 
 class CheckScreen(NamedTuple):
-    """Where a check tells how far it has come. All but the last are as for `check_file`.
+    """Where a check tells how far it has come. `progress` and `on_cell` are as for `check_file`.
 
     Attributes:
+        on_answer: Gets the first answer, as soon as the file has run once.
         agrees: Asks whether the base may run without the sandbox, and gets the reason why there is none.
     """
 
     progress: Reporter | None = None
-    on_result: Callable[[CheckOutcome], None] | None = None
+    on_answer: Callable[[FirstAnswer], None] = lambda answer: None
     on_cell: CellReporter | None = None
     agrees: Callable[[str], bool] = lambda obstacle: False
 
 
 def check_request(request: FileRequest, lab: Lab | None, options: CheckOptions, screen: CheckScreen) -> Report:
     """Check a file that has been read, and compare it with its base. Raises `Refused` if it fails."""
-    judge = VersionJudge(request, options.store if lab is None else lab, options.base)
+    judge = VersionJudge(
+        request, options.store if lab is None else lab, options.base, finds_errors=options.finds_errors
+    )
     # In place, she wants what the file writes.
     if not options.in_place and (earlier := judge.earlier_result()) is not None:
         return Report(RunAgain(request, partial(_run_and_close, request, options)), lab, earlier)
-    with _run(request, options, screen, will_rerun=judge.base is not None) as checked:  # it goes on to its folds
-        if judge.base is not None and checked.obstacle and screen.agrees(checked.obstacle):
+
+    def show_first_answer(outcome: CheckOutcome) -> None:
+        if outcome.failure is None:  # else the file is about to be refused
+            screen.on_answer(first_answer(request.file.name, outcome, judge))
+
+    has_base = judge.base is not None
+    with _run(request, options, screen, show_first_answer, will_rerun=has_base) as checked:  # it goes on to its folds
+        if has_base and checked.obstacle and screen.agrees(checked.obstacle):
             checked.allow_unconfined()
             checked.measure()
         return Report(checked, lab, judge.judge(checked, is_final=True, report=screen.progress))
@@ -135,7 +148,12 @@ def _run_and_close(request: FileRequest, options: CheckOptions) -> CheckedFile:
 
 @contextmanager
 def _run(
-    request: FileRequest, options: CheckOptions, screen: CheckScreen, *, will_rerun: bool = False
+    request: FileRequest,
+    options: CheckOptions,
+    screen: CheckScreen,
+    on_result: Callable[[CheckOutcome], None] | None = None,
+    *,
+    will_rerun: bool = False,
 ) -> Iterator[CheckedFile]:
     is_unconfined = options.may_go_unconfined and bool(obstacle())  # where there is a sandbox, it costs nothing
     with check_file(
@@ -143,10 +161,11 @@ def _run(
         None if is_unconfined else Sandbox(),
         in_place=options.in_place,
         report=screen.progress,
-        on_result=screen.on_result,
+        on_result=on_result,
         on_cell=screen.on_cell,
         measures=True,
         will_rerun=will_rerun,
+        finds_errors=options.finds_errors,
     ) as checked:
         if checked.result.failure is not None:  # a study needs no code below its score, but her last score may be there
             raise checked.result.failure

@@ -16,13 +16,12 @@ import io
 import tempfile
 from collections import Counter
 from collections.abc import Callable
-from contextlib import chdir, closing, redirect_stdout
+from contextlib import chdir, redirect_stdout
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from statistics import fmean
 from typing import Any, NamedTuple
-from unittest import mock
 
 import numpy as np
 import pandas as pd
@@ -32,9 +31,9 @@ from sklearn.model_selection import KFold
 from sklearn.tree import DecisionTreeRegressor, ExtraTreeRegressor
 
 import hexdag_lab as hx
-from hexdag_lab.plain_files.comparison.verdict import FIRST_LOOK, PairedScores, judge
+from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
+from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
 from tests.benchmarks.page import command
-from tests.plain_files.warm_start import ForkServer
 
 ROWS, TEST_ROWS = 600, 150
 SERIES_LENGTH = 20
@@ -160,9 +159,9 @@ def outcomes_of_series(task: Task, seed: int) -> list[list[float]]:
     for has_folds in (True, False):
         wins = partial(is_better, has_folds=has_folds)
         edits = list(pairwise(series))
-        at_first_look = fmean(wins(before, after, FIRST_LOOK) for before, after in edits)
-        is_lucky = any(wins(before, after, versions) for versions, (before, after) in enumerate(edits, FIRST_LOOK))
-        found = [wins(series[0], gain, versions) for versions in (FIRST_LOOK, len(series))]
+        at_first_look = fmean(wins(before, after, FIRST_USES) for before, after in edits)
+        is_lucky = any(wins(before, after, versions) for versions, (before, after) in enumerate(edits, FIRST_USES))
+        found = [wins(series[0], gain, versions) for versions in (FIRST_USES, len(series))]
         outcomes.append([at_first_look, is_lucky, *found])
     return outcomes
 
@@ -183,11 +182,7 @@ def table_of_series(count: int) -> list[str]:
 
 
 def tables(edits: int) -> str:
-    with (
-        closing(ForkServer()) as server,
-        mock.patch("hexdag_lab.plain_files.confinement.child.start_process", server.start_process),
-    ):
-        checks = table_of_checks(edits)
+    checks = table_of_checks(edits)
     return "\n".join([*checks, "", *table_of_series(edits)])
 
 

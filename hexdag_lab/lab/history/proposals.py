@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from ...core.base.safe_text import safe_line
+from ...core.evidence.file_check import finite
+from ...core.evidence.file_history import RecordedScore
+from ...core.evidence.finding import first_mistake
 from ...core.machine.state import RunState, Version
-from ...core.votes.file_check import finite
-from ...core.votes.file_history import RecordedScore
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import first_mistake
+from ...core.studies.file_plan import FilePlan
 from ..pull.commit_subject import authors_of, title_of_versions
 from ..source_check import plan_of
 
@@ -33,7 +33,10 @@ def approved_change(state: RunState, versions: Sequence[Version]) -> ApprovedCha
 
 def score_of_plan(plan: FilePlan) -> RecordedScore:
     """Return the score that a file has computed itself."""
-    return RecordedScore(plan.metric, finite(plan.value), plan.best, mistake=first_mistake(plan.findings))
+    score = RecordedScore(plan.metric, finite(plan.value), plan.best, mistake=first_mistake(plan.findings))
+    if plan.uses is None:
+        return score
+    return replace(score, test_rows=plan.uses.test_rows, predictions=plan.uses.baseline)
 
 
 def _score_of(state: RunState, version: Version) -> RecordedScore:
@@ -46,4 +49,5 @@ def _score_of(state: RunState, version: Version) -> RecordedScore:
         return RecordedScore()
     evidence = proposal.evidence
     value = finite(evidence.holdout_after)
-    return replace(score_of_plan(plan), value=value, verdict=evidence.verdict, why=evidence.why, is_of_proposal=True)
+    score = replace(score_of_plan(plan), value=value, predictions=evidence.predictions)
+    return replace(score, verdict=evidence.verdict, why=evidence.why, is_of_proposal=True)

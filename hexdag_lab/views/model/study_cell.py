@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import CELLS
 from ...core.dag.regions import changed_regions, region_name
+from ...core.evidence.finding import Finding, worst_first
 from ...core.machine.state import RunState
 from ...core.machine.studies.requests import proposals_of
-from ...core.votes.file_plan import FilePlan
-from ...core.votes.finding import Finding, worst_first
-from ...core.votes.proposal import Proposal, ProposalState
+from ...core.proposals.proposal import Proposal, ProposalState
+from ...core.studies.file_plan import FilePlan
 from ...lab import Study
 from ...lab.pull.pull import has_version
 from ...lab.pull.region_merge import with_her_edits
@@ -58,6 +58,8 @@ def study_cell(search: Search) -> StudyCellData:
         "is_in_doubt": search.is_in_doubt,
         "without_gain": [] if study is None else without_gain(study),
     }
+    if search.step and (answer := search.first_answer) is not None:
+        data["first_answer"] = answer.headline(metric="" if answer.score is None else metric_name(answer.score.metric))
     if search.cells is not None:
         data["waves"] = cell_waves_data(search.cells, search.running_cell)
     elif report is not None:

@@ -7,12 +7,12 @@ from html import escape
 
 from ...core.base.safe_text import python_lines, safe_line, visible
 from ...core.dag.code.secrets import masked_code
+from ...core.evidence.finding import checklist
 from ...core.machine.studies.state import StudyState
 from ...core.runs.experiment import BASELINE
-from ...core.votes.finding import checklist
 from ...lab import Study
 from ...plain_files.cell_search import Search
-from ...plain_files.report import Report
+from ...plain_files.reporting.report import Report
 from ..model import wording
 from ..model.evidence import metric_name
 from ..model.figures import score_column
@@ -72,6 +72,8 @@ def _summary(data: StudyCellData, study: Study | None) -> Iterator[str]:
     if data["report"] is None and (plan := data["plan"]) is not None:
         yield " · ".join(filter(None, (plan["headline"], plan["score"], plan["may_change"])))
     if study is None:
+        if "first_answer" in data:
+            yield data["first_answer"]
         if data["step"]:
             yield "It had not finished when this was saved. If the kernel is idle, run this cell again."
         elif data["is_in_doubt"]:

@@ -11,14 +11,14 @@ from dataclasses import fields, replace
 from ...base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
 from ...base.limits import large_graph, long_reason, many_open
 from ...dag.conflict import Conflict
+from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.steer import End, Move
+from ...runs.budget import Budget
+from ...studies.terms import StudyExtension, StudyTerms
 from ...votes.agent import Role, Seat
 from ...votes.ballot import BY_DEFAULT, Ballot, Choice
-from ...votes.budget import Budget
 from ...votes.policies.people import deadline_of, opinion_of
 from ...votes.policy import Electorate, Verdict
-from ...votes.proposal import Proposal, ProposalState
-from ...votes.steer import End, Move
-from ...votes.study import StudyExtension, StudyTerms
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import counts_dollars
@@ -104,7 +104,8 @@ def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
     if state.finished or m.id in state.proposals or evidence.study not in opened_studies(state):
         return
     terms = terms_of(state, evidence.study)
-    if (holdout := terms.holdout_node) in state.nodes:
+    # The history of a file has counted the run's own use, which is that of the baseline.
+    if (holdout := terms.holdout_node) in state.nodes and terms.subject.holdout.uses is None:
         earlier = [p.evidence.study for p in state.proposals.values() if p.evidence is not None]
         others = sum(2 for one in earlier if one != evidence.study and terms_of(state, one).holdout_node == holdout)
         uses = evidence.holdout_uses + others + state.nodes[holdout].started

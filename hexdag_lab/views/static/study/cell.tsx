@@ -3,26 +3,18 @@
 
 import type { ComponentChildren } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
-import { type HistoryBench, HistoryFold } from "../file/history.tsx";
-import type { CellEdit, CellRequest, PlanData, ReviewData, ShownParts, StudyCellData } from "../messages.d.ts";
-import type { Acts, Go } from "../pages/actions.d.ts";
+import { HistoryFold } from "../file/history.tsx";
+import type { PlanData, ReviewData, ShownParts, StudyCellData } from "../messages.d.ts";
 import { Link, Prose, Said } from "../review/controls.tsx";
 import { Findings } from "../review/findings.tsx";
 import { Host } from "../review/host.ts";
 import { Review } from "../review/review.tsx";
-import { Board, type BoardChannel } from "./board.tsx";
+import { Board } from "./board.tsx";
+import type { CellBench } from "./cell_bench.d.ts";
 import { Answer, AskToCompare, DiffFold, HerCells, ModelErrors, ReportFindings } from "./report.tsx";
 import { Story } from "./story.tsx";
 import { NewText, type Update, UpdateOutcome, useUpdate } from "./update.tsx";
 
-export type CellBench = BoardChannel & {
-  go: Go;
-  box: HTMLElement;
-  acts: Acts &
-    ((request: { t: "cell"; ask: "merge"; cells: string[]; proposal: string }) => Promise<CellEdit[] | string>) &
-    HistoryBench["acts"] &
-    ((request: Omit<CellRequest, "n">) => Promise<string>);
-};
 type Props = { bench: CellBench; parts: ShownParts };
 type StudyProps = Props & { data: StudyCellData };
 type Start = (ask: "search" | "search_again" | "check_again" | "compare") => Promise<void>;
@@ -121,6 +113,7 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
           {data.is_check && !step && !isOutdated && <AskToCompare of={report.edit} compare={() => start("compare")} />}
         </div>
       )}
+      <FirstAnswer text={data.first_answer} />
       <Findings of={data.findings} isBrief />
       {review && <CellReview {...{ bench, data, update, review }} />}
       {review ? <NewText update={update} data={data} /> : fix && <ApprovedFix update={update} data={data} />}
@@ -140,6 +133,14 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
       {!step && !isOutdated && <WhyNoSearch of={data} />}
     </>
   );
+}
+
+function FirstAnswer({ text }: { text?: string }) {
+  return text ? (
+    <p class="first-answer">
+      <b>{text}</b>
+    </p>
+  ) : null;
 }
 
 /** The card of a fix opens below the findings. When it closes, the cell shrinks, and may leave the window. */
