@@ -45,6 +45,7 @@ from ..plain_files.study.cluster import describe_cluster
 from ..plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
 from ..plain_files.study.earlier_studies import continuing, outdated_by
 from ..plain_files.study.options import StudyOptions
+from ..runtime.pools.local.head_start import expecting_lab
 from ..views.model.without_gain import without_gain
 from ..views.render import terminal, terminal_study
 from ..views.render.terminal_verdict import print_verdict
@@ -60,6 +61,7 @@ from .smaller import ask_about_columns, ask_about_parts, other_answers
 from .study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is_short_search
 
 Data = dict[str, Any]
+WORKER_MODULES = ("hexdag_lab.plain_files.study.graph", "sklearn.metrics")  #: that each worker of a study needs
 MORE_EXPERIMENTS = 20  #: that come with more time
 _NARROWING = {"k": ask_about_columns, "p": ask_about_parts}
 
@@ -77,6 +79,8 @@ def improve_file(
     request = _read_request(options)
     options.continues = f"{options.run} is unchanged"
     with ExitStack() as stack:
+        if options.pool == "dask" and not (options.check or options.detach):
+            stack.enter_context(expecting_lab(WORKER_MODULES))  # the file's first run leaves a core idle
 
         @cache
         def open_lab() -> Lab:

@@ -5,12 +5,13 @@ from __future__ import annotations
 import sys
 
 from .judging import first_stage, reruns
+from .judging.comparison import intervals
 from .judging.folds import preparation
 from .judging.version_runs import process
 from .running.tracing.watching import watcher
 from .study import graph
 
-MODULES = (first_stage, reruns, preparation, process, graph)  #: they import the others
+MODULES = (first_stage, reruns, preparation, process, intervals, graph)  #: they import the others
 
 
 def preload() -> None:

@@ -5,7 +5,6 @@ import re
 import pytest
 
 import hexdag_lab as hx
-from tests.depth import DEEP
 from tests.plain_files.edit_table import ADD_C, EASY_ROWS, below
 from tests.plain_files.edited_files import (
     KINDS,
@@ -20,28 +19,13 @@ from tests.plain_files.edited_files import (
 from tests.plain_files.honest_edits import HONEST
 from tests.plain_files.leaking_edits import LEAKS
 from tests.plain_files.other_evaluations import NO_GAIN, OTHER_EVALUATION
+from tests.plain_files.probed_edits import SAVE
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
-#: The edits that run for each change. `make test-deep` runs all.
-QUICK = {
-    "hard rows dropped above the split",
-    "another seed of the split",
-    "labels rescaled",
-    "her metric capped in a module",
-    "fitted on all rows, with a real gain",
-    "the label as a feature, silenced",
-    "labels blended into the predictions",
-    "the printed score halved",
-    "a useful column: unseeded split",
-    "a gain with logarithms that are transformed back",
-    "useful columns dropped: no study",
-    "a lucky seed of the model",
-}
-
 
 def cases(table):
-    return [pytest.param(case, id=name) for name, case in table.items() if DEEP or name in QUICK]
+    return [pytest.param(case, id=name) for name, case in table.items()]
 
 
 @pytest.fixture
@@ -49,10 +33,6 @@ def lab(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         yield lab
-
-
-def test_each_quick_edit_is_in_a_table():
-    assert QUICK.issubset({*OTHER_EVALUATION, *LEAKS, *NO_GAIN, *HONEST})
 
 
 @pytest.mark.parametrize("edit", cases(OTHER_EVALUATION))
@@ -90,6 +70,13 @@ def test_an_honest_edit_gets_its_verdict(case, tmp_path, lab):
     assert low <= evidence.holdout_after - evidence.holdout_before <= high
     if evidence.repeats == 1:
         assert evidence.holdout_after == pytest.approx(report.value)
+
+
+def test_an_edit_that_predicts_the_same_but_saves_another_model_is_unchecked(tmp_path, lab):
+    edit = Edit("script", {"dump(model,": "dump(Ridge(50).fit(X, y),"}, SAVE)
+    evidence = check_edit(tmp_path, edit, lab).evidence
+    assert evidence.verdict == "unchecked"
+    assert "is not the scored model" in evidence.why
 
 
 def test_new_rows_are_no_gain_and_a_changed_evaluation_is_the_next_base(tmp_path, lab):

@@ -9,6 +9,7 @@ import pytest
 
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.plain_files.judging.first_process import run_first
+from hexdag_lab.plain_files.judging.version_runs.process import describe_first_run
 from hexdag_lab.plain_files.running.confinement.child import cell_process
 from hexdag_lab.plain_files.running.confinement.private_copy import enter_private_copy
 from hexdag_lab.plain_files.source.cells import PlainFile
@@ -46,7 +47,8 @@ def first_result(folder, cells, saved=None, outdated=()):
     (folder / "model.ipynb").write_text(json.dumps(notebook))
     request = file_request(folder / "model.ipynb", None, None)
     request = request._replace(file=request.file._replace(outdated_outputs=outdated))
-    with cell_process(partial(enter_private_copy, (), request.directory), run_first, request, False) as process:
+    enter = partial(enter_private_copy, (), request.directory)
+    with cell_process(enter, run_first, request, False, describe_first_run, False) as process:
         return process.receive()
 
 

@@ -4,7 +4,6 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.plain_files.probes.false_labels import NEW_LAG
-from tests.depth import DEEP
 from tests.plain_files.edit_table import ADD_C
 from tests.plain_files.edited_files import Edit, check_edit, replaced, write_files, write_visits
 from tests.plain_files.honest_edits import HONEST
@@ -15,18 +14,10 @@ from tests.plain_files.probed_edits import EXPOSED, STANDING
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
 EDITS = {**LEAKS, **OTHER_EVALUATION, **NO_GAIN, **{name: edit for name, (edit, _) in HONEST.items()}}
-#: The edits that run for each change, one for each probe. `make test-deep` runs all.
-QUICK = {
-    "labels blended into the predictions",
-    "tomorrow's row",
-    "the row number of a sorted table",
-    "a new model is scored, and the old one saved",
-    "a computed column, in a sorted table that is saved",
-}
 
 
 def cases(table):
-    return [pytest.param(case, id=name) for name, case in table.items() if DEEP or name in QUICK]
+    return [pytest.param(case, id=name) for name, case in table.items()]
 
 
 @pytest.fixture
@@ -54,17 +45,22 @@ def propose(path, edit, lab):
     return None if evidence is None or NEW_LAG in evidence.why else evidence
 
 
-def judge_twice(folder, edit, lab):
+def study_edit(folder, edit, lab):
     """The studied file has another name, and so a history of its own."""
-    of_check = check_edit(folder, edit, lab).evidence
+    write_visits(folder)
     base = write_files(folder, edit.before)
-    return of_check, propose(base.rename(base.with_stem("studied")), edit, lab)
+    return propose(base.rename(base.with_stem("studied")), edit, lab)
+
+
+def judge_twice(folder, edit, lab):
+    return study_edit(folder, edit, lab), check_edit(folder, edit, lab).evidence
 
 
 @pytest.mark.parametrize("edit", cases(EDITS))
 def test_a_study_gives_the_verdict_of_check_or_refuses(edit, tmp_path, lab):
-    of_check, of_study = judge_twice(tmp_path, edit, lab)
+    of_study = study_edit(tmp_path, edit, lab)
     if of_study is not None and not of_study.is_cross_validated:  # one fold decides there, and all of them in `check`
+        of_check = check_edit(tmp_path, edit, lab).evidence
         assert of_study.verdict == of_check.verdict, (of_study.why, of_check.why)
 
 

@@ -12,6 +12,7 @@ from .tidying import Tidying
 
 RegionKey = int | str
 """A cell's number, the first line of a block of a script, or the path of a module, which is one region."""
+RegionTexts = Mapping[RegionKey, str]
 
 _FRAME = re.compile(r'File "([^"\n]+)", line (\d+)')
 

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
 from ...core.base import own_agents
-from ...core.dag.regions import RegionKey
+from ...core.dag.regions import RegionTexts
 from ...core.runs.change_summary import ChangeSummary
 from ...core.studies.file_plan import FilePlan
 from .experiment import Experiment
-
-RegionTexts = Mapping[RegionKey, str]
 
 
 class KeptStep(NamedTuple):

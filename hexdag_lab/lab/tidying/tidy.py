@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ...core.base.codec import encode
 from ...core.dag.cells import Place, is_notebook
 from ...core.dag.code.syntax import first_line
-from ...core.dag.regions import RegionKey
+from ...core.dag.regions import RegionKey, RegionTexts
 from ...core.dag.tidying import Tidying
 from ...core.evidence.finding import Finding, caution
 from ...core.studies.file_plan import FilePlan
@@ -33,7 +33,6 @@ from .settings import allowed_edits, quoted_settings
 from .variables import rename_variables
 
 MAX_LISTED = 8  #: findings of each check; they have to fit into an event, and onto the card
-RegionTexts = Mapping[RegionKey, str]
 
 
 def tidy(

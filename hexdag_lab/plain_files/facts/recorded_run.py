@@ -11,7 +11,7 @@ from typing import NamedTuple
 from ..rows.labels import Array
 from ..running.execution.namespace import PickledValue
 from ..running.replay.program import SideStatement, statement_keys
-from ..running.tracing.loads import Load
+from ..running.tracing.loads import SlowLoad
 from ..running.tracing.own_modules import OwnModule
 from ..running.tracing.readers import ReadKey
 from ..source.request import FileRequest
@@ -61,7 +61,7 @@ class RecordedRun(NamedTuple):
     scores: int
     main: int | None
     arguments: tuple[Array, ...]
-    loads: tuple[Load, ...] = ()
+    loads: tuple[SlowLoad, ...] = ()
 
     @property
     def module_texts(self) -> dict[str, str]:

@@ -29,6 +29,7 @@ from ..running.confinement.child import CellProcess, CellProgress, Sender, cell_
 from ..running.confinement.isolation import isolate, seen_from
 from ..running.confinement.outside_folders import outside_folders
 from ..running.confinement.private_copy import PrivateCopy, enter_private_copy, project_folders
+from ..running.confinement.warm_parent import warm_parent
 from ..running.execution.file_imports import file_imports
 from ..source.ignoring import is_silenced
 from ..source.living_graph import refuse_pure_graph
@@ -228,7 +229,10 @@ def check_file(
     began = time.time_ns()
     outside = outside_folders(Path(request.directory), "\n".join([request.file.text(), *request.args]))
     enter_copy = partial(enter_private_copy, folders, request.directory, outside=outside)
-    start = partial(cell_process, imports=file_imports(request.file, Path(request.path).parent))
+    imports = file_imports(request.file, Path(request.path).parent)
+    if sandbox is not None and not imports.needs_cold_start and warm_parent() is not None:
+        obstacle()  # it keeps its answer, and the warm parent is still importing
+    start = partial(cell_process, imports=imports)
     with ExitStack() as stack:
         with ExitStack() as measuring:
             with start(enter_copy, _run_first, request, will_rerun, finds_errors) as process:

@@ -39,7 +39,7 @@ from ..running.replay.program import statement_keys
 from ..running.replay.replay import prepare_process
 from ..running.tracing.following import OwnerCall
 from ..running.tracing.hooks import AnyFunction, CallSite, RawSite
-from ..running.tracing.loads import Load, loads_within
+from ..running.tracing.loads import SlowLoad, loads_within
 from ..running.tracing.own_modules import OwnModule, module_finder
 from ..running.tracing.readers import ReadKey, read_key
 from ..running.tracing.trace import SeenScore
@@ -97,7 +97,7 @@ class VariantRun(PlainRun):
     def _make_recorder(self, root: str) -> ReplayingRecorder:
         return ReplayingRecorder(self._recorded, root, self.writer_of, self._rows_to_fit)
 
-    def _loads_to_replay(self) -> dict[int, Load]:
+    def _loads_to_replay(self) -> dict[int, SlowLoad]:
         # Without cells of its own, it repeats the recorded run, and so has the settings of that.
         has_other_settings = self._variant.cells is not None and bool(self._variant.settings)
         if has_other_settings or self.modules != self._recorded.modules:
@@ -252,11 +252,11 @@ class ReplayingRecorder(Recorder):
                 return call.run()
         return read.value.load()
 
-    def may_replay(self, load: Load) -> bool:
+    def may_replay(self, load: SlowLoad) -> bool:
         """Return whether the record of a slow load has what its statement would give in this run."""
         return True
 
-    def replay_load(self, load: Load) -> Names:
+    def replay_load(self, load: SlowLoad) -> Names:
         """Return the variables of a slow load, and trace it as if it had run."""
         print(load.printed, end="")
         began = self._clock

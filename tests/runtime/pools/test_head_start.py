@@ -6,6 +6,7 @@ import tempfile
 import psutil
 import pytest
 
+import hexdag_lab as hx
 from hexdag_lab.runtime.pools.local import head_start
 from hexdag_lab.runtime.pools.local.cluster import OwnCluster
 from tests.notebooks.kernels import Kernel
@@ -75,6 +76,25 @@ def test_a_cluster_that_is_stopped_while_it_starts_in_the_background_leaves_noth
     assert not process.is_running()
     assert cluster.pids() == {}
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_process_for_an_expected_lab_ends_with_its_block_if_no_lab_opens(tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    before = set(psutil.Process().children())
+    with head_start.expecting_lab(["colorsys"]):
+        (process,) = set(psutil.Process().children()) - before
+    assert not process.is_running()
+    assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.slow
+@pytest.mark.dask
+def test_the_workers_of_an_expected_lab_have_its_modules_and_do_without_a_missing_one():
+    def is_loaded():
+        return "wave" in sys.modules
+
+    with head_start.expecting_lab(["no_such_module", "wave"]), hx.Lab(store="memory://", workers=1) as lab:
+        assert lab.start(hx.Dag.of(is_loaded)).wait(60)["is_loaded"]
 
 
 def test_a_start_that_a_stop_has_overtaken_starts_nothing():

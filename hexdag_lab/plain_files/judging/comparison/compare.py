@@ -19,12 +19,13 @@ from ...rows.labels import are_equal
 from ...rows.scorers import OwnScorer, Scorer
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
+from ..version_runs.disturbed_runs import ScorePlaces
 from ..version_runs.process import DEPENDS_ON_LABELS, FirstScore, VersionJob, rows_of_folds
 from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
 from .base import Compared, EarlierChecks
 from .changed_line import Aspect, find_changed_line
 from .evaluation import OtherEvaluation, differ_only_in_seeds, is_same_metric, pair_evaluations
-from .intervals import PairedPredictions, judge_predictions, send_judgement
+from .intervals import PairedPredictions, judge_with_library, send_judgement
 from .kept_results import KeptResults
 from .pairing import pair_folds, pair_test_rows
 from .probed_edit import MeasuredEdit, probe_edit
@@ -168,6 +169,8 @@ class _EditComparison:
             self._until(self._old, Stage.PROBED)
         self._require_no_failed_finding()
         if is_same or self._predict_alike():
+            if scorer := self._first.scorers.get(new.metric.name):  # it may still save another model
+                self._require_passed_probes(scorer, places=None)
             return self._result("unclear", SAME_PREDICTIONS, versions, interval=(0.0, 0.0))
 
         self._until(self._new, Stage.REPEATED)
@@ -272,7 +275,8 @@ class _EditComparison:
                 f"{new.metric.name} cannot be called on some of the rows, or has no direction, so the difference has "
                 "no interval. Let it use only the labels and the predictions, or add a metric of scikit-learn."
             )
-        self._require_passed_probes(scorer)
+        self._require_passed_probes(scorer, self._first.places)
+        self._require_saved_score()
         paired = PairedPredictions(
             scorer=scorer,
             test=(self._pair_test_rows(), new.test),
@@ -296,20 +300,25 @@ class _EditComparison:
         comparison = self._result(verdict, why, versions, interval=judgement.test.interval)
         return _with_figures(comparison, judgement, paired)
 
-    def _require_passed_probes(self, scorer: Scorer) -> None:
+    def _require_passed_probes(self, scorer: Scorer, places: ScorePlaces | None) -> None:
+        """Without `places`, no probe disturbs a run."""
         old, new = self._sides()
         before = self._pair_test_rows().fits[0]
         is_first_score = new.metric.name == self._first.scored.metric.name
         job = self._new.job._replace(known=None)
-        edit = MeasuredEdit(old, new, before, scorer, job, self._first.places, is_first_score)
+        edit = MeasuredEdit(old, new, before, scorer, job, places, is_first_score)
         try:
             failure = probe_edit(edit, self._old.code, self._reruns)
         except Refused as refused:
             raise self._explain(self._new, refused) from None
-        # If the base saves another model too, the probe has nothing to compare, but the plan knows.
-        unsaved = (finding for finding in self._findings_of_plan("saved_model") if finding.effect == "leak")
-        if failure := failure or next(unsaved, None):
+        if failure is not None:
             raise _Unchecked(str(failure))
+
+    def _require_saved_score(self) -> None:
+        """If the base saves another model too, the probe has nothing to compare, but the plan knows."""
+        for finding in self._findings_of_plan("saved_model"):
+            if finding.effect == "leak":
+                raise _Unchecked(str(finding))
 
     def _findings_of_plan(self, check: str) -> list[Finding]:
         study = self._checked.study
@@ -334,7 +343,7 @@ class _EditComparison:
     def _apply_rule(self, paired: PairedPredictions) -> EditVerdict:
         try:
             if not isinstance(paired.scorer, OwnScorer):
-                return judge_predictions(paired)
+                return judge_with_library(paired)
             with self._reruns.start(send_judgement, Variant(), paired) as process:
                 judgement: EditVerdict = process.receive()
         except Refused as refused:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from functools import partial, wraps
+from pathlib import Path
 from statistics import fmean
 from typing import Any, NamedTuple
 
@@ -13,7 +15,8 @@ from ....core.base.errors import Refused, SchemaError
 from ....worker.scores.score import Score, ordered_score, score
 from ...rows.labels import Array
 from ...rows.scorers import MetricFunction, Scorer
-from ...running.confinement.child import Sender
+from ...running.confinement.child import Sender, cell_process
+from ...running.confinement.warm_parent import warm_parent
 from ..version_runs.scored_run import PredictedRows
 from .verdict import EditVerdict, PairedScores, judge
 
@@ -52,8 +55,21 @@ def judge_predictions(paired: PairedPredictions) -> EditVerdict:
     )
 
 
+def judge_with_library(paired: PairedPredictions) -> EditVerdict:
+    """Return the verdict by a metric of scikit-learn, which takes seconds to import, but the warm parent has it."""
+    if "sklearn.metrics" in sys.modules or warm_parent() is None:
+        return judge_predictions(paired)
+    with cell_process(_stay_unconfined, send_judgement, None, None, paired) as process:
+        judgement: EditVerdict = process.receive()
+    return judgement
+
+
+def _stay_unconfined(_scratch: Path) -> None:
+    """No code of the user's runs in that process."""
+
+
 def send_judgement(send: Sender, _isolation: Any, _recorded: Any, _variant: Any, paired: PairedPredictions) -> None:
-    """In the sandbox, since her own metric is her code: send the verdict."""
+    """Send the verdict from another process, such as a sandbox if the metric is the user's own code."""
     send(judge_predictions(paired))
 
 

@@ -15,7 +15,7 @@ from ...running.execution.running import Names
 from ...running.first_run.plain_run import PlainRun
 from ...running.replay.program import ColumnPatch, statement_keys
 from ...running.tracing.following import OwnerCall, her_variables
-from ...running.tracing.loads import Load
+from ...running.tracing.loads import SlowLoad
 from ...running.tracing.readers import ReadKey
 from ...running.tracing.trace import Division
 from ...running.tracing.watching import Pair
@@ -169,7 +169,7 @@ class _DealingRecorder(ReplayingRecorder):
     def replay(self, key: ReadKey, call: OwnerCall) -> Any:
         return self._with_false_labels(key, super().replay(key, call))
 
-    def may_replay(self, load: Load) -> bool:
+    def may_replay(self, load: SlowLoad) -> bool:
         """A load that computes on its table may be the leak, and a second source may have the true labels."""
         labels = self._conditions.labels
         changes_reads = bool(labels.in_reads or labels.disturb)
@@ -177,7 +177,7 @@ class _DealingRecorder(ReplayingRecorder):
             return True
         return load.is_only_source and self._patch is not None and not changes_reads
 
-    def replay_load(self, load: Load) -> Names:
+    def replay_load(self, load: SlowLoad) -> Names:
         values = super().replay_load(load)
         if load.read is not None:
             self._with_false_labels(load.read, values[load.name])

@@ -11,7 +11,7 @@ from ...source.cells import CellStatement
 from ...source.request import FileRequest
 from ..splitters import Splitter
 from ..tracing.hooks import CallSite
-from ..tracing.loads import Load
+from ..tracing.loads import SlowLoad
 from ..tracing.trace import FunctionName, RunMoment, SeenResult
 from .plain_run import SplitSnapshot
 from .statement_facts import StatementFacts
@@ -66,7 +66,7 @@ class FirstRun(NamedTuple):
     settings: dict[str, bytes]
     later_files: dict[str, bytes]
     sources: list[str]
-    loads: tuple[Load, ...] = ()
+    loads: tuple[SlowLoad, ...] = ()
 
     @property
     def split(self) -> int:

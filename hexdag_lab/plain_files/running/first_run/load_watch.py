@@ -19,7 +19,7 @@ from ...rows.tables import is_table, tables_in
 from ..execution.generators import generator_states, have_moved
 from ..execution.namespace import PickledValue
 from ..execution.running import Names
-from ..tracing.loads import Load
+from ..tracing.loads import SlowLoad
 from ..tracing.trace import SeenResult, Trace
 from .reachable_state import ReachableState
 from .statement_facts import MIN_DATA_ROWS, StatementFacts
@@ -61,7 +61,7 @@ class LoadWatch:
             return None
         return None if watch._state.has_data else watch
 
-    def load(self, facts: StatementFacts) -> Load | None:
+    def load(self, facts: StatementFacts) -> SlowLoad | None:
         """Return the record of the statement, which has just run without an error; None if it is no slow load."""
         if time.perf_counter() - self._trace.reading_seconds - self._began < MIN_LOAD_SECONDS:
             return None
@@ -89,7 +89,7 @@ class LoadWatch:
             or any(read.written_by is not None or read.key.function.startswith("make_") for read in reads)
         )
 
-    def _record(self) -> Load | None:
+    def _record(self) -> SlowLoad | None:
         names = self._names
         bound = {name for name, value in names.items() if self._identities.get(name) != id(value)}
         bound = (bound | bound_by(self._node)) & names.keys() - {"__builtins__"}
@@ -103,7 +103,7 @@ class LoadWatch:
         began = self._trace.clocks[-1]
         functions = frozenset(name for name, clocks in self._trace.functions.items() if max(clocks) >= began)
         printed = os.pread(1, _printed_bytes() - self._printed, self._printed).decode(errors="replace")
-        load = Load("", None, None, frozenset(touches), results, functions, printed)
+        load = SlowLoad("", None, None, frozenset(touches), results, functions, printed)
         name, value = next(iter(values.items()))
         source = next((result for result in results if _is_result_of(result, value)), None)
         if len(values) == 1 and source is not None:

@@ -37,7 +37,7 @@ from ..execution.running import Leniency, Names, NestedImprove, attempt, draws, 
 from ..execution.waiting import EndlessWait, WaitKind, watch_input
 from ..tracing import hooks
 from ..tracing.instrument import instrument_statement
-from ..tracing.loads import Load, code_digest
+from ..tracing.loads import SlowLoad, code_digest
 from ..tracing.own_modules import module_finder
 from ..tracing.watching import watcher
 from .file_accesses import FileRecorder
@@ -95,7 +95,7 @@ class PlainRun:
         self.facts = [StatementFacts() for _ in self.statements]
         self.failed: dict[int, StatementFailure] = {}
         self.snapshots: dict[int, SplitSnapshot] = {}
-        self.loads: dict[int, Load] = {}
+        self.loads: dict[int, SlowLoad] = {}
         self.path = path
         self.has_exited = False
         self.peak_memory = 0
@@ -169,7 +169,7 @@ class PlainRun:
     def _execute(self, index: int) -> BaseException | None:
         return attempt(instrument_statement(self.statements[index]), self._names)
 
-    def recorded_loads(self, own_modules: Collection[str]) -> dict[int, Load]:
+    def recorded_loads(self, own_modules: Collection[str]) -> dict[int, SlowLoad]:
         """Return the slow loads of a run that has ended, for later runs. `own_modules` are the names of the user's."""
         nodes = [statement.node for statement in self.statements]
         loads = {}

@@ -31,7 +31,7 @@ from ..execution.namespace import PickledValue
 from ..replay.program import FileProgram, ScoreMatch, SideStatement, statement_keys
 from ..replay.replay import installed_modules
 from ..splitters import Splitter
-from ..tracing.loads import Load
+from ..tracing.loads import SlowLoad
 from ..tracing.own_modules import module_finder
 from ..tracing.trace import Resampling, RunMoment, Trace
 from ..tracing.watching import watcher
@@ -305,7 +305,7 @@ class Planner:
             loads=tuple(self._loads_without_data()),
         )
 
-    def _loads_without_data(self) -> Iterator[Load]:
+    def _loads_without_data(self) -> Iterator[SlowLoad]:
         """Changed code may read what a study stores, so no true label may be in it."""
         for index, load in self._run.recorded_loads(self._modules).items():
             # A study compares the files that an experiment opens with those that the unchanged code opens.

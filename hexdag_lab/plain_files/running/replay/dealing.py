@@ -33,7 +33,7 @@ from ...rows.tables import (
 from ..execution.generators import restore_some_generators, seed_unseeded
 from ..tracing.following import CodeFollower, OwnerCall, her_variables, plain_options
 from ..tracing.hooks import AnyFunction, CallSite, RawSite
-from ..tracing.loads import Load
+from ..tracing.loads import SlowLoad
 from ..tracing.readers import ClosedFile, ReadKey, path_of, read_key, source_of_call
 from ..tracing.watching import Pair
 from .backtest_replay import BacktestReplay
@@ -162,7 +162,7 @@ class Dealer(CodeFollower):
             raise SchemaError(f"`{read.text}` gives the table; keep that call and its arguments")
         return self._replay(key)
 
-    def replay_load(self, load: Load) -> dict[str, Any]:
+    def replay_load(self, load: SlowLoad) -> dict[str, Any]:
         """Return the variables of a slow load."""
         if load.values is not None:
             return dict(load.values.load())

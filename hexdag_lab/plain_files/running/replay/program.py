@@ -19,7 +19,7 @@ from ..execution.generators import GeneratorStates
 from ..execution.namespace import FrozenNames, PickledValue
 from ..splitters.deal import Deal
 from ..tracing.following import CallRoute
-from ..tracing.loads import Load
+from ..tracing.loads import SlowLoad
 from ..tracing.model_description import ModelDescription
 from ..tracing.own_modules import OwnModule
 from ..tracing.readers import ReadKey
@@ -229,7 +229,7 @@ class Start(NamedTuple):
     split_digest: str = ""
     skips: bool = True
     sklearn_config: Mapping[str, Any] = {}
-    loads: Sequence[Load] = ()
+    loads: Sequence[SlowLoad] = ()
 
 
 class ColumnPatch(NamedTuple):

@@ -27,7 +27,7 @@ from ..tracing import hooks
 from ..tracing.cross_validation import CrossValidation
 from ..tracing.following import OwnerCall
 from ..tracing.instrument import instrument_statement
-from ..tracing.loads import Load, loads_within
+from ..tracing.loads import SlowLoad, loads_within
 from ..tracing.models import is_search
 from ..tracing.own_modules import module_finder
 from ..tracing.watching import MetricCall, watcher
@@ -123,7 +123,7 @@ class ProgramReplay(Dealer):
                         self.names.pop(name, None)
         self.loaded |= watcher().data_sets | {Path(path).name for path in private_files().read}
 
-    def _loads_to_replay(self) -> dict[int, Load]:
+    def _loads_to_replay(self) -> dict[int, SlowLoad]:
         if not self.start.skips or self.traces_assignments or self.code.modules != self.program.modules:
             return {}
         # The rows of a given split are dealt by its readers, which a load with values of its own would pass by.

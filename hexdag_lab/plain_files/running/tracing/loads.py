@@ -1,4 +1,4 @@
-"""`Load`: a slow statement that has only fetched a table, so that later runs of the same code can do without it."""
+"""`SlowLoad`: a slow statement that has only fetched a table, which later runs of the same code can do without."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .trace import FunctionName, SeenResult
 _CLOSES = re.compile(r"\w+\.(close|dispose)\(\)")
 
 
-class Load(NamedTuple):
+class SlowLoad(NamedTuple):
     """What such a statement has done. Either `read` or `values` is there.
 
     Attributes:
@@ -62,7 +62,9 @@ def _is_unused_import(node: ast.stmt, used: set[str], own_packages: set[str]) ->
     return not is_own and used.isdisjoint(bound_by(node))
 
 
-def loads_within(nodes: Sequence[ast.stmt], loads: Sequence[Load], own_modules: Collection[str]) -> dict[int, Load]:
+def loads_within(
+    nodes: Sequence[ast.stmt], loads: Sequence[SlowLoad], own_modules: Collection[str]
+) -> dict[int, SlowLoad]:
     """Return by index the loads that can stand in for some statements. The modules must be those of the record."""
     if not loads:
         return {}
@@ -79,8 +81,8 @@ def loads_within(nodes: Sequence[ast.stmt], loads: Sequence[Load], own_modules: 
 
 
 def _with_same_code(
-    nodes: Sequence[ast.stmt], loads: Mapping[str, Load], own_modules: Collection[str]
-) -> Iterator[tuple[int, Load]]:
+    nodes: Sequence[ast.stmt], loads: Mapping[str, SlowLoad], own_modules: Collection[str]
+) -> Iterator[tuple[int, SlowLoad]]:
     left = dict(loads)
     for index in range(len(nodes)):
         if not left:
@@ -89,5 +91,5 @@ def _with_same_code(
             yield index, load
 
 
-def _is_made_by(loads: Mapping[int, Load], nodes: Sequence[ast.stmt], names: Collection[str]) -> bool:
+def _is_made_by(loads: Mapping[int, SlowLoad], nodes: Sequence[ast.stmt], names: Collection[str]) -> bool:
     return any(not bound_by(nodes[index]).isdisjoint(names) for index in loads)

@@ -1,1 +1,1 @@
-"""Her cells as a graph, read from her code alone."""
+"""The cells as a graph. It is read from the code alone, so an old version has it too, and no verdict depends on it."""

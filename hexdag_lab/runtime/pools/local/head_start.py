@@ -1,7 +1,6 @@
-"""Starts the forking process of a notebook's cluster while the kernel is still importing `Lab`.
+"""Starts the forking process of a cluster before its lab: while a kernel imports `Lab`, or a command runs a file.
 
-Each takes most of a second, and a worker can import the notebook's libraries only afterwards. This module must stay
-quick to import.
+It takes most of a second, and a worker can import its libraries only afterwards. This module must stay quick to import.
 """
 
 from __future__ import annotations
@@ -10,7 +9,7 @@ import ast
 import atexit
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -25,7 +24,7 @@ _OTHER_POOLS = {"pool", "regions", "controller", "leader", None}  #: arguments o
 class _Waiting(NamedTuple):
     processes: Processes
     inherited: tuple[Path, dict[str, str]] | None
-    expiry: threading.Timer
+    expiry: threading.Timer | None = None
 
 
 _waiting: list[_Waiting] = []  # at most one; `pop` gives it to only one thread
@@ -50,13 +49,28 @@ def importing_lab() -> Iterator[None]:
             expiry.start()
 
 
+@contextmanager
+def expecting_lab(preload: Sequence[str]) -> Iterator[None]:
+    """Start the forking process for a lab that may open in this block. It imports some modules once for all workers."""
+    if FORKS and not _waiting:
+        with suppress(OSError):  # the cluster tries again, and reports the error
+            processes = Processes(cluster_folder(), preload)
+            _waiting.append(_Waiting(processes, _inherited()))
+            processes.prepare()
+    try:
+        yield
+    finally:
+        _discard()
+
+
 def take() -> Processes | None:
     """Return the waiting processes, unless the working directory, the variables or `sys.path` have changed since."""
     try:
         waiting = _waiting.pop()
     except IndexError:
         return None
-    waiting.expiry.cancel()
+    if waiting.expiry is not None:
+        waiting.expiry.cancel()
     if waiting.inherited == _inherited():
         return waiting.processes
     _end(waiting.processes)

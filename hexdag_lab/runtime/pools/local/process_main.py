@@ -1,7 +1,7 @@
 """The main program of the scheduler and worker processes of the lab's own cluster.
 
-`python -m hexdag_lab.runtime.pools.local.process_main DIRECTORY fork notebook|script`, or `… once NAME`. The name
-only labels the process in tools such as `ps`.
+`python -m hexdag_lab.runtime.pools.local.process_main DIRECTORY fork notebook|script [MODULE]...`, or
+`… once NAME`. The name only labels the process in tools such as `ps`.
 
 The program imports everything that schedulers and workers need. Then it reads lines of JSON from its standard input,
 each with a role and its options. With `once`, it takes that role itself. With `fork`, it forks a copy for each line and
@@ -41,6 +41,9 @@ def main() -> None:
     gc.disable()  # imports make many objects and little garbage
     _import_dask(directory)
     _import_rest(for_notebook="notebook" in sys.argv[3:])
+    for name in sys.argv[4:]:
+        with suppress(Exception):  # a node that needs it gets the error
+            import_module(name)
     gc.freeze()  # otherwise a garbage collection in a copy would write to all shared memory
     gc.enable()
     parent = os.getppid()

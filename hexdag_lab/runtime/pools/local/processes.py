@@ -17,6 +17,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -77,10 +78,11 @@ class Child(NamedTuple):
 
 class Processes:
     """The processes of one cluster, whose files are in `directory`. Only one thread at a time may start or reap
-    them."""
+    them. The forking process imports the modules in `preload`."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, preload: Sequence[str] = ()) -> None:
         self.directory, self._forks = directory, FORKS
+        self._preload = preload
         self._server: subprocess.Popen[bytes] | None = None
         self._interpreters: dict[int, subprocess.Popen[bytes]] = {}
         self._closing = threading.Lock()
@@ -134,7 +136,7 @@ class Processes:
             if self._closed:
                 raise OSError("the cluster is being stopped")
             user = "notebook" if "ipykernel" in sys.modules else "script"
-            self._server = self._server or self._interpreter("fork", user)
+            self._server = self._server or self._interpreter("fork", user, *self._preload)
             return self._server
 
     def _interpreter(self, *mode: str) -> subprocess.Popen[bytes]:
