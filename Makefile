@@ -53,11 +53,12 @@ test-slow: node-modules ## the tests marked slow, such as those with a browser; 
 	@sh .ci/packages
 	$(NOTEBOOKS)
 	$(call beside,extension-check docs,--skip-settled -m "slow and not alone and not local_llm")
-	$(BIN)/python -m pytest $(call DURATIONS,-alone) -m "slow and alone" $(call tests-with,mark\.alone)
+	$(BIN)/python -m pytest $(call DURATIONS,-alone) --skip-settled -m "slow and alone" $(call tests-with,mark\.alone)
 
 test-settled: node-modules ## the slow tests that rest in CI while their parts are unchanged: see tests/settled.py
 	@sh .ci/packages
 	$(PYTEST) $(PROCESSES) --only-settled -m "slow and not alone and not local_llm" $(ARGS)
+	$(BIN)/python -m pytest $(call DURATIONS,-alone) --only-settled -m "slow and alone" $(call tests-with,mark\.alone)
 
 # The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
 DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)

@@ -50,10 +50,14 @@ _ENGINE = (
     *(f"hexdag_lab/{folder}/*" for folder in _ENGINE_FOLDERS.split()),
     *(f"hexdag_lab/{module}.py" for module in _ENGINE_MODULES.split()),
 )
+_ABOVE_THE_ENGINE = "agent_tools/ agents/ cli/ extensions/ model_calls/ notebooks/ test_rights views/ widgets/"
 # A test of the code above the stores still runs on SQLite and Redis.
 _TESTS_OF_SERVER_STORES = (
     r"tests/runtime/stores/test_(server_faults|answers_lost)"
     r"|tests/(conformance|runtime|lab)/.*[\[-](valkey|etcd|consul)\b"
+)
+_TESTS_OF_FILE_COMMANDS = (
+    r"tests/cli/test_(built_in_agents|check|check_edits|fewer_parts|improve_file|improve_waits|pull_request)\.py"
 )
 _TESTS_OF_FILE_SCREENS = r"tests/browser/test_(check_cell|history|one_cell|parts)\.py"
 
@@ -78,8 +82,7 @@ PARTS = (
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
             "tests/plain_files/*",
         ),
-        tests=r"tests/(plain_files|tuner|feature_finder|demo)/"
-        r"|tests/cli/test_(built_in_agents|check|check_edits|fewer_parts|improve_file|improve_waits|pull_request)\.py",
+        tests=rf"tests/(plain_files|tuner|feature_finder|demo)/|{_TESTS_OF_FILE_COMMANDS}",
     ),
     SettledPart(
         name="the screens of files",
@@ -98,6 +101,12 @@ PARTS = (
         commit="156158e4",
         files=(*_ENGINE, "hexdag_lab/views/*", "hexdag_lab/widgets/*", "extensions/*"),
         tests=rf"(?!{_TESTS_OF_FILE_SCREENS})tests/browser/(?!test_first_day)",
+    ),
+    SettledPart(
+        name="the commands, tools and views",
+        commit="156158e4",
+        files=("hexdag_lab/*", "extensions/*"),
+        tests=rf"(?!{_TESTS_OF_FILE_COMMANDS})tests/({'|'.join(_ABOVE_THE_ENGINE.split())})",
     ),
 )
 

@@ -376,6 +376,7 @@ def cases() -> Iterator[Any]:
                 yield pytest.param(where, name, verb, arguments, row, id=f"{where}-{verb}", marks=marks)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("where", "name", "verb", "arguments", "row"), list(cases()))
 def test_each_role_can_do_what_the_table_says_and_nothing_else(
     where: str, name: str, verb: str, arguments: Any, row: dict[str, str], tmp_path: Path

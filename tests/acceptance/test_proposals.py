@@ -129,6 +129,7 @@ def test_e06_a_new_root_starts_and_a_new_upstream_never_reopens_the_past(running
     assert running.nodes["fit"].attempt == 1
 
 
+@pytest.mark.slow
 def test_e07_when_the_base_moves_an_approval_is_retained_replaced_or_cleared(lab: hx.Lab, running: hx.Run) -> None:
     by, base = critic(lab), change(running)
     retain = running.propose(base.add_node(report.after("fit")), by=by)
@@ -226,6 +227,7 @@ def test_e12_a_merge_that_differs_from_what_was_voted_on_is_voted_on_again() -> 
     assert (merged.state, merged.ballots, merged.changeset.added) == ("OPEN", (), ("c",))
 
 
+@pytest.mark.slow
 def test_e13_an_agent_that_loops_meets_its_caps(lab: hx.Lab, running: hx.Run) -> None:
     """Every version makes it propose another node; its seat says how often."""
     seen: list[int] = []

@@ -130,6 +130,7 @@ def test_a_running_experiment_is_waited_for_and_not_submitted_twice(study, claud
     assert "no experiment beats the baseline" in done["text"]
 
 
+@pytest.mark.slow
 def test_an_agent_that_finishes_leaves_the_running_experiment_of_another_alone(lab, study, claude):
     eve = caller(Toolbox(lab, "eve"))
     eve("experiment", code={"predict": FOREVER}, seconds=0)
@@ -139,6 +140,7 @@ def test_an_agent_that_finishes_leaves_the_running_experiment_of_another_alone(l
     assert (eve("finish_study")["stopped"], study.open) == (["e1", "e2"], False)
 
 
+@pytest.mark.slow
 def test_the_tools_say_which_study_they_need(lab, run, claude):
     assert "no study names claude; ask the owner" in claude("study")["problems"][0]
     improved(run, agents=["eve"])
@@ -151,6 +153,7 @@ def test_the_tools_say_which_study_they_need(lab, run, claude):
     assert caller(Toolbox(lab, "claude", study="fit~s2"))("study")["study"] == "fit~s2"
 
 
+@pytest.mark.slow
 def test_the_rate_limit_does_not_stop_the_work_in_a_study(lab, study):
     toolbox = Toolbox(lab, "claude")
     for _ in range(MOST_CALLS):
@@ -215,6 +218,7 @@ def test_no_tool_shows_the_holdout_while_the_study_is_open(lab, holdout):
     assert seen_by("claude") == others
 
 
+@pytest.mark.slow
 def test_in_a_study_the_server_lists_its_tools_and_reaches_all_others_by_one_entry(lab, run):
     server = mcp.server_of(Toolbox(lab, "claude"), focused=True)
 
@@ -249,6 +253,7 @@ def test_tools_that_run_unconfined_code_tell_the_host_also_before_the_study_open
     assert risky_tools(server) == {"experiment", "inspect", "finish_study", "other_tool"}
 
 
+@pytest.mark.slow
 def test_tools_that_were_listed_as_harmless_run_no_unconfined_code_later(lab, run, tmp_path):
     server, file = mcp.server_of(Toolbox(lab, "claude"), focused=True), tmp_path / "written"
     look = {"code": f"def look():\n    open({str(file)!r}, 'w').close()"}

@@ -106,6 +106,7 @@ def test_a_wait_ends_before_the_host_gives_up_and_says_how_to_go_on(scout, monke
     assert "call `outcome` again" in scout("outcome", proposal="r/p1", seconds=3600)["next"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tokens", [150, 400])
 def test_pages_lose_nothing_and_close_their_frames(tokens):
     text = framed_lines("\n".join(f"line {n}: 数据 {'x' * n}" for n in range(150)), "log", 10**6)
@@ -141,6 +142,7 @@ def test_source_has_helpers_and_constants_and_no_secret(lab, scout):
     assert API_KEY not in whole + str(trusted("source", node="API_KEY"))
 
 
+@pytest.mark.slow
 def test_one_proposal_changes_adds_and_removes_and_a_reverted_idea_can_come_again(lab, scout):
     approved(lab, scout, scout("propose_code", node="trial", source=TRIAL, reason="try"))
     idea = {

@@ -34,6 +34,7 @@ def test_capabilities_are_a_set_of_words() -> None:
     assert hx.Agent("x", capabilities=["llm", "gpu"]).capabilities == {"llm", "gpu"}
 
 
+@pytest.mark.slow
 def test_the_roadmaps_calls(lab: hx.Lab) -> None:
     critic = lab.add_agent(hx.Agent("critic"))
     run = lab.start(hx.Dag.of(load, fit.after("load"), held.after("load")))
@@ -66,6 +67,7 @@ def test_a_test_can_call_its_functions_with_what_the_lab_gives_them(lab: hx.Lab)
     assert agent.context(run, p).proposal.changeset.added == ("fit",)
 
 
+@pytest.mark.slow
 def test_they_go_to_the_latest_run(lab: hx.Lab) -> None:
     critic = lab.add_agent(hx.Agent("critic"))
     for _ in range(11):

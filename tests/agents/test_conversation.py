@@ -42,6 +42,7 @@ def test_a_model_calls_tools_until_it_answers(serve: Serve) -> None:
     assert (tool["function"]["description"], tool["function"]["parameters"]["required"]) == ("Square a number.", ["n"])
 
 
+@pytest.mark.slow
 def test_a_tool_may_return_images(serve: Serve) -> None:
     endpoint = serve(in_turn(CALL, "done"))
     converse(mind_of(endpoint), SQUARE._replace(function=lambda arguments: ["a plot", ToolImage(b"png")]))
@@ -120,6 +121,7 @@ def test_limits_hold_over_all_turns_and_conversations(room: Room, serve: Serve, 
     room.end(run)
 
 
+@pytest.mark.slow
 def test_a_recording_is_replayed_although_results_differ(serve: Serve, tmp_path: Path) -> None:
     endpoint, tape = serve(in_turn(CALL, CALL, "done")), str(tmp_path / "answers.jsonl")
     numbers = count()

@@ -36,6 +36,7 @@ def result_of(lab: hx.Lab, run: Any, node: Any = draft) -> Any:
     return lab.start(hx.Dag.of(topic, node)).wait(30)["draft"]
 
 
+@pytest.mark.slow
 def test_the_agent_gets_what_goes_in_by_the_names_of_the_parameters(lab: hx.Lab) -> None:
     assert result_of(lab, lambda inputs: sorted(inputs.items())) == [("topic", "graphs"), ("words", 3)]
 

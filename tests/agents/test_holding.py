@@ -34,6 +34,7 @@ def adds_deeper(event: Any, context: Any) -> Any:
     return None
 
 
+@pytest.mark.slow
 def test_the_next_node_waits_for_the_agent_and_for_the_persons_vote(pool: Any) -> None:
     with hx.Lab(pool=pool, store="memory://", owner="dana", policy=hx.OwnerDecides()) as lab:
         lab.add_agent(hx.Agent("scout", role="executor", on_event=adds_deeper, holds=True))
@@ -44,6 +45,7 @@ def test_the_next_node_waits_for_the_agent_and_for_the_persons_vote(pool: Any) -
         assert run.wait(60)["report"] == ["deep"]
 
 
+@pytest.mark.slow
 def test_a_new_leader_goes_on_holding(tmp_path: Any) -> None:
     options = {"pool": "inline", "store": f"sqlite:///{tmp_path}/lab.db", "owner": "dana"}
     with hx.Lab(policy=hx.OwnerDecides(), **options) as lab:

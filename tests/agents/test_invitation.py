@@ -120,6 +120,7 @@ def test_it_reaches_a_store_whose_password_is_only_in_a_private_file(tmp_path, m
         server.kill()
 
 
+@pytest.mark.slow
 def test_by_default_it_proposes_within_its_limits_and_does_not_vote(tmp_path):
     with opened(tmp_path) as lab:
         lab.invite("claude", None, caps=hx.Caps(cost=3))

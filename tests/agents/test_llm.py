@@ -110,6 +110,7 @@ def test_a_reviewer_sees_the_evidence_of_a_study(room: Room, serve: Serve) -> No
     assert '<untrusted from="the study">\nrmse 0.5 -> 0.4\nthe holdout agrees\n' in endpoint.asked[1].prompt
 
 
+@pytest.mark.slow
 def test_a_wrong_answer_is_sent_back_with_what_is_wrong_and_a_better_one_counts(room: Room, serve: Serve) -> None:
     answers = [{"reason": "x", "decision": "perhaps"}, APPROVES]
     endpoint = serve(lambda prompt: answers.pop(0))
@@ -156,6 +157,7 @@ def test_each_way_to_fail_has_its_outcome_and_the_agent_is_absent(
     assert proposal.state == "REJECTED"  # nobody voted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", [429, 503])
 def test_a_rate_limit_or_overload_is_waited_out(room: Room, serve: Serve, status: int) -> None:
     endpoint = serve(in_turn(Misbehaviour(status=status, retry_after=0.3), APPROVES))
@@ -182,6 +184,7 @@ def test_an_endpoint_that_is_not_there_is_down(room: Room) -> None:
     assert calls(run)[0].outcome == "down"
 
 
+@pytest.mark.slow
 def test_where_the_first_endpoint_does_not_answer_the_fallback_is_asked_and_both_are_recorded(
     room: Room, serve: Serve
 ) -> None:
@@ -347,12 +350,14 @@ def priced(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> Any:
     return made
 
 
+@pytest.mark.slow
 def test_the_public_price_counts_before_a_question(room: Room, priced: Any) -> None:
     endpoint, agent = priced(APPROVES, cost=0.001)
     assert calls(voted(room, agent)[1])[0].outcome == "over its limit"
     assert not endpoint.asked
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("script", ["no JSON", Misbehaviour(finish="length", text="{"), Misbehaviour(drop=True)])
 def test_a_failed_call_is_paid_for(room: Room, priced: Any, script: Any) -> None:
     (call,) = calls(voted(room, priced(script)[1])[1])
@@ -360,6 +365,7 @@ def test_a_failed_call_is_paid_for(room: Room, priced: Any, script: Any) -> None
     assert call.cost > 0
 
 
+@pytest.mark.slow
 def test_questions_at_the_same_time_share_the_limit(room: Room, serve: Serve) -> None:
     endpoint = serve(Misbehaviour(seconds=0.05, text='{"reason": "no", "steps": []}' + " " * 3000))
     agent = room.lab.add_agent(reviewer(endpoint.url, price=(0, 1000), cost=2, answer_tokens=800))
@@ -386,6 +392,7 @@ def test_its_nodes_share_the_limit(serve: Serve, tmp_path: Any, pool: str) -> No
         assert run.view.state.calls["reviewer"].answered == len(endpoint.asked) == 2
 
 
+@pytest.mark.slow
 def test_waiting_nodes_go_on_when_their_agent_loses_its_limit(room: Room, serve: Serve) -> None:
     endpoint = serve(lambda prompt: pass_gate(str(room.gate)) or "done")
     room.lab.add_agent(reviewer(endpoint.url, votes=False, tokens=100_000))
@@ -428,6 +435,7 @@ def once(*answers: Any) -> Any:
     return lambda prompt: left.pop(0) if left else change()
 
 
+@pytest.mark.slow
 def test_it_proposes_nodes_of_the_catalogue_which_the_lab_names(room: Room, serve: Serve) -> None:
     endpoint = serve(once(change(step(params={"strict": True}), step(name="new2", after=["new1"]))))
     run = proposed(room, proposer(endpoint.url))
@@ -438,6 +446,7 @@ def test_it_proposes_nodes_of_the_catalogue_which_the_lab_names(room: Room, serv
     assert calls(run)[0].purpose == "propose"
 
 
+@pytest.mark.slow
 def test_it_is_told_what_the_labs_checks_have_against_its_change_and_may_put_it_right(room: Room, serve: Serve) -> None:
     wrong = change({"do": "remove_node", "name": "load"})
     endpoint = serve(once(wrong, change(step())))
@@ -447,6 +456,7 @@ def test_it_is_told_what_the_labs_checks_have_against_its_change_and_may_put_it_
     assert "load has finished" in endpoint.asked[1].prompt
 
 
+@pytest.mark.slow
 def test_it_reads_the_whole_of_a_long_request_for_changes(room: Room, serve: Serve) -> None:
     endpoint, review = serve(change()), "it leaks the target. " * 100 + "Drop the column."
     agent = proposer(endpoint.url)
@@ -458,11 +468,13 @@ def test_it_reads_the_whole_of_a_long_request_for_changes(room: Room, serve: Ser
     assert review in endpoint.asked[-1].prompt
 
 
+@pytest.mark.slow
 def test_an_answer_without_steps_proposes_nothing(room: Room, serve: Serve) -> None:
     run = proposed(room, proposer(serve(change()).url))
     assert not run.proposals
 
 
+@pytest.mark.slow
 def test_what_it_may_answer_is_closed_operations_that_are_not_listed_cannot_be_said(room: Room, serve: Serve) -> None:
     run = proposed(room, proposer(serve(change(step("add rm_rf"))).url))
     assert calls(run)[0].outcome == "malformed"
@@ -470,6 +482,7 @@ def test_what_it_may_answer_is_closed_operations_that_are_not_listed_cannot_be_s
     assert [e.failure for e in run.events() if e.kind == "HooksSeen" and e.failure]
 
 
+@pytest.mark.slow
 def test_who_may_only_add_has_no_words_for_anything_else(room: Room, serve: Serve) -> None:
     endpoint = serve(change())
     proposed(room, proposer(endpoint.url, may="add"))
@@ -506,6 +519,7 @@ def test_without_a_model_or_a_return_type_a_node_gets_the_models_text_as_it_is(r
     assert run.wait(60)["summary"] == "Three rows."
 
 
+@pytest.mark.slow
 def test_it_runs_a_node_by_its_docstring_its_inputs_and_its_model(room: Room, serve: Serve) -> None:
     endpoint = serve({"words": 5})
 

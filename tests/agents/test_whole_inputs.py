@@ -187,6 +187,7 @@ def test_a_voter_gets_the_whole_diff_and_reason_and_a_helper_the_whole_request(r
 # -- reads=
 
 
+@pytest.mark.slow
 @NEEDS_MODELS
 @pytest.mark.parametrize("reads", [(), "con*", {hx.NodeSpec("contract", contract)}], ids=["none", "pattern", "node"])
 def test_it_reads_the_named_results_when_it_proposes_and_votes_and_no_others(room: Room, serve: Serve, reads):

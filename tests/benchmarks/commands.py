@@ -44,13 +44,19 @@ def family_of(process: psutil.Process) -> list[psutil.Process]:
     return []
 
 
-def cpu_so_far(process: psutil.Process) -> float:
-    total = 0.0
-    for member in family_of(process):
-        with suppress(psutil.Error):
-            times = member.cpu_times()
-            total += times.user + times.system + times.children_user + times.children_system
-    return total
+class CpuMeter:
+    """Samples each process of a family, because no parent gets the time of one that is killed with its group."""
+
+    def __init__(self, process: psutil.Process) -> None:
+        self._process = process
+        self._seconds: dict[int, float] = {}
+
+    def read(self) -> float:
+        for member in family_of(self._process):
+            with suppress(psutil.Error):
+                times = member.cpu_times()
+                self._seconds[member.pid] = times.user + times.system
+        return sum(self._seconds.values())
 
 
 def run_python(*arguments: str, event: Event = lambda process, output: False, stop_at_event: bool = False) -> Timed:
@@ -62,13 +68,15 @@ def run_python(*arguments: str, event: Event = lambda process, output: False, st
     at_event = None
     with subprocess.Popen([sys.executable, *arguments], env=os.environ | TERMINAL, **streams) as process:
         watched = psutil.Process(process.pid)
+        meter = CpuMeter(watched)
         while watched.status() != psutil.STATUS_ZOMBIE:
             output += _read(screen, SAMPLING_SECONDS)
+            cpu = meter.read()
             if at_event is None and event(watched, output.decode(errors="replace")):
-                at_event = Usage(cpu_so_far(watched), time.perf_counter() - began)
+                at_event = Usage(cpu, time.perf_counter() - began)
                 if stop_at_event:
                     process.send_signal(signal.SIGINT)
-        whole = Usage(cpu_so_far(watched), time.perf_counter() - began)  # a zombie still has its times
+        whole = Usage(meter.read(), time.perf_counter() - began)  # a zombie still has its times
     while rest := _read(screen, 0):
         output += rest
     os.close(screen)

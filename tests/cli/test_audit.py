@@ -35,6 +35,7 @@ def spoil(home: Path) -> None:
         db.execute("DELETE FROM log WHERE stream = 'run/ledger' AND seq = 2")
 
 
+@pytest.mark.slow
 def test_who_approved_what_is_told_and_what_was_changed_is_found(shell: Shell) -> None:
     with lab_in(shell.home) as lab:
         for name in ("marie", "tom"):

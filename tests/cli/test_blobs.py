@@ -79,6 +79,7 @@ def test_attach_continues_a_run_from_the_place_in_the_store_and_leaves_it_there(
     assert (result(".hexdag"), Path(".hexdag/blobs").exists()) == (large("x"), False)
 
 
+@pytest.mark.slow
 def test_retry_finds_code_and_inputs_in_the_place_in_the_store(shell: Shell) -> None:
     dag = hx.Dag.of(hx.NodeSpec("large", large, params={"word": "y"}, durable=True), ready)
     with hx.Lab(pool="inline", blobs="bucket") as lab, pytest.raises(hx.RunFailed):
@@ -88,6 +89,7 @@ def test_retry_finds_code_and_inputs_in_the_place_in_the_store(shell: Shell) -> 
     assert not Path(".hexdag/blobs").exists()
 
 
+@pytest.mark.slow
 def test_compact_puts_rows_where_the_lab_looks_and_refuses_another_place(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -100,6 +102,7 @@ def test_compact_puts_rows_where_the_lab_looks_and_refuses_another_place(
     shell("audit", "r")
 
 
+@pytest.mark.slow
 def test_a_run_moves_between_labs_whose_blobs_are_elsewhere(shell: Shell) -> None:
     work(".hexdag", blobs="bucket")
     work("second", "y", "other", blobs="bins")
@@ -109,6 +112,7 @@ def test_a_run_moves_between_labs_whose_blobs_are_elsewhere(shell: Shell) -> Non
     assert (result("second"), Path("second/blobs").exists()) == (large("x"), False)
 
 
+@pytest.mark.slow
 def test_an_import_into_a_new_store_sets_its_place_and_protects_its_blobs(shell: Shell) -> None:
     work(".hexdag")
     work("bob", "b", blobs="shared")
@@ -146,6 +150,7 @@ def test_an_incomplete_export_can_be_ordered_and_says_what_it_lacks(shell: Shell
     assert lost in shell("--store", url("new"), "import", "r.hexdag")
 
 
+@pytest.mark.slow
 def test_doctor_and_audit_name_a_missing_blob(shell: Shell, lost: str) -> None:
     assert f"run r: {lost} is missing" in shell("doctor", "--port", "0", code=1)
     assert f"{lost} is missing" in shell("audit", "r", "--save", "r.head", code=1)
@@ -185,6 +190,7 @@ def gc(shell: Shell) -> partial[str]:
     return partial(shell, "--store", url("bob"), *GC)
 
 
+@pytest.mark.slow
 def test_gc_waits_until_a_renamed_lab_was_opened(gc: partial[str]) -> None:
     unused = FileBlobs("shared").put(b"unused")
     Path("ann").rename("ann-2026")
@@ -196,6 +202,7 @@ def test_gc_waits_until_a_renamed_lab_was_opened(gc: partial[str]) -> None:
     assert result("ann-2026") == large("a")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("earlier", [False, True])
 @pytest.mark.parametrize("blobs", ["shared", None])
 def test_gc_does_not_take_a_new_lab_for_the_one_that_had_its_path(
@@ -209,6 +216,7 @@ def test_gc_does_not_take_a_new_lab_for_the_one_that_had_its_path(
     assert result("ann-2026") == large("a")
 
 
+@pytest.mark.slow
 def test_gc_keeps_the_blobs_of_a_lab_and_of_its_copy(gc: partial[str]) -> None:
     shutil.copytree("ann", "copy")
     work("copy", "c", "later")

@@ -57,6 +57,7 @@ def test_a_taken_port_has_its_fix(shell: Shell) -> None:
     assert "hexdag-lab serve --port 0" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("store", "words"),
     [
@@ -138,6 +139,7 @@ def test_a_store_on_a_network_disk_gets_a_warning(shell: Shell, monkeypatch: pyt
     assert not sqlite_file.network_problem(home / "local" / "lab.db")
 
 
+@pytest.mark.slow
 def test_it_needs_no_screen_no_cluster_and_no_browser() -> None:
     code = "import sys; from hexdag_lab.cli.commands import doctor; "
     code += "print({'panel', 'distributed', 'playwright'} & set(sys.modules))"

@@ -54,6 +54,7 @@ def test_a_row_has_who_the_score_the_verdict_and_the_title(run):
     assert json.loads(run("history", JOB, "--diff", 2, "--json"))["diff"] == hx.history(JOB)[1].diff
 
 
+@pytest.mark.slow
 def test_a_long_history_fits_a_small_terminal(run, monkeypatch):
     history = versions(30)
     history.record_check(30, check_of(12345.678, "unchecked", metric="another\x1b[2J" * 20), {})

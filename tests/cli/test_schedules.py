@@ -51,6 +51,7 @@ def test_a_second_start_shows_what_there_is_and_runs_nothing(night):
     assert night.ran() == ["load", "fit"]
 
 
+@pytest.mark.slow
 def test_one_that_has_failed_says_so_each_time_and_is_retried_only_if_that_is_wanted(night):
     assert "no data yet" in night(code=1)
     assert "no data yet" in night(code=1)

@@ -96,6 +96,7 @@ def test_bad_input_is_refused_with_the_fix(at, words, said):
     assert said in at("open")(*words, code=2)
 
 
+@pytest.mark.slow
 def test_improve_has_a_flag_for_each_term_and_stays_only_because_it_leads(at):
     flags = "--best min --agents a,b --goal steeper --experiments 7 --seconds 0.2 --timeout 9 --read data --env SEED"
     done = at("rested").run(*IMPROVE, *flags.split(), "--network", "--gpu", "--memory", "1GB", "--json")
@@ -125,6 +126,7 @@ def test_improve_returns_in_a_pipe_if_another_process_leads_and_a_stopped_study_
         assert as_message(notice.body)[0].endswith("study fit~s1 has ended without a proposal")
 
 
+@pytest.mark.slow
 def test_the_last_experiment_ends_the_study_with_a_proposal(at):
     shell = at("open")
     assert "e4 by" in shell("submit", "fit", "--param", "predict.slope=3", "--pool", "inline")
@@ -132,6 +134,7 @@ def test_the_last_experiment_ends_the_study_with_a_proposal(at):
     assert (item["id"], item["evidence"]["after"], item["evidence"]["verdict"]) == ("fit/s1", 0, "better")
 
 
+@pytest.mark.slow
 def test_a_person_stops_a_study_and_proposes_an_experiment_later(at):
     shell = at("open")
     assert "stopped it" in shell("stop-study", "fit", "--pool", "inline")
@@ -206,6 +209,7 @@ def test_a_dropped_blob_is_collected_and_is_needed_again_once_it_is_made_again(a
     assert dropped[0] not in names_in_journal(row.data for row in rows)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["open", "proposed"])
 def test_export_and_import_carry_the_studies(at, name):
     shell = at(name)
@@ -232,6 +236,7 @@ def test_a_run_that_is_imported_without_its_study_still_works(at, monkeypatch):
         assert improved(run).id == "fit~s2"
 
 
+@pytest.mark.slow
 def test_a_compacted_study_goes_on_from_its_snapshot(at):
     from hexdag_lab.runtime.journal.compaction import Compaction
 
@@ -266,6 +271,7 @@ def test_ctrl_c_pauses_a_study_and_attach_leads_it_to_its_end(at):
     assert "hexdag-lab vote fit/s1" in text
 
 
+@pytest.mark.slow
 def test_where_nothing_can_confine_the_terminal_asks_before_an_agent_runs_unconfined(at, shell, monkeypatch):
     at("rested")
     monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: "no Landlock; pass sandbox=False")

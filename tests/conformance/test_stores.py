@@ -218,6 +218,7 @@ def test_what_a_store_survives_is_said_in_words() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_what_is_too_large_is_refused_before_anything_is_done(make: MakeStore) -> None:
     async def scenario() -> None:
         store = make()

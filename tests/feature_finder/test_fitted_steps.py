@@ -51,6 +51,7 @@ WAYS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS)
 def test_words_and_a_large_category_reach_the_model_in_a_few_lines(way):
     text, expected = WAYS[way]
@@ -64,6 +65,7 @@ def test_words_and_a_large_category_reach_the_model_in_a_few_lines(way):
     assert not re.search(r"smoke|printer|s0\d", regions[1] + recipe.to_json())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kept", ["note_tfidf", "store_target_mean"])
 def test_each_step_works_without_the_other_and_with_another_model(kept):
     script = Script(WAYS["dummies"][0], tickets())
@@ -76,6 +78,7 @@ def test_each_step_works_without_the_other_and_with_another_model(kept):
         assert ("Tfidf" in regions[1], "TargetEncoder" in regions[1]) == (kept == "note_tfidf", kept != "note_tfidf")
 
 
+@pytest.mark.slow
 def test_the_predictions_repeat_and_do_not_depend_on_the_test_labels():
     script = Script(WAYS["dummies"][0], tickets())
     regions = write_recipe(script.regions, script.search())
@@ -90,6 +93,7 @@ def test_the_predictions_repeat_and_do_not_depend_on_the_test_labels():
     assert np.array_equal(before, predictions(other)[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dtype", [object, "string", "category"])
 @pytest.mark.parametrize("way", ["list", "dummies"])
 def test_empty_texts_and_categories_that_only_the_test_rows_have_are_taken(way, dtype):
@@ -102,6 +106,7 @@ def test_empty_texts_and_categories_that_only_the_test_rows_have_are_taken(way, 
     assert script.score(write_recipe(script.regions, script.search())) > 0.7
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "plain", "space"),
     [
@@ -114,10 +119,12 @@ def test_other_alphabets_have_words_too(words, plain, space):
     assert script.score(write_recipe(script.regions, script.search())) > 0.85
 
 
+@pytest.mark.slow
 def test_columns_without_an_effect_get_no_step():
     assert Script(BY_LIST + RIDGE, tickets(effect=0)).search().features == ()
 
 
+@pytest.mark.slow
 def test_rows_that_have_lost_their_index_do_not_get_the_texts_of_others():
     text = WAYS["dummies"][0].replace("X = pd", "df = df.sample(frac=1, random_state=0).reset_index(drop=True)\nX = pd")
     script = Script(text, tickets())
@@ -148,6 +155,7 @@ def test_which_steps_suit_a_column(name, values, is_unused, steps):
     assert [feature.step for feature in found] == steps
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["numpy_nullable", "pyarrow"])
 def test_nullable_and_arrow_columns_get_their_features(backend):
     pytest.importorskip("pyarrow")
@@ -164,6 +172,7 @@ def test_nullable_and_arrow_columns_get_their_features(backend):
     assert script.score(write_recipe(script.regions, recipe)) > 0.8
 
 
+@pytest.mark.slow
 def test_a_category_that_she_has_numbered_gets_its_means():
     text = 'df["store"] = pd.factorize(df["store"])[0]\nX = df[["a", "store"]]\n' + SPLIT + RIDGE
     script = Script(text, tickets())
@@ -172,6 +181,7 @@ def test_a_category_that_she_has_numbered_gets_its_means():
     assert script.score(write_recipe(script.regions, recipe)) > script.score(script.regions) + 0.2
 
 
+@pytest.mark.slow
 def test_lines_that_widen_her_matrices_stay_out_of_the_cell_of_her_model():
     recipe = Script(WAYS["scaled"][0], tickets()).search()
     route = recipe.route
@@ -181,12 +191,14 @@ def test_lines_that_widen_her_matrices_stay_out_of_the_cell_of_her_model():
     assert cells[1].endswith(".tocsr()\n")
 
 
+@pytest.mark.slow
 def test_a_text_that_only_names_rows_with_one_label_is_not_encoded():
     case = np.random.default_rng(2).permutation(ROWS) // 4
     table = orders(lambda table: 0).assign(ref=[f"R{number}" for number in case], y=np.sin(case))
     assert Script(BY_LIST + RIDGE, table).search().features == ()
 
 
+@pytest.mark.slow
 def test_the_encoder_of_a_small_category_is_saved_with_her_model():
     table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
     text = Script(BY_LIST + RIDGE, table, later="joblib.dump(model, 'model.pkl')").improve()
@@ -194,11 +206,13 @@ def test_the_encoder_of_a_small_category_is_saved_with_her_model():
     assert "make_pipeline(encoder, Ridge(alpha=0.1))" in text
 
 
+@pytest.mark.slow
 def test_a_further_search_does_not_encode_a_large_category_again():
     text = "# TargetEncoder() has the store\n" + BY_LIST + RIDGE
     assert "store" not in [feature.name for feature in Script(text, tickets()).search().features]
 
 
+@pytest.mark.slow
 def test_many_terms_are_compressed_for_a_dense_model_and_two_texts_share_a_vectorizer():
     rng = np.random.default_rng(2)
     plain = ["".join(rng.choice(list("abcdefgh"), 6)) for _ in range(120)]
@@ -214,6 +228,7 @@ def test_many_terms_are_compressed_for_a_dense_model_and_two_texts_share_a_vecto
     assert script.score(regions) > script.score(script.regions) + 0.6
 
 
+@pytest.mark.slow
 def test_in_a_large_table_a_text_with_words_gets_its_means_too_but_noise_gets_nothing(monkeypatch):
     table = tickets()
     table["note"] = [f"{('smoke', 'later')[row % 2]} in room{row % 41}" for row in range(ROWS)]

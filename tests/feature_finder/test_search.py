@@ -27,6 +27,7 @@ WAYS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS)
 def test_a_new_and_an_unused_column_reach_the_model_with_one_new_line(way):
     text = Script(WAYS[way], orders(lambda table: weekend(table) + table.c)).improve()
@@ -49,6 +50,7 @@ def test_rows_that_are_predicted_later_need_a_function_that_prepares_them():
     assert '    rows = rows.copy()\n    rows["day_weekend"] = ' in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("block", ["def guess(a):", "for a in range(3):", "if __name__ == '__main__':"])
 def test_rows_that_are_typed_within_a_block_would_lack_the_columns_too(block):
     later = f"{block}\n    row = [{{'a': a, 'b': 1}}]\n    print(model.predict(pd.DataFrame(row)))"
@@ -56,11 +58,13 @@ def test_rows_that_are_typed_within_a_block_would_lack_the_columns_too(block):
     assert Script(BY_LIST, orders(weekend), later.replace("pd.DataFrame(row)", "X_test")).search().features
 
 
+@pytest.mark.slow
 def test_a_category_goes_to_her_encoder_if_she_has_one():
     table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
     assert Script(TRANSFORMER + SPLIT, table).improve() == TRANSFORMER.replace('"size"', '"size", "shop"') + SPLIT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["list", "drop", "by type", "not in", "scaled array", "named list"])
 def test_else_it_goes_through_an_encoder_and_none_of_its_values_is_written(way):
     table = orders(lambda table: table.shop.map({"north": 0, "south": 2, "o'clock": -2}))
@@ -70,6 +74,7 @@ def test_else_it_goes_through_an_encoder_and_none_of_its_values_is_written(way):
     assert not re.search("north|south|clock", text + script.search().reason())
 
 
+@pytest.mark.slow
 def test_a_frequent_address_among_many_is_found_in_given_frames_and_a_later_search_repeats_no_value():
     emails = [f"person{number}@example.org" if number % 3 else "omar@example.org" for number in range(ROWS)]
     table = orders(lambda table: (3 + 2 * table.b) * (np.arange(ROWS) % 3 == 0)).assign(email=emails)
@@ -81,6 +86,7 @@ def test_a_frequent_address_among_many_is_found_in_given_frames_and_a_later_sear
     assert "omar" not in regions[1] + again.to_json()
 
 
+@pytest.mark.slow
 def test_counts_of_many_categories_are_kept_for_new_rows():
     sizes = np.random.default_rng(1).permutation(np.repeat(np.arange(1, 29), np.arange(1, 29)))[:ROWS]
     table = orders(lambda table: sizes / 4).assign(agent=[f"agent {size:02}" for size in sizes])
@@ -89,6 +95,7 @@ def test_counts_of_many_categories_are_kept_for_new_rows():
     assert 'df["agent_count"] = df["agent"].map(agent_counts).fillna(0)' in lines
 
 
+@pytest.mark.slow
 def test_gaps_are_marked_and_filled():
     table = orders(lambda table: table.c.where(table.index % 4 > 0, 3))
     table.loc[::4, "c"] = None
@@ -96,6 +103,7 @@ def test_gaps_are_marked_and_filled():
     assert re.search(r"fillna\((\S+)\)  # \1 is the median of the training rows", Script(BY_LIST, table).improve())
 
 
+@pytest.mark.slow
 def test_a_text_gives_its_length_and_a_date_keeps_its_format():
     lengths = np.random.default_rng(1).integers(1, 200, ROWS)
     table = orders(lambda table: lengths / 50 + weekend(table)).assign(
@@ -134,6 +142,7 @@ def test_a_ratio_has_a_short_name_and_no_coordinate(left, right, ratios):
     assert {one.name for one in make_candidates(rows, [], Dialect()) if " / " in one.expression} == ratios
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("between", "are_together"),
     [("", True), ('df["b"] = df["b"].abs()\n', True), ('df["shop"] = df["shop"].str.upper()\n', False)],
@@ -172,6 +181,7 @@ def test_day_and_month_are_told_apart_only_by_the_data(dates, written, is_decide
     assert bool(list(make_candidates(values.to_frame(), ["day"], Dialect()))) == is_decided
 
 
+@pytest.mark.slow
 def test_classes_and_trees_get_features_too():
     table = orders(lambda table: 2 * weekend(table))
     assert "day_of_week" in Script(f"model = DecisionTreeRegressor(random_state=0)\n{BY_LIST}", table).improve()
@@ -199,6 +209,7 @@ def test_two_columns_that_decide_the_class_together_are_left_alone(limits, plann
     assert not [feature for feature in recipe.features if "arrived" in feature.sources]
 
 
+@pytest.mark.slow
 def test_an_allowed_column_that_decides_the_class_alone_is_used():
     table = orders(weekend).assign(y=lambda table: table.c > 0, b=lambda table: table.b + 10)
     recipe = Script(f"model = LogisticRegression()\n{BY_LIST}", table).search()
@@ -210,6 +221,7 @@ def test_noise_gives_no_feature(seed):
     assert Script(BY_LIST, orders(lambda table: 0, seed)).search().features == ()
 
 
+@pytest.mark.slow
 def test_one_useful_column_is_found_among_two_thousand():
     noise = pd.DataFrame(np.random.default_rng(1).normal(size=(ROWS, 2000))).add_prefix("n")
     recipe = Script(BY_LIST, noise.join(orders(lambda table: table.c))).search()
@@ -221,6 +233,7 @@ def test_columns_that_are_chosen_by_position_are_an_obstacle():
     assert Script(text, orders(weekend)).search() == FeatureRecipe(obstacle=NO_ROUTE)
 
 
+@pytest.mark.slow
 def test_lines_join_her_features_in_her_style_also_after_the_model_has_changed():
     text = "df['d'] = df['b'].abs()\n\n# the inputs\nX = df[[\n    'a',\n    'd',  # new\n]]\n" + SPLIT
     recipe = Script(text, orders(lambda table: table.a * table.b)).search()
@@ -246,12 +259,14 @@ def test_a_date_that_has_paid_offers_its_other_counts_of_days():
     assert [clock.name for clock in other_clocks(features, ["day_days"])] == ["day_day_of_year", "day_minus_lead"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("function", [IN_FUNCTION, IN_FUNCTION.replace("    rows = rows.copy()\n", "")])
 def test_a_function_still_leaves_the_frame_of_its_caller_alone(function):
     text = Script(f"{function}X = prepare(df)\n{SPLIT}", orders(weekend)).improve()
     assert text.startswith('def prepare(rows):\n    rows = rows.copy()\n    rows["day_weekend"] = ')
 
 
+@pytest.mark.slow
 def test_a_part_of_the_index_does_not_join_her_list_of_columns():
     table = orders(weekend)
     table.index = pd.to_datetime(table.pop("day"))
@@ -269,6 +284,7 @@ def test_a_column_that_is_made_further_down_is_not_made_again():
     assert "a_times_b" not in [feature.name for feature in Script(BY_LIST + below, table).search().features]
 
 
+@pytest.mark.slow
 def test_a_further_search_adds_those_counts_without_screening_them(monkeypatch):
     monkeypatch.setattr("hexdag_lab.built_in_agents.feature_finder.choosing.MIN_UNSCREENED_ROWS", 0)
     table = orders(lambda table: 0).assign(lead=np.arange(ROWS) % 30)

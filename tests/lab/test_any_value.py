@@ -400,6 +400,7 @@ def test_a_report_that_is_too_large_for_the_store_fails_its_attempt(lab, monkeyp
     assert failed.value.results == {"one": 1}
 
 
+@pytest.mark.slow
 def test_another_process_is_told_that_its_command_cannot_be_journaled(labs, monkeypatch):
     lab, other = labs
     run, proposal = busy_run(lab)

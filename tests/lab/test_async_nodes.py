@@ -145,6 +145,7 @@ class KeepsConnections(BaseHTTPRequestHandler):
         pass
 
 
+@pytest.mark.slow
 def test_an_async_client_in_a_module_works_across_attempts_and_runs(
     lab: hx.Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -92,6 +92,7 @@ def test_a_budget_of_time_pauses_a_run_whose_node_goes_on(lab: hx.Lab, slow_dag:
     assert "report" in run.wait(10)
 
 
+@pytest.mark.slow
 def test_the_question_is_still_there_after_an_attach(tmp_path: Any) -> None:
     store = f"sqlite:///{tmp_path / 'lab.db'}"
     with hx.Lab(pool="inline", store=store, owner="dana") as lab:

@@ -215,6 +215,7 @@ def results_of(code, folder):
 
 
 class TestDiffs:
+    @pytest.mark.slow
     @pytest.mark.parametrize(
         ("node", "old", "new", "lines"),
         [
@@ -247,15 +248,18 @@ class TestDiffs:
         assert not unseen(run, proposal)
         assert changed(run.diff(1, approved(proposal).version).text) == lines
 
+    @pytest.mark.slow
     def test_a_helper_that_several_nodes_share_is_shown_once(self, run, project):
         assert changed(run.reload(project(("RATE = 3", "RATE = 4")).fit).diff).count("+RATE = 4") == 1
 
+    @pytest.mark.slow
     def test_a_helper_in_another_module_has_its_own_section(self, run, project, monkeypatch):
         monkeypatch.setattr(sys.modules["tools_of_text"], "BASE", 7)
         diff = run.reload(project().doubled).diff
         assert "+++ p1/tools_of_text.py" in diff
         assert changed(diff) == ["-BASE = 100", "+BASE = 7"]
 
+    @pytest.mark.slow
     def test_parameters_and_values_are_whole(self, run):
         path = "/srv/" + "x" * 500 + "/PRODUCTION.csv"
         assert path in run.set_params("fit", {"depth": path}, by="claude").diff
@@ -263,6 +267,7 @@ class TestDiffs:
         assert "987654" in run.diff(1, 2).text
         assert 'date.fromisoformat("2026-01-02")' in run.set_result("fit", datetime.date(2026, 1, 2)).diff
 
+    @pytest.mark.slow
     def test_a_table_that_is_set_by_hand_is_shown_and_an_object_is_not(self, run):
         pd = pytest.importorskip("pandas")
         assert "+199,31337" in run.set_result("load", pd.DataFrame({"a": [0] * 199 + [31337]})).diff
@@ -270,6 +275,7 @@ class TestDiffs:
             "the value that dana sets for fit cannot be shown",
         )
 
+    @pytest.mark.slow
     def test_a_decided_proposal_keeps_its_diff(self, run, project):
         proposal = run.set_params("fit", {"depth": 6}, by="claude")
         before = proposal.diff
@@ -278,6 +284,7 @@ class TestDiffs:
         assert changed(proposal.diff) == changed(before)
         assert changed(run.view.proposals[proposal.id].diff) == ["-fit.depth = 1", "+fit.depth = 6"]
 
+    @pytest.mark.slow
     def test_code_without_source_says_so(self, run):
         space = {}
         exec("def hidden(load):\n    return 1", space)
@@ -295,11 +302,13 @@ class TestDiffs:
         edited.__hexdag_fn__.__globals__["ROWS"][0] = 7
         assert changed(run.reload(edited).diff)[-1] == "+ROWS = ...  # list, 50,000 items  # changed"
 
+    @pytest.mark.slow
     def test_a_helper_of_5000_lines_is_whole(self, run, project):
         body = "".join(f"    value += {number}\n" for number in range(5000))
         diff = run.reload(project(("    return value * RATE", f"{body}    return value * RATE")).fit).diff
         assert len(changed(diff)) == 5000
 
+    @pytest.mark.slow
     def test_invisible_characters_are_written_out(self, run, project):
         diff = run.reload(project(("* RATE  # per hour", "+ RATE  # a\u200b\u2028 b")).fit).diff
         assert changed(diff)[-1] == "+    return value + RATE  # a⟨U+200B⟩⟨U+2028⟩ b"
@@ -308,6 +317,7 @@ class TestDiffs:
 class TestSecrets:
     USED = ("sum(load))", 'sum(load)) + len(API_KEY + dict(password="inner-pw")["password"])')
 
+    @pytest.mark.slow
     def test_the_owners_are_masked_and_a_change_is_said(self, run, project):
         first = run.reload(project(self.USED).fit)
         second = run.reload(project(self.USED, ("s3cr3t-value", "an0ther-value")).fit)
@@ -317,6 +327,7 @@ class TestSecrets:
         assert not [word for word in ("s3cr3t", "an0ther", "inner-pw") if word in shown]
         assert "- API_KEY: a secret" in run.code()
 
+    @pytest.mark.slow
     def test_nothing_that_an_agent_wrote_is_masked(self, run):
         text = 'def sign(api_key="", token="t0ken"):\n    return api_key\n'
         proposal = run.rewrite("sign", text, by="claude", params={"api_key": "from-claude"})
@@ -325,16 +336,19 @@ class TestSecrets:
         approved(proposal)
         assert "from-dana" not in run.set_params("sign", {"api_key": "from-dana"}).diff
 
+    @pytest.mark.slow
     def test_one_in_a_colleagues_function_is_named_as_unseen(self, run, project):
         proposal = run.reload(project(("sum(load))", 'eval(dict(token="0")["token"]))')).fit, by="claude")
         assert unseen(run, proposal) == ("fit uses a secret that is not shown, in fit",)
 
+    @pytest.mark.slow
     def test_proposed_code_cannot_take_one_that_its_node_does_not_use(self, run):
         with pytest.raises(hx.SchemaError, match=r"needs API_KEY, .*a secret"):
             run.rewrite("load", "def load():\n    return API_KEY\n", by="claude")
 
 
 class TestProposedText:
+    @pytest.mark.slow
     def test_it_uses_names_that_no_node_uses(self, run):
         text = "def load():\n    return [spare(1), UNUSED, tools_of_text.late(), math.floor(2.5)]\n"
         proposal = run.rewrite("extra", text.replace("load", "extra"), by="claude")
@@ -342,6 +356,7 @@ class TestProposedText:
         approved(proposal)
         assert run.wait(30)["extra"] == [141, 40, "late", 2]
 
+    @pytest.mark.slow
     def test_another_process_has_these_names_too(self, project, labs):
         lab, other = labs
         lab.add_agent(hx.Agent("claude", role="executor"))
@@ -356,6 +371,7 @@ class TestProposedText:
         run.proposal(proposal.id).vote(lab.owner, "approve")
         assert run.wait(30)["fit"] == 143
 
+    @pytest.mark.slow
     @pytest.mark.parametrize(
         ("text", "said"),
         [
@@ -382,6 +398,7 @@ class TestProposedText:
             run.rewrite("fit", text, by="claude")
         assert not run.proposals
 
+    @pytest.mark.slow
     @pytest.mark.parametrize(
         "text",
         [
@@ -396,6 +413,7 @@ class TestProposedText:
         approved(proposal)
         assert run.wait(30)["extra"] == "late"
 
+    @pytest.mark.slow
     def test_a_helper_that_other_nodes_use_is_not_shown_as_removed(self, run):
         assert "-RATE = 3" not in run.rewrite("fit", "def fit(load):\n    return 1\n", by="claude").diff
 
@@ -517,6 +535,7 @@ class TestAVersionAsAModule:
         with pytest.raises(hx.UnknownNode, match="versions 1 to 2"):
             run.code(3)
 
+    @pytest.mark.slow
     def test_an_imported_run_has_its_code_without_the_key(self, project, tmp_path):
         from hexdag_lab.cli.main import main
 

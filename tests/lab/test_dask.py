@@ -60,6 +60,7 @@ def test_a_run_is_changed_twice_while_a_node_runs_through(cluster: hx.Lab, tmp_p
     assert run.nodes["held"].worker in {row["id"] for row in cluster.workers()}
 
 
+@pytest.mark.slow
 def test_a_node_on_a_worker_proposes_waits_and_is_called_again(cluster: hx.Lab) -> None:
     run = cluster.start(hx.Dag.of(load, asks.after("load")))
     until(lambda: run.nodes["asks"].state == "SUSPENDED", 40)

@@ -166,12 +166,14 @@ def leaving(labs, slow_dag, monkeypatch):
     gates.open_gate("held")
 
 
+@pytest.mark.slow
 def test_a_vote_whose_leader_leaves_is_kept_and_its_voter_does_not_wait(labs, leaving):
     p, events = leaving
     events.append(lambda _: labs[0].close())
     assert "this vote is saved" in str(p.vote("dana", "approve"))
 
 
+@pytest.mark.slow
 def test_a_vote_whose_leader_leaves_after_a_decision_is_told_of_that(labs, leaving):
     p, events = leaving
     events += [lambda run: run.proposal(p.id).vote("dana", "reject"), lambda _: labs[0].close()]

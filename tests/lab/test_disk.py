@@ -324,6 +324,7 @@ def test_a_study_keeps_its_inputs_and_goes_with_its_run(tmp_path: Path) -> None:
         assert db.execute("SELECT key FROM kv WHERE key LIKE '%/r' OR key LIKE '%/r~%'").fetchall() == []
 
 
+@pytest.mark.slow
 def test_what_another_lab_uses_stays_and_nothing_goes_while_it_cannot_be_read(
     tmp_path: Path, command: Callable[..., str]
 ) -> None:
@@ -474,6 +475,7 @@ def test_in_a_store_that_cannot_drop_streams_the_id_is_not_used_again() -> None:
             edited(lab, last=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("earlier_release", [False, True])
 def test_the_sqlite_file_shrinks(tmp_path: Path, earlier_release: bool) -> None:
     def size() -> int:
@@ -622,6 +624,7 @@ def test_a_follower_prunes_and_deletes_and_hears_of_the_leaders_delete(
 # -- the notice
 
 
+@pytest.mark.slow
 @pytest.mark.records_warnings
 def test_the_lab_says_once_that_replaced_results_take_much_room(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

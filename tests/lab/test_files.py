@@ -232,6 +232,7 @@ def test_a_file_counts_for_the_node_that_reads_it_and_not_for_the_one_that_wrote
     assert run.stale == {"load": "data/a.txt changed"}
 
 
+@pytest.mark.slow
 def test_the_files_of_the_lab_never_count() -> None:
     with hx.Lab(pool="inline", store="sqlite:///lab.db") as lab:
         run = finished(lab, lambda: len(Path("key").read_bytes()), files=["."])

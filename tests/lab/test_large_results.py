@@ -112,6 +112,7 @@ def test_the_results_stay_as_they_were_after_a_change_and_after_the_lab_is_close
     assert np.array_equal(second["table"], table(2))
 
 
+@pytest.mark.slow
 def test_the_commands_for_storage_follow_all_blobs_of_a_result(tmp_path, capsys):
     from hexdag_lab.cli.main import main
 

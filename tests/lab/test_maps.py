@@ -304,6 +304,7 @@ def test_a_forgotten_await_is_named(lab):
     assert "put await before it" in failure_of(mapped(lab, read, ["a"]))
 
 
+@pytest.mark.slow
 def test_a_timeout_is_for_each_item(lab):
     async def wait(paper):
         await asyncio.sleep(paper)
@@ -455,6 +456,7 @@ def test_a_cancel_stops_the_running_items_and_a_retry_keeps_the_finished_ones(la
     assert (run.wait(30)["read"], calls.since()) == (["A!", "B!", "C!"], [*"bc"])
 
 
+@pytest.mark.slow
 def test_finished_items_survive_the_end_of_the_lab(url, calls):
     with hx.Lab(pool="inline", store=url) as lab:
         id_ = start(lab, calls, held_at_b, concurrency=1).id
@@ -505,6 +507,7 @@ def test_a_worker_that_is_killed_in_item_600_costs_only_the_running_items(tmp_pa
     assert len(repeated) <= 8
 
 
+@pytest.mark.slow
 def test_a_long_map_of_quick_items_is_whole(lab):
     run = mapped(lab, read_quickly, list(range(3000)), concurrency=200)
     assert run.wait(100)["read"] == list(range(1, 3001))

@@ -52,6 +52,7 @@ def test_a_person_is_told_of_a_question_and_how_the_run_rests(lab):
         assert said(server)[1][0] == "dana: run flats is SUCCEEDED"
 
 
+@pytest.mark.slow
 def test_a_run_that_fails_says_why_to_those_who_want_to_know(lab):
     with hooks() as server:
         notifier = lab.notify(address(server), about="failed")
@@ -61,6 +62,7 @@ def test_a_run_that_fails_says_why_to_those_who_want_to_know(lab):
         assert said(server) == [("dana: run bad is FAILED", "fit: ZeroDivisionError: division by zero")]
 
 
+@pytest.mark.slow
 def test_only_what_concerns_a_person_goes_to_her(lab):
     lab.add_agent(hx.HumanAgent("marie"))
     with hooks() as server:
@@ -90,6 +92,7 @@ def test_a_service_that_refuses_or_is_slow_is_asked_again_counted_and_given_up(a
         assert "a-secret-path" not in caplog.text
 
 
+@pytest.mark.slow
 def test_a_run_neither_waits_for_a_service_that_is_down_nor_fails_by_it(lab):
     notifier = lab.notify("json://127.0.0.1:9/")
     run = lab.start(hx.Dag.of(hx.question("ok", "Go on?", ["yes"])))
@@ -124,6 +127,7 @@ def test_a_link_keeps_what_the_address_has_and_names_its_reader():
     assert link == "https://host/lab?token=abc&run=r&page=Run&for=marie"
 
 
+@pytest.mark.slow
 def test_a_message_names_the_nodes_as_the_card_does(lab):
     lab.add_agent(hx.Agent("bot"))
     with hooks() as server:
@@ -141,6 +145,7 @@ def test_what_a_proposer_writes_is_quoted():
     assert text == "bot proposes: +1 node\n“click here”\nkeeps 3"
 
 
+@pytest.mark.slow
 def test_a_notice_without_a_link_or_a_reason_is_sent(lab):
     with hooks() as server:
         notifier = lab.notify(address(server))

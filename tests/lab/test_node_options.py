@@ -79,6 +79,7 @@ def test_a_condition_is_asked_where_the_values_are(lab: hx.Lab, count: int, fitt
             run.result("fit")
 
 
+@pytest.mark.slow
 def test_what_a_node_gets_leaves_out_what_was_skipped(lab: hx.Lab) -> None:
     def gather(**parts: int) -> list[str]:
         return sorted(parts)

@@ -58,6 +58,7 @@ def test_the_results_of_a_resting_run_outlive_its_process(tmp_path: Path) -> Non
         assert len(lab.attach("r").result("large")) == 30_000_000
 
 
+@pytest.mark.slow
 def test_an_edit_does_not_wait_for_a_result_to_be_saved_but_resting_does(tmp_path: Path) -> None:
     blobs = Gated(tmp_path / "blobs")
     with opened(tmp_path, blobs=blobs) as lab:
@@ -81,6 +82,7 @@ def test_a_result_that_was_lost_says_how_to_get_it_back(tmp_path: Path) -> None:
         assert run.wait(30)["big"] == big(1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("edited", ["big", "doubled"])
 def test_cached_results_that_are_replaced_before_they_are_saved_enter_the_cache(tmp_path: Path, edited: str) -> None:
     dag = hx.Dag.of(hx.NodeSpec("big", big, cache=True), hx.NodeSpec("doubled", doubled, cache=True))
@@ -101,6 +103,7 @@ def test_cached_results_that_are_replaced_before_they_are_saved_enter_the_cache(
 # -- deleting blobs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("again", ["the same graph", "a new graph", "the graph of the deleted run"])
 def test_a_run_after_delete_and_gc_has_its_code(tmp_path: Path, again: str) -> None:
     def command(*words: str) -> str:
@@ -184,6 +187,7 @@ def full(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
     return event
 
 
+@pytest.mark.slow
 def test_a_full_disk_refuses_commands_and_results_wait_for_room(
     tmp_path: Path, full: threading.Event, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

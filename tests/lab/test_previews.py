@@ -64,6 +64,7 @@ def run(pool):
         yield run
 
 
+@pytest.mark.slow
 def test_a_table_by_its_shape_types_ranges_and_first_rows(run):
     shown = run.result_preview("clean")
     assert (shown.kind, shown.text) == ("table", "2,000 x 2: rows, name")

@@ -88,6 +88,7 @@ def test_a_node_that_asks_for_a_region_that_there_is_not_says_which_there_are(la
     run.cancel()
 
 
+@pytest.mark.slow
 def test_what_runs_in_a_region_that_is_cut_off_goes_on_and_what_asks_for_it_waits_and_says_since_when(
     lab: hx.Lab, far: Faraway, tmp_path: Path
 ) -> None:
@@ -173,6 +174,7 @@ def test_a_lab_of_another_region_sees_the_same_and_is_behind_while_it_has_not_se
         assert later.regions() == [], "nobody leads"
 
 
+@pytest.mark.slow
 def test_where_the_store_is_cut_off_nothing_is_decided_and_says_since_when_while_drafts_are_edited(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

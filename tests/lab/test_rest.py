@@ -269,6 +269,7 @@ with hx.Lab(pool="inline", store=sys.argv[1], owner="dana") as lab:
 """
 
 
+@pytest.mark.slow
 def test_a_process_that_is_killed_while_it_wakes_a_run_loses_nothing(url):
     with hx.Lab(pool="inline", store=url, owner="dana") as lab:
         lab.start(hx.Dag.of(load), run_id="r").wait(WAIT)

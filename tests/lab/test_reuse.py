@@ -146,6 +146,7 @@ def test_another_run_that_differs_says_from_which(lab: hx.Lab, witness: Path) ->
     assert run.nodes["total"].missed == "not as in one: upstream load changed"
 
 
+@pytest.mark.slow
 def test_two_stores_know_nothing_of_each_other(lab: hx.Lab, witness: Path, tmp_path: Path) -> None:
     lab.start(graph(witness)).wait(20)
     with lab_at(tmp_path, "inline") as other:

@@ -57,6 +57,7 @@ def same(one: Any, other: hx.Score) -> bool:
     return type(one) is hx.Score and one.__getnewargs__() == other.__getnewargs__()
 
 
+@pytest.mark.slow
 def test_a_score_comes_back_whole_from_each_pool_and_after_a_restart(pool: str, url: str) -> None:
     def mixed() -> tuple[Any, ...]:
         return [scored()], np.zeros(100_000)

@@ -41,6 +41,7 @@ def proposed(run, *specs, by="critic"):
     return run.propose(change, by=by)
 
 
+@pytest.mark.slow
 def test_its_result_is_shown_and_used_and_not_made_again(lab, run):
     p = proposed(run, hx.NodeSpec("more", noted), hx.NodeSpec("most", lambda more: f"{more}!"))
     assert p.trial is None

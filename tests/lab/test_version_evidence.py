@@ -204,6 +204,7 @@ def test_results_that_are_only_in_the_memory_of_workers_are_not_mixed_up(dask: A
         assert (evidence.verdict, evidence.holdout_before, evidence.holdout_after) == ("better", 0.5, 0.95)
 
 
+@pytest.mark.slow
 def test_large_results_are_read_once_after_a_restart_until_they_are_pruned(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

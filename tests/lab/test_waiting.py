@@ -133,6 +133,7 @@ def test_a_cell_that_waits_for_a_person_only_is_refused_and_told_what_to_do(lab:
     assert running.wait(10)["report"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("kernel")
 def test_a_cell_may_wait_while_anything_else_can_move(lab: hx.Lab, running: hx.Run) -> None:
     lab.add_agent(hx.Agent("critic"))
@@ -186,6 +187,7 @@ def test_a_cell_may_wait_on_another_thread_and_with_await(lab: hx.Lab, running: 
     running.wait(10)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("kernel")
 def test_a_rehearsed_person_answers_by_herself(lab: hx.Lab, running: hx.Run) -> None:
     lab.add_agent(hx.Agent("critic"))

@@ -29,6 +29,7 @@ async def read(number: int, url: str):
         return "unknown"
 
 
+@pytest.mark.slow
 def test_a_map_stops_at_the_budget_and_goes_on_after_a_raise(lab, model):
     run = lab.start(hx.Dag.of(read), inputs={"numbers": list(range(30)), "url": model.url}, budget=0.3)
     request = out_of_money(run)
@@ -97,6 +98,7 @@ def test_a_loop_that_retries_for_ever_is_ended_and_goes_on_after_a_raise(lab, mo
     assert run.spent == model.bill == 4 * PRICE
 
 
+@pytest.mark.slow
 def test_calls_of_many_nodes_wait_for_each_other_and_never_pass_the_budget(lab, model):
     most, lock = [0], threading.Lock()
 
@@ -174,6 +176,7 @@ def agent_at(model, **options):
     return hx.LLMAgent("writer", model="metered", url=model.url, answer_tokens=100, **options)
 
 
+@pytest.mark.slow
 def test_an_agent_that_runs_a_node_is_charged_once_and_has_its_text(lab, model):
     lab.add_agent(agent_at(model, votes=False))
 

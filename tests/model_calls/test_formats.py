@@ -184,6 +184,7 @@ _ANYTHING = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.sampled_from(_NAMES.split()), _ANYTHING))
 def test_no_format_relies_on_the_type_of_a_field(body: Json) -> None:
     for api_format in FORMATS:

@@ -44,6 +44,7 @@ def reload(run, function):
     return after(run.reload(function, rerun=True), run)
 
 
+@pytest.mark.slow
 def test_an_edit_of_the_parsing_is_free(lab, model):
     run = start(lab, model, plan, write.after("plan"))
     run.wait(60)
@@ -96,6 +97,7 @@ def test_a_retry_of_unchanged_code_asks_again_and_mended_code_gets_the_last_answ
     assert len(model.asked) == 4
 
 
+@pytest.mark.slow
 def test_a_map_pays_only_for_the_retries_of_its_failed_items(lab, model):
     bad_answers = iter(["bad"] * 3)
     model.script = lambda prompt: next(bad_answers, None) if prompt == "b" else None

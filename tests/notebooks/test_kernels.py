@@ -96,6 +96,7 @@ def _opened(kernel: Kernel, store: str = "memory://", pool: str = "inline") -> K
     return kernel
 
 
+@pytest.mark.slow
 def test_it_is_the_ipykernel_that_is_meant(long_lived: Kernel, version: int) -> None:
     assert long_lived.run("import ipykernel; print(ipykernel.version_info[0])").text == f"{version}\n"
 
@@ -103,6 +104,7 @@ def test_it_is_the_ipykernel_that_is_meant(long_lived: Kernel, version: int) -> 
 # -- waiting
 
 
+@pytest.mark.slow
 def test_runs_and_proposals_are_waited_for_plainly_and_with_await(kernel: Kernel) -> None:
     kernel.run(START + "\np = run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec('more', first)))")
     assert kernel.run("print(p.wait(20), await p)").text == "APPLIED APPLIED\n"
@@ -110,6 +112,7 @@ def test_runs_and_proposals_are_waited_for_plainly_and_with_await(kernel: Kernel
     assert kernel.run("print(run.wait(20) == await run, run.result('held'))").text == "True 2\n"
 
 
+@pytest.mark.slow
 def test_a_cell_that_only_a_person_could_end_is_refused_and_one_that_others_can_end_waits(
     kernel: Kernel, version: int
 ) -> None:
@@ -201,6 +204,7 @@ def test_a_button_below_a_question_is_heard_beside_a_cell_and_a_foreign_one_wait
 # -- interrupts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "waits",
     ["run.wait()", "await run", "p.wait()", "while True:\n    get_ipython().run_line_magic('lab', '')"],

@@ -48,6 +48,7 @@ def sides_of(prepared, written):
     return as_split[deal.train], as_split[deal.scored]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_no_true_label_of_the_holdout_reaches_changed_code(tmp_path, seed):
     program = programs.draw(seed)
@@ -66,6 +67,7 @@ def test_no_true_label_of_the_holdout_reaches_changed_code(tmp_path, seed):
     assert places_that_tell(found, written, holdout) == set(), program
 
 
+@pytest.mark.slow
 def test_the_spy_finds_labels_that_are_not_hidden(tmp_path):
     written = programs.write(programs.draw(0), tmp_path)
     prepared = prepare(written.path, folds=1)

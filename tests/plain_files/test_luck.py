@@ -124,6 +124,7 @@ def test_one_number_or_a_diverged_model_is_unchecked(after):
     assert judge(scores, best="min").verdict == "unchecked"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_folds", [True, False])
 def test_few_series_of_twenty_edits_without_an_effect_have_a_better_one(has_folds):
     random = np.random.default_rng(0)

@@ -102,6 +102,7 @@ def kind_of_split(labels):
     return "rows" if labels.groups is None else "groups"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cells", "expected"), NOTEBOOKS.values(), ids=NOTEBOOKS)
 def test_a_notebook_gets_its_plan(tmp_path, cells, expected):
     table = visits()[:200].drop(columns="c")

@@ -498,6 +498,7 @@ def test_an_honest_file_passes_each_check(tmp_path, text, table):
     assert_all_pass(first_run(script(tmp_path, text, table)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("feature", "state"),
     [
@@ -511,6 +512,7 @@ def test_the_label_of_a_shifted_table_is_a_lag(tmp_path, feature, state):
     assert [finding.state for finding in result.findings if finding.check == "label_in_features"] == [state]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("tables", "state"),
     [
@@ -524,6 +526,7 @@ def test_features_that_are_all_shifted_may_be_made_of_the_label(tmp_path, tables
     assert [finding.state for finding in result.findings if finding.check == "label_in_features"] == [state]
 
 
+@pytest.mark.slow
 def test_a_step_with_the_test_labels_that_cannot_be_fitted_again_does_not_pass(tmp_path):
     once = OWN_SELECTOR.replace("        self.columns_ =", "        FITS.pop()\n        self.columns_ =")
     text = f"{WIDE}FITS = [1]\n{once}step.fit(X, y)\nX = step.transform(X)\n{SPLIT}{MODEL}"
@@ -539,24 +542,28 @@ def test_without_a_score_no_check_claims_to_have_passed(tmp_path):
     ]
 
 
+@pytest.mark.slow
 def test_a_formula_without_a_model_is_checked_as_far_as_its_split_tells(tmp_path):
     text = READ + XY + SPLIT + "mean_absolute_error(y_test, X_test.b)\n"
     states = {finding.check: finding.state for finding in our_findings(first_run(script(tmp_path, text, twice)))}
     assert (states["held_out"], states["label_in_features"], states["overlap"]) == ("not_run", "not_run", "warned")
 
 
+@pytest.mark.slow
 def test_overlap_is_worth_the_score_of_the_rows_that_are_no_copies(tmp_path):
     text = READ + "train, test = df[:400], df[300:]\n" + SIDES + TREE
     [found] = [finding for finding in first_run(script(tmp_path, text)).findings if finding.state == "failed"]
     assert found.honest_value == pytest.approx(her_score(script(tmp_path, text.replace("300:", "400:"))))
 
 
+@pytest.mark.slow
 def test_resampling_gets_a_hint_with_its_call_and_the_split(tmp_path):
     hints = first_run(script(tmp_path, MISTAKES["resampling"].text)).hints
     [hint] = [hint for hint in hints if hint.kind == "resample_below_split"]
     assert [site.line for site in hint.sites] == [hint.finding.line, hint.finding.line + 1]
 
 
+@pytest.mark.slow
 def test_a_mistake_in_another_score_leaves_the_main_one_sound(tmp_path):
     side_score = "cross_val_score(Ridge(), df[['a', 'cost']], y)\n"
     result = first_run(script(tmp_path, READ + XY + side_score + SPLIT + MODEL))

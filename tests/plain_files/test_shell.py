@@ -86,6 +86,7 @@ def test_cells_that_nbclient_skips_are_not_read(tmp_path):
     assert read_cells(tmp_path / "a.ipynb") == {1: "a", 3: "b"}
 
 
+@pytest.mark.slow
 def test_ipython_runs_the_magics_in_each_namespace(tmp_path):
     (tmp_path / "setup.ipynb").write_text(notebook_text(["%matplotlib inline\n!echo pip install x > bad", "size = 3"]))
     (tmp_path / "broken.py").write_text("1 / 0")
@@ -111,6 +112,7 @@ def test_ipython_runs_the_magics_in_each_namespace(tmp_path):
     assert not (tmp_path / "bad").exists()
 
 
+@pytest.mark.slow
 def test_settings_await_and_colab_need_no_ipython(tmp_path):
     (tmp_path / "rows.csv").write_text("a,b")
     cells = [
@@ -206,6 +208,7 @@ PASTED_CELLS = [
 ]
 
 
+@pytest.mark.slow
 def test_timed_and_pasted_cells_leave_the_variables_that_ipython_leaves(tmp_path):
     variables = {**os.environ, "IPYTHONDIR": str(tmp_path), "TMPDIR": str(tmp_path)}
     cells = json.dumps([*TIMED_CELLS, *PASTED_CELLS])
@@ -226,6 +229,7 @@ def test_the_prompts_of_a_docstring_stay():
     assert docstring.value.value == "\n>>> x = 1\n"
 
 
+@pytest.mark.slow
 def test_timeit_saves_its_result_where_it_is_asked_to(tmp_path):
     errors, *_ = run(tmp_path, ["%%timeit -v took\nx = 1", "assert took.loops == 1 and 'x' not in dir()"], [])
     assert errors == []

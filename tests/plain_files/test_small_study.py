@@ -19,6 +19,7 @@ accuracy = model.score(X_test, y_test)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.process
 def test_a_pulled_script_has_the_score_of_its_verdict(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

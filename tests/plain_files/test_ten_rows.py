@@ -21,6 +21,7 @@ def numbers(text):
     return [float(number) for number in re.findall(r"[\d.]+", text)]
 
 
+@pytest.mark.slow
 def test_the_page_shows_what_a_study_of_its_ten_rows_gets(tmp_path):
     columns = [[name, *row(name)] for name in ("day", "ads", "rain", "sales")]
     (tmp_path / "shop.csv").write_text("\n".join(map(",".join, zip(*columns, strict=True))))

@@ -289,6 +289,7 @@ def test_content(name: str) -> None:
     assert others()[name] == OTHERS[name]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hash_seed", ["1", "2"])
 def test_in_a_process_of_its_own(hash_seed: str) -> None:
     script = "import tests.pythons.test_golden as t; print(t.codes() == t.CODE, t.others() == t.OTHERS)"

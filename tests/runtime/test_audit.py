@@ -122,6 +122,7 @@ def together(home: Path, seq: int) -> str:
 # -- as it was written
 
 
+@pytest.mark.slow
 def test_a_journal_as_it_was_written_has_no_findings_and_says_who_approved_what(home: Path) -> None:
     report = audited(home)
     assert (report.findings, report.notes, report.chained) == ((), (), 1)
@@ -637,6 +638,7 @@ def test_a_leader_that_is_killed_at_any_moment_leaves_a_journal_that_can_be_audi
         (tmp_path / "lab.db-kept").touch()
 
 
+@pytest.mark.slow
 def test_a_run_can_be_audited_while_somebody_leads_it(tmp_path: Path) -> None:
     with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db", owner="dana") as lab:
         dag = hx.Dag.of(hx.NodeSpec("held", held, params={"gate": str(tmp_path / "gate")}))

@@ -91,6 +91,7 @@ def home(written: Path, tmp_path: Path) -> Path:
     return Path(shutil.copytree(written, tmp_path / "lab"))
 
 
+@pytest.mark.slow
 def test_a_run_reads_the_same_whether_its_rows_are_in_the_store_or_in_blobs(home: Path) -> None:
     before, past = asked(home, lambda storage: storage.journal.state("r"))
     done = compact(home)

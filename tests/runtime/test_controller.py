@@ -208,6 +208,7 @@ def test_a_leader_that_notices_only_when_it_renews_steps_down_too(
         open_gate(gate)
 
 
+@pytest.mark.slow
 def test_a_leader_that_was_asleep_goes_on_if_nobody_else_has_led(
     store: Watched, gate: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -402,6 +403,7 @@ def test_a_due_time_that_leads_to_nothing_does_not_make_the_loop_spin(
     assert run.wait(30) == {"held": 1}
 
 
+@pytest.mark.slow
 def test_many_threads_may_ask_at_once(lab: hx.Lab) -> None:
     dag, results = hx.Dag.of(one, two), list[Any]()
 
@@ -497,6 +499,7 @@ def test_a_run_that_is_over_costs_the_controller_no_work(lab: hx.Lab) -> None:
     assert not pool._held
 
 
+@pytest.mark.slow
 def test_results_that_a_later_lab_reads_were_not_run_again(tmp_path: Path, witness: Path, gate: Path) -> None:
     url = f"sqlite:///{tmp_path}/lab.db"
     with hx.Lab(pool="inline", store=url) as lab:

@@ -364,6 +364,7 @@ def test_the_processes_of_an_own_cluster_run_on_uvloop(scheduler: OwnCluster) ->
         assert {client.run_on_scheduler(loop), *client.run(loop).values()} == {"uvloop"}
 
 
+@pytest.mark.slow
 def test_workers_that_were_forked_from_one_process_draw_different_random_numbers(
     scheduler: OwnCluster, tmp_path: Path
 ) -> None:
@@ -411,6 +412,7 @@ def test_two_labs_on_one_scheduler_do_not_take_each_others_results(scheduler: Ow
         assert [run.wait(30)["same"] for run in runs] == ["first", "second"]
 
 
+@pytest.mark.slow
 def test_blobs_that_the_workers_do_not_reach_are_not_used(scheduler: OwnCluster) -> None:
     with hx.Lab(pool=scheduler.address, store="memory://", blobs="memory://only-in-this-process") as lab:
         dag = hx.Dag.of(hx.NodeSpec("large", array), hx.NodeSpec("size", len).after("large"))
@@ -467,6 +469,7 @@ def test_a_client_of_the_user_is_used_and_left_open(workers: int, caplog: pytest
     assert "Closed comm" not in caplog.text, "in a notebook with such a cluster, that is an error below the cell"
 
 
+@pytest.mark.slow
 def test_a_cluster_that_grows_with_its_work_grows_from_nothing() -> None:
     with (
         LocalCluster(n_workers=0, threads_per_worker=1, processes=False, dashboard_address="127.0.0.1:0") as local,

@@ -71,6 +71,7 @@ def first_worker(run: hx.Run, node: str) -> str:
     return next(e.worker for e in run.events() if e.kind == "NodeStarted" and e.node == node)
 
 
+@pytest.mark.slow
 def test_a_worker_that_dies_in_the_middle_of_a_node(lab: hx.Lab, witness: Path, gate: Path) -> None:
     run = lab.start(hx.Dag.of(node(held, witness, gate), node(after, witness, gate).after("held")))
     until(lambda: run.nodes["held"].state == "RUNNING" and pids(witness, "held"))
@@ -206,6 +207,7 @@ def test_when_the_process_that_begins_the_others_is_killed_they_end_and_all_come
     assert executions(witness) == {"small": 1}
 
 
+@pytest.mark.slow
 def test_an_attempt_whose_report_was_lost_is_tried_again(
     lab: hx.Lab, witness: Path, gate: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -126,6 +126,7 @@ def test_an_agent_that_takes_too_long_is_absent(lab: hx.Lab, gate: Path, monkeyp
     stuck.set()
 
 
+@pytest.mark.slow
 def test_agents_that_hang_do_not_keep_others_from_voting(
     lab: hx.Lab, gate: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -97,6 +97,7 @@ def fails() -> None:
     raise ValueError("over it")
 
 
+@pytest.mark.slow
 def test_prints_are_there_while_the_node_runs_and_after_it(pool: str, tmp_path: Path) -> None:
     gate = tmp_path / "gate"
     store = f"sqlite:///{tmp_path}/lab.db"

@@ -142,12 +142,14 @@ def layered(count: int, width: int, witness: Path) -> hx.Dag:
     return hx.Dag.of(*specs)
 
 
+@pytest.mark.slow
 def test_three_hundred_nodes_in_layers_run_once_each(lab: hx.Lab, witness: Path) -> None:
     results = lab.start(layered(300, 20, witness)).wait(60)
     assert {results[f"n{i}"] - 1 - i // 20 for i in range(300)} == {0}
     assert executions(witness) == {f"n{i}": 1 for i in range(300)}
 
 
+@pytest.mark.slow
 def test_fifty_runs_at_once_do_not_get_mixed_up(lab: hx.Lab) -> None:
     def start(number: int) -> int:
         return number

@@ -127,6 +127,7 @@ def has_run(url: str) -> bool:
     return Path(url.removeprefix("sqlite:///")).exists() and state_of(url).started
 
 
+@pytest.mark.slow
 def test_a_run_can_be_attached_again_and_again(tmp_path: Path) -> None:
     url, gate = f"sqlite:///{tmp_path}/lab.db", tmp_path / "gate"
 

@@ -17,6 +17,7 @@ def fails_once() -> int:
     return hx.context().attempt
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("again", [False, True], ids=["same-leader", "next-leader"])
 def test_a_clock_that_was_set_back_holds_up_no_retry_and_no_deadline(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, again: bool

@@ -43,6 +43,7 @@ def outcome(seed: int) -> SimulatedRun:
     return World(seed).run()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, len(SEEDS), GROUP))
 def test_every_world_comes_to_its_end_and_nothing_is_broken(first: int) -> None:
     broken = []

@@ -144,6 +144,7 @@ def test_both_matrices_get_a_try_unless_one_is_far_ahead(sparse_gains, dense_gai
     assert is_turn_of_sparse(tries, quick_models=2) == is_sparse
 
 
+@pytest.mark.slow
 def test_optuna_gives_a_lower_rate_more_trees():
     text = "model = GradientBoostingRegressor(learning_rate=0.1, n_estimators=100, max_features=0.5)"
     space = space_of(text, ModelInput(), keeps_model=True)

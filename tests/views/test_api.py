@@ -217,6 +217,7 @@ def test_a_request_that_is_too_large_or_too_deep_is_refused(lab: hx.Lab, route: 
     assert large.json()["error"] == "the request has 33,554,433 bytes; the limit is 33,554,432"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("with_length", [True, False])
 def test_a_request_beyond_tornados_own_limit_gets_a_413_and_casts_no_vote(
     lab: hx.Lab, run: hx.Run, with_length: bool

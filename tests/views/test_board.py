@@ -69,6 +69,7 @@ def opened(lab: hx.Lab) -> Iterator[Opener]:
         assert [message for message in one.messages if not is_declared(message, ToPage)] == []
 
 
+@pytest.mark.slow
 def test_a_board_gets_the_whole_study_once_and_then_only_changes(study: hx.Study, opened: Opener) -> None:
     study.submit(**slope(2.0)).wait(30)
     shown = opened(study)
@@ -82,6 +83,7 @@ def test_a_board_gets_the_whole_study_once_and_then_only_changes(study: hx.Study
     assert len(shown.messages[-1]["rows"]) == 3
 
 
+@pytest.mark.slow
 def test_the_selected_experiment_has_its_diffs_error_and_output(study: hx.Study, opened: Opener) -> None:
     study.submit(code={"features": "def features(rows):\n    return doubled(rows)\n"}).wait(30)
     code = f"def predict(features):\n    print('\\x1b[31m{MARKUP}\\u202e')\n    raise ValueError('no luck')\n"
@@ -98,6 +100,7 @@ def test_the_selected_experiment_has_its_diffs_error_and_output(study: hx.Study,
     assert "+    return doubled(rows)" in shown.last("selected")["diff"]["source"]
 
 
+@pytest.mark.slow
 def test_a_board_has_the_error_and_output_of_a_control_that_failed(lab: hx.Lab, opened: Opener, tmp_path: Path) -> None:
     settings = tmp_path / "settings"
     settings.mkdir()
@@ -137,6 +140,7 @@ def test_a_display_is_an_image_or_text_and_never_markup() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_only_those_who_may_see_stop_and_propose(study: hx.Study, opened: Opener) -> None:
     study.submit(**slope(3.0)).wait(30)
     boards = [opened(study, viewer) for viewer in ("dana", "otto", None)]
@@ -153,6 +157,7 @@ def test_only_those_who_may_see_stop_and_propose(study: hx.Study, opened: Opener
     assert head["opened_at"] < head["ended_at"]
 
 
+@pytest.mark.slow
 def test_a_board_that_waits_for_its_vote_comes_alive_when_it_is_approved(lab: hx.Lab, opened: Opener) -> None:
     lab.add_agent(hx.HumanAgent("lea"))
     study = improved(lab.open_run("fit"), sandbox=False, by="lea")
@@ -170,6 +175,7 @@ def test_the_page_shows_the_latest_study_and_names_an_unknown_one(lab: hx.Lab, s
     screen.bench.stop()
 
 
+@pytest.mark.slow
 def test_a_saved_notebook_has_a_picture_of_the_best_experiments(study: hx.Study) -> None:
     study.submit(**slope(3.0), reason=f"{MARKUP}\x00").wait(30)
     picture = ElementTree.fromstring(study._repr_mimebundle_()["image/svg+xml"])

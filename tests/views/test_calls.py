@@ -274,6 +274,7 @@ def test_a_budget_is_asked_for_in_dollars(lab, url):
     assert "the budget is $0.1" in told
 
 
+@pytest.mark.slow
 def test_a_diff_has_the_change_in_dollars_once_both_sides_are_known(lab, url):
     run = finished(lab, url)
     run.set_params("read", {"name": "large"})

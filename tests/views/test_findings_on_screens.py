@@ -48,6 +48,7 @@ def ids_in_the_code():
                     yield check
 
 
+@pytest.mark.slow
 def test_each_check_has_one_section_in_the_manual():
     from hexdag_lab.plain_files.checks import CHECKS as OF_FILES
 

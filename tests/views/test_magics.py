@@ -411,6 +411,7 @@ def test_time_is_not_lost_by_loading_the_package_without_them() -> None:
     assert done.stdout.strip() == "False"
 
 
+@pytest.mark.slow
 def test_a_change_is_proposed_to_the_live_run_while_it_rests(notebook: Notebook) -> None:
     notebook.run(START + "run = lab.live('live')")
     notebook.run("%%node" + LOAD)

@@ -122,6 +122,7 @@ def test_without_anybody_who_draws_there_is_the_text(dag: hx.Dag, monkeypatch: p
         assert dag._repr_mimebundle_() == {"text/plain": str(dag)}
 
 
+@pytest.mark.slow
 def test_screens_are_loaded_only_when_something_is_shown() -> None:
     script = (
         "import sys, hexdag_lab as hx\n"

@@ -85,6 +85,7 @@ def test_code_in_a_finding_is_code_and_all_else_stays_text():
     assert inline.children[1].content == "df['<b>'] = 1"
 
 
+@pytest.mark.slow
 def test_the_markdown_has_title_verdict_checks_one_diff_block_and_votes(lab):
     code = 'def features(rows):\n    """\n```\n````\n<script>\n    """\n    return rows\n'
     proposal = proposed(lab, HOSTILE, code={"features": code})
@@ -110,6 +111,7 @@ def test_the_markdown_has_title_verdict_checks_one_diff_block_and_votes(lab):
     assert "\n".join(page["card"]["source"]).join(page["markdown"]) == text
 
 
+@pytest.mark.slow
 def test_a_proposal_without_a_study_has_markdown_too(lab):
     run = lab.start(DAG)
     run.wait(30)
@@ -126,6 +128,7 @@ def test_a_line_breaks_neither_in_a_word_nor_in_a_number():
         assert not [row for row in rows if row.strip().startswith(("%", "min"))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("warnings", [0, 12])
 def test_title_and_verdict_are_on_the_last_screen_below_any_diff(lab, warnings):
     code = "def features(rows):\n" + "".join(f"    x{n} = {n}\n" for n in range(40)) + "    return rows\n"
@@ -141,6 +144,7 @@ def test_title_and_verdict_are_on_the_last_screen_below_any_diff(lab, warnings):
     assert sum("Warning" in row for row in rows) == warnings
 
 
+@pytest.mark.slow
 def test_a_vote_that_cannot_decide_says_whom_the_proposal_waits_for(lab):
     proposal = proposed(lab)
     lab.add_agent(hx.HumanAgent("marie"))
@@ -153,6 +157,7 @@ def requested(lab, name, by="dana", via="token"):
     return outcome_of(UserSession(lab, Identity(by, via)), None, message)
 
 
+@pytest.mark.slow
 def test_a_requested_reviewer_gets_one_token_and_a_vote(lab):
     proposal, tokens = proposed(lab), {}
     served_with(lab, tokens)
@@ -166,6 +171,7 @@ def test_a_requested_reviewer_gets_one_token_and_a_vote(lab):
     screen.bench.stop()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "by", "error"),
     [
@@ -186,6 +192,7 @@ def test_no_address_is_given_for_a_name_that_cannot_review_or_to_anybody_but_the
     assert (error in answer, type(answer), tokens) == (True, str, {})
 
 
+@pytest.mark.slow
 def test_a_lab_in_memory_says_why_a_notebook_cannot_give_an_address(lab):
     proposal = proposed(lab)
     assert "hx.Lab(store=" in requested(lab, "marie", via="notebook")

@@ -93,6 +93,7 @@ def test_an_opening_says_what_it_allows_and_approve_all_does_not_cover_it(lab: h
     screen.bench.stop()
 
 
+@pytest.mark.slow
 def test_a_review_has_the_evidence_the_steps_the_votes_and_the_whole_diff(lab: hx.Lab) -> None:
     run = started(lab, hx.Majority() & hx.OwnerDecides())
     study = improved(run, agents=["claude"], sandbox=False)
@@ -127,6 +128,7 @@ def test_a_review_has_the_evidence_the_steps_the_votes_and_the_whole_diff(lab: h
     screen.bench.stop()
 
 
+@pytest.mark.slow
 def test_a_card_says_that_its_evidence_is_outdated(lab: hx.Lab) -> None:
     run = started(lab)
     study = improved(run, sandbox=False)
@@ -136,6 +138,7 @@ def test_a_card_says_that_its_evidence_is_outdated(lab: hx.Lab) -> None:
     assert card(run, p)["evidence"]["findings"][0]["text"].startswith("Outdated: since the study was opened")
 
 
+@pytest.mark.slow
 def test_a_review_has_its_thread_and_rivals_and_leads_to_the_next_revision(lab: hx.Lab) -> None:
     run = started(lab)
     first = run.rewrite("report", CODE, by="claude", reason="shorter")

@@ -1,5 +1,7 @@
 """What the screens say about a study's proposal, before and after its approval."""
 
+import pytest
+
 import hexdag_lab as hx
 from hexdag_lab.core.studies.terms import PAUSES
 from hexdag_lab.views.model import board, run_panel
@@ -7,6 +9,7 @@ from hexdag_lab.views.model.decision import decision
 from tests.lab.study.conftest import DAG, improved, slope
 
 
+@pytest.mark.slow
 def test_a_better_result_is_no_loss_and_its_scores_are_compared() -> None:
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         run = lab.start(DAG, run_id="fit")

@@ -48,6 +48,7 @@ def drawn(part: object, width: int) -> list[str]:
     return text.rstrip("\n").split("\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(200, 50), (100, 40), (80, 24), (58, 24), (40, 30), (30, 20)])
 def test_it_fits_and_keeps_what_is_to_be_decided(run: hx.Run, size: tuple[int, int]) -> None:
     width, height = size
@@ -66,6 +67,7 @@ def test_it_fits_and_keeps_what_is_to_be_decided(run: hx.Run, size: tuple[int, i
     assert "\x1b" not in text
 
 
+@pytest.mark.slow
 def test_the_wave_that_is_worked_on_is_shown_with_what_runs(run: hx.Run) -> None:
     text = "\n".join(drawn(terminal.run(run.at(run.seq - 2).state, 0, width=58, height=40), 58))
     assert "wave 3" in text
@@ -74,6 +76,7 @@ def test_the_wave_that_is_worked_on_is_shown_with_what_runs(run: hx.Run) -> None
     assert "after …" in text, "and how many waves are not shown"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [120, 60])
 def test_the_table_of_versions(run: hx.Run, width: int) -> None:
     run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec("mine", lambda: 1)), reason="my own")
@@ -84,6 +87,7 @@ def test_the_table_of_versions(run: hx.Run, width: int) -> None:
         assert part in text
 
 
+@pytest.mark.slow
 def test_the_versions_in_one_line_end_with_the_latest(run: hx.Run) -> None:
     for number in range(6):
         run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec(f"mine_{number}", lambda: 1)))

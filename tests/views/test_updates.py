@@ -6,6 +6,8 @@ import threading
 import time
 from typing import Any
 
+import pytest
+
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.runs.run import RunStatus
 from hexdag_lab.runtime.publish.feed import Feed
@@ -25,6 +27,7 @@ def following(feed: Any, draw: Any, tell: Any) -> Updates:
     return updates
 
 
+@pytest.mark.slow
 def test_pictures_come_often_words_less_and_the_end_is_shown() -> None:
     feed, drawn, told = Feed(GOING), list[int](), list[int]()
     updates = following(feed, lambda s: drawn.append(s.seq), lambda s: told.append(s.seq))

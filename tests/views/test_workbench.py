@@ -164,6 +164,7 @@ def test_a_cell_shows_its_run_after_its_lab_was_closed(tmp_path: Path, kept: str
     cell.bench.stop()
 
 
+@pytest.mark.slow
 def test_a_cell_shows_its_run_when_the_store_is_back(lab: hx.Lab, run: hx.Run, monkeypatch: pytest.MonkeyPatch) -> None:
     opened, tries = lab.open_run, []
 

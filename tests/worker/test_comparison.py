@@ -88,6 +88,7 @@ def test_other_labels_and_large_arrays_have_other_fingerprints(one, other):
     assert not fingerprint_of(one).matches(fingerprint_of(other), ROUNDED)
 
 
+@pytest.mark.slow
 def test_the_layout_in_memory_and_a_value_that_holds_itself_do_not_matter():
     matrix = NUMBERS.reshape(100, 5)
     assert fingerprint_of(matrix) == fingerprint_of(np.asfortranarray(matrix))

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 
 def imported(folder, text):
     (folder / "library.py").write_text(text)
@@ -12,6 +14,7 @@ def imported(folder, text):
     return subprocess.run([sys.executable, "main.py"], cwd=folder, capture_output=True, text=True, check=True)
 
 
+@pytest.mark.slow
 def test_a_librarys_warning_names_the_line_that_imports_it(tmp_path):
     said = imported(tmp_path, "import warnings\nwarnings.warn('old', stacklevel=2)").stderr
     assert "main.py:3: UserWarning: old" in said

@@ -85,6 +85,7 @@ def test_a_weaker_likeness_counts_only_if_the_labels_were_computed_from_that_res
     assert not found(labels, readable)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_features_and_training_labels_are_no_leak(seed):
     rng = np.random.default_rng(seed)

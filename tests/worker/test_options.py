@@ -110,6 +110,7 @@ class TestTime:
         assert str(failure) == "TimeoutError: no result after 0.05 s; it was stopped"
         assert strays() <= before
 
+    @pytest.mark.slow
     def test_one_whose_event_loop_stands_still_for_a_moment_is_stopped_all_the_same(self) -> None:
         async def hangs() -> None:
             asyncio.get_running_loop().call_soon(time.sleep, 0.8)

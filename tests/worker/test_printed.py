@@ -179,6 +179,7 @@ def test_a_print_under_way_outlives_a_change_of_streams() -> None:
     assert (ended.returncode, ended.stdout) == (0, "['a b c']\n"), ended.stderr
 
 
+@pytest.mark.slow
 def test_a_flood_is_cut_with_an_exact_count() -> None:
     many = 50_000
 

@@ -114,6 +114,7 @@ def test_a_blob_that_is_damaged_while_its_result_is_mapped_changes_nothing(damag
         os.ftruncate(held.buffers[0].file.number, 0)
 
 
+@pytest.mark.slow
 @linux
 def test_thousands_of_mapped_results_need_no_open_files_and_are_unmapped_when_they_go(monkeypatch):
     import resource

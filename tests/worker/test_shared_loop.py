@@ -192,6 +192,7 @@ def test_a_function_that_blocks_is_named_and_then_has_its_own_loop(threads: Thre
     assert attempt(its_loop).value == shared
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("short_steps")
 def test_the_time_in_which_another_node_blocks_is_no_part_of_a_timeout(
     threads: ThreadPoolExecutor, tmp_path: Path

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 PROGRAM = """
 import tracemalloc
 import numpy as np, pandas as pd
@@ -27,6 +29,7 @@ assert tracemalloc.get_traced_memory()[1] < wide.x0.nbytes
 """
 
 
+@pytest.mark.slow
 def test_a_wide_frame_looks_as_usual_and_is_not_copied_for_that():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr

@@ -126,6 +126,7 @@ def test_time_without_a_processor_does_not_count(monkeypatch):
     assert b"slow of 1" in report.preview.inline
 
 
+@pytest.mark.slow
 def test_a_preview_that_draws_with_pyplot_ends_before_the_next_node_may_draw(monkeypatch):
     plt = pytest.importorskip("matplotlib.pyplot")
     plt.close("all")  # a figure of an earlier test would pass for ours

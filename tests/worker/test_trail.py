@@ -15,6 +15,7 @@ from hexdag_lab.worker.dask.board import Trail, begun, trail_of
 ADDRESS = "tcp://127.0.0.1:4711"
 
 
+@pytest.mark.slow
 def test_it_has_what_began_however_the_process_ends(tmp_path: Path) -> None:
     code = f"""
 import os, signal

@@ -69,6 +69,7 @@ def test_its_ends_cannot_meet(chain: Dag) -> None:
     assert len(caught.value.path) == N + 1
 
 
+@pytest.mark.slow
 def test_it_can_be_cut_and_joined(chain: Dag) -> None:
     cut = chain.remove_edge(name(99), name(100))
     assert cut.level(name(N - 1)) == N - 101

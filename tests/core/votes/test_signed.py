@@ -68,6 +68,7 @@ def test_what_has_no_canonical_json_is_named(value: Any) -> None:
 scalars = st.text() | st.integers(-(2**53) + 1, 2**53 - 1)
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.text(), scalars))
 def test_what_was_written_is_canonical_and_says_the_same(claims: dict[str, Any]) -> None:
     text = canonical_text(claims)

@@ -48,6 +48,7 @@ def decided(lab: hx.Lab, node: Any, choice: str, policy: Any = "solo") -> hx.Pro
     return p
 
 
+@pytest.mark.slow
 def test_voters_earn_trust_from_what_they_voted_for(lab: hx.Lab) -> None:
     voting(lab)
     p = decided(lab, more, "approve")

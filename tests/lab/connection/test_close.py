@@ -59,6 +59,7 @@ def test_large_results_are_there_after_the_lab_was_closed(url, pool):
     assert kept(url, run.id) == [0, 1, 2, 3]
 
 
+@pytest.mark.slow
 def test_what_no_worker_writes_is_kept_by_the_process_that_leads(url):
     with hx.Lab(pool="inline", store=url) as lab:
         lab.doors._pool.blobs = None  # as where workers do not reach the lab's blobs
@@ -175,6 +176,7 @@ class Full(FileBlobs):
         return super().put(data)
 
 
+@pytest.mark.slow
 def test_a_full_disk_loses_no_result_of_a_resting_run(url, tmp_path):
     disk = Full(f"file://{tmp_path}/blobs")
     with hx.Lab(pool="inline", store=url, blobs=disk) as lab:
@@ -188,6 +190,7 @@ def test_a_full_disk_loses_no_result_of_a_resting_run(url, tmp_path):
     assert kept(url, run.id) == [0, 1, 2, 3]
 
 
+@pytest.mark.slow
 def test_closing_on_a_full_disk_says_what_is_not_kept_and_does_not_hang(url, tmp_path, caplog):
     with hx.Lab(pool="inline", store=url, blobs=Full(f"file://{tmp_path}/blobs")) as lab:
         run = lab.start(LARGE)

@@ -26,6 +26,7 @@ def counted(lab: hx.Lab, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return ids
 
 
+@pytest.mark.slow
 def test_many_threads_propose_at_once_and_each_is_heard_at_once(
     labs: tuple[hx.Lab, hx.Lab], slow_dag: hx.Dag, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -38,6 +39,7 @@ def test_many_threads_propose_at_once_and_each_is_heard_at_once(
     assert sorted(ids) == [f"r/p{number}" for number in range(1, 9)]
 
 
+@pytest.mark.slow
 def test_who_is_far_behind_does_not_try_each_id_that_others_have_taken(
     labs: tuple[hx.Lab, hx.Lab], slow_dag: hx.Dag, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -66,6 +66,7 @@ def _at_once(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(module, "AGAIN", 0.01)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_at_once")
 def test_runs_go_on_however_often_the_store_does_not_answer_at_first(url: str) -> None:
     asks = hx.question("column", "Which column?", ["price", "rooms"])

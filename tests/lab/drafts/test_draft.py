@@ -235,6 +235,7 @@ def test_what_is_shown_can_be_settled_on(labs: tuple[hx.Lab, hx.Lab]) -> None:
     assert not arun.conflicts
 
 
+@pytest.mark.slow
 def test_a_draft_becomes_a_proposal_like_any_other(labs: tuple[hx.Lab, hx.Lab]) -> None:
     run = labs[0].start(hx.Dag.of(load, fit, held), inputs={"path": "x.csv"})
     dana, arun = labs[0].draft("next", of=run), labs[1].draft("next")

@@ -91,6 +91,7 @@ NOTEBOOKS = st.lists(st.lists(LINES, max_size=3).map("\n".join), max_size=5).map
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(NOTEBOOKS, NOTEBOOKS)
 def test_any_file_gets_the_wanted_code_and_keeps_our_calls(present, wanted):

@@ -35,6 +35,7 @@ def test_an_edit_of_a_helper_is_applied_to_approved_code(book):
     assert book.get("run.wait(20)") == {"features": [2, 1]}
 
 
+@pytest.mark.slow
 def test_an_edit_of_something_that_approved_code_no_longer_uses_changes_nothing(book):
     approve(book, f"run.rewrite('features', '{TEXT}', by='claude')")
     book.cell("OFFSET = 1")
@@ -58,6 +59,7 @@ def test_an_older_function_that_the_run_went_back_to_gets_the_edit_of_a_helper(b
     assert book.get("features.result(20)") == [3, 0]
 
 
+@pytest.mark.slow
 def test_an_edit_of_a_helper_is_applied_to_a_node_that_an_agent_has_added(book):
     approve(book, "run.propose(hx.Changeset.on(run.dag).add_node(features.as_node('large', scale=10)), by='claude')")
     book.cell(DOUBLE.replace("2", "3"))
@@ -66,6 +68,7 @@ def test_an_edit_of_a_helper_is_applied_to_a_node_that_an_agent_has_added(book):
     assert book.get("run.wait(20)") == {"features": [3, 0], "large": [30, 0]}
 
 
+@pytest.mark.slow
 def test_a_node_that_an_agent_has_made_of_an_older_function_is_outdated_until_it_is_reloaded(book):
     approve(book, "run.propose(hx.Changeset.on(run.dag).add_node(features.as_node('large', scale=10)), by='claude')")
     book.cell(FEATURES.replace("OFFSET", "1"))
@@ -146,6 +149,7 @@ def test_what_a_node_proposes_on_a_worker_is_outdated_only_after_an_edit(noteboo
     assert notebook.get("run.result('large')") == 30
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", ["as in the paper", "as in work.ipynb"])
 def test_an_approved_change_stays_whatever_its_reason_says(book, reason):
     book.cell(f"run.set_params('features', {{'scale': 10}}, reason={reason!r}).wait(20)")
@@ -153,6 +157,7 @@ def test_an_approved_change_stays_whatever_its_reason_says(book, reason):
     assert book.get("run.wait(20)") == {"features": [20, 0], "other": 1}
 
 
+@pytest.mark.slow
 def test_a_proposal_records_the_node_that_made_it_or_its_notebook(book):
     book.cells("def fit():\n    return 1", PLAN.replace("(more)", "(more, key='data/a.csv')"), "id_ = plan.result(20)")
     approve(book, "lab.proposal(id_)")
@@ -162,6 +167,7 @@ def test_a_proposal_records_the_node_that_made_it_or_its_notebook(book):
     assert {p.notebook for p in proposals if p.by == "dana"} == {"work.ipynb"}
 
 
+@pytest.mark.slow
 def test_an_approved_edge_survives_an_edit_of_its_node_while_the_function_takes_it(book):
     report = "@hx.node\ndef report(features, **more):\n    return sorted(more)"
     book.cells(report, "run.wait(20)")

@@ -66,6 +66,7 @@ def test_a_node_that_a_cell_proposes_itself_is_left_to_that_proposal(notebook):
     assert notebook.get("p.state, list(run.dag)") == ("OPEN", [])
 
 
+@pytest.mark.slow
 def test_outputs_reach_their_parameters_and_follow_edits(notebook):
     notebook.open().cells(SPLIT, "@hx.node\ndef sizes(train, test):\n    return len(train), len(test)")
     notebook.cell("train, test = split")
@@ -76,6 +77,7 @@ def test_outputs_reach_their_parameters_and_follow_edits(notebook):
     assert notebook.get("list(run.wait(20)['sizes']), sorted(run.dag)") == ([2, 2], ["sizes", "split", "test", "train"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cell", "error", "hint"),
     [

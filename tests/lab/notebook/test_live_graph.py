@@ -12,6 +12,7 @@ MORE = "@hx.node\ndef fit(load, other):\n    return sum(load) + other"
 OTHER = "@hx.node\ndef other():\n    return 10"
 
 
+@pytest.mark.slow
 def test_one_that_takes_long_keeps_its_result_though_its_cell_gives_it_another_input(notebook):
     notebook.open("repeat=0")
     notebook.cell(LOAD), notebook.cell(OTHER), notebook.cell(FIT)
@@ -26,6 +27,7 @@ def test_one_that_takes_long_keeps_its_result_though_its_cell_gives_it_another_i
     assert notebook.attempts() == {"load": 1, "other": 1, "fit": 2}
 
 
+@pytest.mark.slow
 def test_going_back_holds_until_a_cell_changes_and_says_how_to_take_the_cell(notebook):
     notebook.open()
     notebook.cell(LOAD), notebook.cell(FIT)
@@ -43,6 +45,7 @@ def test_going_back_holds_until_a_cell_changes_and_says_how_to_take_the_cell(not
     assert notebook.get("run.wait(20)")["plot"] == 1
 
 
+@pytest.mark.slow
 def test_a_change_that_waits_for_votes_is_one_proposal_and_one_that_was_rejected_is_not_made_again(notebook):
     notebook.open(policy="hx.Unanimous()")
     notebook.cell("lab.add_agent(hx.HumanAgent('marie'))")
@@ -67,6 +70,7 @@ def test_a_change_on_which_nobody_could_vote_is_proposed_again_with_its_cell(not
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
 
 
+@pytest.mark.slow
 def test_a_value_that_a_person_has_set_stays_when_a_cell_above_it_changes(notebook):
     notebook.open()
     notebook.cell(LOAD), notebook.cell(FIT)
@@ -78,6 +82,7 @@ def test_a_value_that_a_person_has_set_stays_when_a_cell_above_it_changes(notebo
     assert notebook.get("run.wait(20)")["fit"] == 9
 
 
+@pytest.mark.slow
 def test_the_cell_that_reloads_what_has_changed_can_be_run_in_a_notebook_that_follows(notebook):
     notebook.open()
     notebook.cell(LOAD), notebook.cell("@hx.node\ndef clean(load):\n    return load[7]")
@@ -89,6 +94,7 @@ def test_the_cell_that_reloads_what_has_changed_can_be_run_in_a_notebook_that_fo
     assert notebook.attempts() == {"load": 1, "clean": 2}
 
 
+@pytest.mark.slow
 def test_a_function_that_is_renamed_leaves_its_old_node_which_is_named(notebook):
     notebook.open()
     notebook.cell(LOAD)
@@ -129,6 +135,7 @@ def test_cells_in_any_order_give_one_graph_by_one_proposal(notebook):
     assert notebook.get("len(run.proposals)") == 1
 
 
+@pytest.mark.slow
 def test_a_changed_constant_marks_results_and_a_changed_function_runs_again(notebook):
     notebook.open()
     notebook.cell("factor = 2"), notebook.cell(LOAD), notebook.cell(FIT.replace("sum(load)", "sum(load) * factor"))
@@ -142,6 +149,7 @@ def test_a_changed_constant_marks_results_and_a_changed_function_runs_again(note
     assert notebook.attempts() == {"load": 1, "fit": 3}
 
 
+@pytest.mark.slow
 def test_what_cannot_be_is_said_and_the_graph_stays(notebook):
     notebook.open()
     notebook.cell(LOAD), notebook.cell(FIT)
@@ -157,6 +165,7 @@ def test_what_cannot_be_is_said_and_the_graph_stays(notebook):
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2], "fit": 6, "late": 1}
 
 
+@pytest.mark.slow
 def test_a_default_is_part_of_its_function_and_a_new_node_fills_it(notebook):
     notebook.open()
     for depth in (2, 5):
@@ -166,6 +175,7 @@ def test_a_default_is_part_of_its_function_and_a_new_node_fills_it(notebook):
     assert notebook.get("run.wait(20)")["fit"] == 700, "as Dag.of would wire it"
 
 
+@pytest.mark.slow
 def test_a_cell_that_waits_for_a_vote_says_so_and_its_old_value_warns(notebook):
     notebook.open(policy="hx.Unanimous()")
     notebook.cells("lab.add_agent(hx.HumanAgent('marie'))", LOAD, FIT, "lab.inbox(); run.status")
@@ -178,6 +188,7 @@ def test_a_cell_that_waits_for_a_vote_says_so_and_its_old_value_warns(notebook):
     assert (notebook.get("fit.result(20)"), notebook.get("run.proposal('r/p2').state")) == (6, "WITHDRAWN")
 
 
+@pytest.mark.slow
 def test_a_deleted_cell_is_named_once_with_how_to_remove_its_node(notebook):
     notebook.open()
     notebook.cell(LOAD, "one"), notebook.cell(FIT, "two"), notebook.cell("run.wait(20);")
@@ -188,6 +199,7 @@ def test_a_deleted_cell_is_named_once_with_how_to_remove_its_node(notebook):
     assert notebook.get("run.wait(20)") == {"load": [3, 1, 2]}
 
 
+@pytest.mark.slow
 def test_run_all_after_a_restart_only_misses_the_nodes_that_the_saved_notebook_lacks(notebook, tmp_path):
     notebook.live(), notebook.cells(LOAD, FIT, OTHER, "run.wait(20)"), notebook.close()
     (tmp_path / "work.ipynb").write_text(LOAD + FIT)
@@ -197,6 +209,7 @@ def test_run_all_after_a_restart_only_misses_the_nodes_that_the_saved_notebook_l
     assert notebook.attempts() == {"load": 1, "fit": 1, "other": 1}
 
 
+@pytest.mark.slow
 def test_changed_inputs_replace_those_of_the_last_session_and_can_be_undone(notebook):
     for year in (2024, 2025, 2024):
         notebook.close(), notebook.restart(), notebook.live(f"inputs={{'year': {year}}}")
@@ -207,6 +220,7 @@ def test_changed_inputs_replace_those_of_the_last_session_and_can_be_undone(note
     assert notebook.get("run.wait(20)") == {"report": "report of 2026"}
 
 
+@pytest.mark.slow
 def test_an_input_that_is_changed_in_place_marks_results_like_a_constant(notebook):
     notebook.cell("given = {'numbers': [1]}\nnumbers = given['numbers']"), notebook.live("inputs=given")
     notebook.cells("@hx.node\ndef total(numbers):\n    return sum(numbers)", "run.wait(20)")
@@ -221,6 +235,7 @@ def test_an_input_that_is_changed_in_place_marks_results_like_a_constant(noteboo
     assert "the input numbers has changed: cannot store" in notebook.cell("given['numbers'].append(x for x in ())")
 
 
+@pytest.mark.slow
 def test_a_large_input_is_only_compared_after_a_cell_that_names_it(notebook, monkeypatch):
     monkeypatch.setattr(live_inputs, "LARGE", 0)
     notebook.cell("rows = [1]\ndef grow():\n    rows.append(1)"), notebook.live("inputs={'data': rows}")
@@ -234,6 +249,7 @@ def test_a_large_input_is_only_compared_after_a_cell_that_names_it(notebook, mon
         assert notebook.get("total.result(20)") == count
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("saved", ["all", "load", "unknown"])
 def test_run_all_offers_to_copy_a_proposed_node_only_if_the_saved_notebook_lacks_it(notebook, tmp_path, saved):
     text = "def most(load):\n    return max(load)"
@@ -247,6 +263,7 @@ def test_run_all_offers_to_copy_a_proposed_node_only_if_the_saved_notebook_lacks
     assert said.count("no cell defines") == (saved == "load")
 
 
+@pytest.mark.slow
 def test_only_a_person_changes_the_inputs_of_a_run(notebook):
     notebook.live("inputs={'year': 2024}")
     notebook.cells("import dataclasses", "lab.add_agent(hx.Agent('scout'))", "kept = {'year': lab.shipping.keep(1)}")

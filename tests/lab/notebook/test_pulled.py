@@ -57,6 +57,7 @@ def behind(notebook):
     return notebook
 
 
+@pytest.mark.slow
 def test_a_notebook_that_a_kernel_follows_is_not_written(behind):
     with pytest.raises(hx.Refused, match=r"Take this version.*shut the kernel down"):
         behind.get("run.pull('work.ipynb')")
@@ -64,6 +65,7 @@ def test_a_notebook_that_a_kernel_follows_is_not_written(behind):
     assert sources_in(PATH) == CELLS
 
 
+@pytest.mark.slow
 def test_outside_of_a_browser_the_text_to_copy_is_shown(behind):
     assert "import math\n" in behind.said
     assert "@hx.node\ndef fit(load, depth=3):\n    return shifted(" in behind.said
@@ -149,6 +151,7 @@ def test_nodes_of_timed_cells_are_pulled_and_the_magics_stay(notebook):
     assert notebook.get("run.result('label')") == "4 items"
 
 
+@pytest.mark.slow
 def test_the_offer_has_the_new_nodes_and_imports_and_running_it_repeats_nothing(notebook):
     cells = ["import math\n\nimport hexdag_lab as hx", *CELLS]
     run_all(notebook, cells)
@@ -167,6 +170,7 @@ def test_the_offer_has_the_new_nodes_and_imports_and_running_it_repeats_nothing(
     assert (notebook.attempts(), len(notebook.get("run.proposals"))) == before
 
 
+@pytest.mark.slow
 def test_a_taken_value_runs_nothing_and_an_edit_of_it_counts(notebook):
     run_all(notebook, CELLS)
     approve(notebook, "run.set_params('fit', {'depth': 3}, by='claude')")
@@ -183,6 +187,7 @@ def test_a_proposal_is_shown_in_the_cells_that_have_run(notebook):
     assert " @hx.node\n-def fit(load, depth=1):\n+def fit(load, depth=3):\n" in notebook.get("p.diff")
 
 
+@pytest.mark.slow
 def test_an_edit_of_a_default_that_params_overrides_gets_a_word(notebook):
     cell = CELLS[3].replace("@hx.node", '@hx.node(params={"depth": 3})')
     run_all(notebook, [*CELLS[:3], cell])

@@ -68,6 +68,7 @@ def test_a_cell_refreshes_what_is_below(rated):
     assert rated.get("run.wait(20)") == {"scaled": 50, "report": 51, "chart": -50}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("edit", "undo"),
     [
@@ -87,6 +88,7 @@ def test_an_undo_brings_the_results_back_and_runs_nothing(rated, edit, undo):
     assert rated.attempts() == before
 
 
+@pytest.mark.slow
 def test_an_undo_makes_a_pruned_result_again_and_a_followed_run_is_not_deleted(notebook):
     text = "@hx.node(durable=True)\ndef text():\n    return '{}' * 100_000"
     notebook.open()
@@ -102,6 +104,7 @@ def test_an_undo_makes_a_pruned_result_again_and_a_followed_run_is_not_deleted(n
     assert notebook.get("run.wait(20)['first']") == "a"
 
 
+@pytest.mark.slow
 def test_a_node_that_is_newer_than_an_undone_result_does_not_keep_its_value_silently(rated):
     rated.cells("RATE = 5", SCALED, "@hx.node\ndef late(scaled):\n    return scaled", "run.wait(20)", "RATE = 2")
     assert rated.get("run.result('report')") == 21
@@ -123,6 +126,7 @@ def test_a_changed_file_starts_nothing_until_its_cell_runs(notebook, tmp_path):
     assert notebook.attempts() == {"load": 2, "size": 2}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["set by dana", "effects=True"])
 def test_effects_and_values_set_by_hand_wait_for_a_person(rated, how):
     by_hand, effects = ["run.set_result('report', 21)"], REPORT.replace("node", "node(effects=True)")
@@ -166,6 +170,7 @@ def gated_is(notebook, state):
     until(lambda: notebook.get("run").state.nodes["gated"].state == state)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("edit", [["RATE = 5", SCALED], [SCALED.replace("10", "25")]], ids=["constant", "body"])
 @pytest.mark.parametrize("ends", ["before the change is applied", "afterwards"])
 def test_a_node_that_was_running_when_its_input_became_outdated_runs_again(rated, tmp_path, monkeypatch, edit, ends):
@@ -240,6 +245,7 @@ def test_running_the_cell_of_a_failed_node_tries_again(notebook, tmp_path):
     assert notebook.get("run.wait(20)") == {"load": "rows"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_after", [False, True])
 def test_an_upstream_that_a_cell_no_longer_names_is_no_input_any_more(notebook, by_after):
     def total(ups):
@@ -253,6 +259,7 @@ def test_an_upstream_that_a_cell_no_longer_names_is_no_input_any_more(notebook, 
         assert notebook.get("total.result(20)") == expected
 
 
+@pytest.mark.slow
 def test_an_edge_that_was_added_by_a_proposal_stays(notebook):
     notebook.live()
     total = "@hx.node(deps=['a'])\ndef total(**parts):\n    return sorted(parts)"

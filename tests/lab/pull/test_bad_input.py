@@ -203,6 +203,7 @@ def test_a_notebook_gets_a_cell_for_a_new_node_and_loses_that_of_a_removed_one(f
     assert run.pull(path) == ""
 
 
+@pytest.mark.slow
 def test_a_very_long_expression_elsewhere_in_the_file_does_no_harm(behind):
     behind.edit("dag = ", f"LONG = {' + '.join(['SCALE'] * 600)}\ndag = ")
     assert NEW in behind.run.pull(behind.file)

@@ -14,6 +14,7 @@ def tuned(folder):
     return folder
 
 
+@pytest.mark.slow
 def test_a_later_value_and_later_code_replace_the_pulled_ones(tuned):
     tuned.pulled()
     tuned.approve(tuned.run.set_params("fit", {"depth": 7}))
@@ -24,6 +25,7 @@ def test_a_later_value_and_later_code_replace_the_pulled_ones(tuned):
     assert tuned.text == PIPELINE.replace("depth=1", "depth=7").replace(OLD, NEW)
 
 
+@pytest.mark.slow
 def test_a_value_reaches_a_function_that_she_has_edited(tuned):
     tuned.edit(OLD, NEW)
     tuned.run.pull(tuned.file)
@@ -36,6 +38,7 @@ def test_her_own_edit_of_the_tuned_default_is_a_conflict(tuned):
     assert "depth of fit is 2 in the file and 6 in the run" in tuned.refusal()
 
 
+@pytest.mark.slow
 def test_a_reload_runs_nothing_after_the_pull_and_follows_an_edit_of_the_default(tuned):
     run = tuned.run
     tuned.pulled()
@@ -47,6 +50,7 @@ def test_a_reload_runs_nothing_after_the_pull_and_follows_an_edit_of_the_default
     assert run.result("fit") == 112
 
 
+@pytest.mark.slow
 def test_a_file_that_0_2_pulled_stays_until_its_value_changes(tuned):
     tuned.file.write_text(AS_0_2_PULLED)
     assert tuned.pulled() == ""
@@ -87,6 +91,7 @@ def test_a_default_that_others_rely_on_stays(folder, old, new):
     assert "depth=6" not in folder.text
 
 
+@pytest.mark.slow
 def test_a_function_that_becomes_shared_gets_its_default_back(tuned):
     original = tuned.module().fit
     other = original.as_node("other")

@@ -36,6 +36,7 @@ def test_a_statement_with_an_effect_is_pulled_although_nothing_names_it(folder, 
     assert run.pull(folder.file) == ""
 
 
+@pytest.mark.slow
 def test_such_statements_come_and_go_with_their_text_and_keep_their_order(folder):
     run = folder.start()
     for steps in (A + B, A, A + C):

@@ -40,6 +40,7 @@ def test_an_acl_stays(behind, linked):
     assert os.getxattr(behind.file, ACL) == ONE_COLLEAGUE
 
 
+@pytest.mark.slow
 def test_a_file_does_not_gain_the_default_acl_of_its_folder(behind):
     set_acl(behind.home, "system.posix_acl_default")
     behind.pulled()

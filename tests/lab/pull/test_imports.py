@@ -25,6 +25,7 @@ def test_an_import_goes_with_its_last_use_and_one_that_was_unused_stays(folder, 
     assert folder.text == PIPELINE.replace("import math\n", new).replace("math.floor(fit)", "fit // 1")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("above", ["from math import pow", "def pow(x, y):\n    return x * y"])
 def test_a_revert_uncovers_the_builtin_that_a_text_has_hidden(folder, above):
     text = PIPELINE.replace("math.floor(fit)", "math.floor(pow(fit, 2, 7))")
@@ -40,6 +41,7 @@ def test_a_revert_uncovers_the_builtin_that_a_text_has_hidden(folder, above):
     assert folder.text == text
 
 
+@pytest.mark.slow
 def test_an_import_comes_back_with_the_code_that_needs_it(folder):
     run = folder.start()
     folder.rewrite("report", REPORT)
@@ -48,6 +50,7 @@ def test_an_import_comes_back_with_the_code_that_needs_it(folder):
     assert "+import math\n" in folder.pulled()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kept",
     [

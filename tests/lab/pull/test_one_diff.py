@@ -27,6 +27,7 @@ def changed(diff):
     return [line for line in hunks_in(diff).splitlines() if line[:1] in ("+", "-")]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("git"), reason="needs git")
 def test_the_card_shows_what_git_shows_after_the_pull(folder):
     run = folder.start()
@@ -58,6 +59,7 @@ def test_without_git_the_diff_is_still_there(monkeypatch):
     assert hunks.unified(["a", "b"], ["a", "c"], "x", "y") == ["--- x", "+++ y", "@@ -1,2 +1,2 @@", " a", "-b", "+c"]
 
 
+@pytest.mark.slow
 def test_a_change_that_is_not_pulled_yet_is_not_part_of_the_next(folder):
     run = folder.start()
     folder.rewrite("fit", FIT)

@@ -58,6 +58,7 @@ def test_an_edit_removes_a_node_with_its_parts(folder):
     folder.pulled()
 
 
+@pytest.mark.slow
 def test_a_study_changes_a_part_only_through_its_node(folder):
     run = folder.start(PARTS)
     with pytest.raises(hx.Refused, match=r"pred is one of the outputs of model.*name model in may_change"):

@@ -44,6 +44,7 @@ def test_the_file_is_never_run(folder):
     assert NEW in run.pull(folder.file)
 
 
+@pytest.mark.slow
 def test_a_text_brings_its_imports_constants_and_helpers_and_a_revert_takes_them_away(folder):
     run = folder.start()
     text = """
@@ -67,6 +68,7 @@ def test_a_text_brings_its_imports_constants_and_helpers_and_a_revert_takes_them
     assert folder.text == PIPELINE
 
 
+@pytest.mark.slow
 def test_a_value_becomes_the_default_and_an_option_goes_into_the_decorator_until_they_are_reverted(folder):
     run = folder.start()
     folder.approve(run.set_params("fit", {"depth": 6}))
@@ -79,6 +81,7 @@ def test_a_value_becomes_the_default_and_an_option_goes_into_the_decorator_until
     assert folder.text == PIPELINE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "value", [date(2024, 2, 29), Path("a/b"), (1,), {"b": 1, "a": [None, 1.0]}, 'ü\n"x"\n\'', -1e-9]
 )
@@ -91,6 +94,7 @@ def test_a_parameter_keeps_its_type(folder, value):
 TYPED = PIPELINE.replace("load():\n    return [1, 2, 3]", "load(a=0, b=0):\n    return [len(repr((a, b, bool(a))))]")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hers", "a", "b", "written"),
     [
@@ -241,6 +245,7 @@ def test_a_new_node_of_an_old_function_is_one_line(folder):
     assert 'deep = fit.as_node("deep", depth=9)\n' in folder.text
 
 
+@pytest.mark.slow
 def test_plain_functions_and_specs_are_nodes_too(folder):
     text = PIPELINE.replace("@hx.node\n", "").replace("fit, report)", 'fit, hx.NodeSpec("report", lambda fit: -fit))')
     run = folder.start(text)
@@ -367,6 +372,7 @@ def test_a_closure_over_data_is_named_and_not_written(folder):
         assert run.pull(folder.file) == ""
 
 
+@pytest.mark.slow
 def test_reloading_a_pulled_function_runs_nothing(folder):
     run = folder.start()
     folder.rewrite("fit", FIT, params={"depth": 4})
@@ -381,6 +387,7 @@ def test_reloading_a_pulled_function_runs_nothing(folder):
     assert run.result("fit") == 36
 
 
+@pytest.mark.slow
 def test_a_fork_of_a_rewritten_run_conflicts_until_its_parent_is_pulled(folder):
     run = folder.start()
     folder.rewrite("fit", FIT, params={"depth": 4})
@@ -391,6 +398,7 @@ def test_a_fork_of_a_rewritten_run_conflicts_until_its_parent_is_pulled(folder):
     folder.pulled()
 
 
+@pytest.mark.slow
 def test_nodes_that_a_loop_makes_follow_their_function_and_are_named_if_one_alone_changes(folder):
     loop = 'fit, report, *[fit.as_node(f"fit_{n}", depth=n) for n in range(2)])'
     run = folder.start(PIPELINE.replace("fit, report)", loop))
@@ -414,6 +422,7 @@ def test_a_callback_and_the_class_of_a_parameter_are_written(folder):
     assert run.pull(folder.file) == ""
 
 
+@pytest.mark.slow
 def test_a_node_gets_and_keeps_its_outputs(folder):
     text = PIPELINE.replace("@hx.node\ndef load", '@hx.node(outputs=("a", "b", "c"))\ndef load')
     folder.start(text)

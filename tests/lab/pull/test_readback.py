@@ -59,6 +59,7 @@ def test_ordinary_texts_are_pulled(folder, text):
     assert "__main__" not in folder.text
 
 
+@pytest.mark.slow
 def test_statements_come_and_go_with_their_text(folder):
     run = folder.start()
     for above in ("T = [1]", "T = [1]\nT.append(2)", "T = [1]\nT.append(3)", "T = [5]"):

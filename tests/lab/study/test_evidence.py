@@ -167,6 +167,7 @@ def test_a_result_that_is_taken_over_is_not_said_to_come_from_older_code(run, st
     assert record.code == ""
 
 
+@pytest.mark.slow
 def test_results_of_changed_inputs_are_not_taken_over(run, study):
     study.submit(**slope(3.0)).wait(30)
     p = study.propose()
@@ -255,6 +256,7 @@ def test_objects_stay_in_quarantine_until_they_are_approved_and_losers_are_delet
     assert sorted(blobs.has(kept.sha256) for kept in made) == [False, True]
 
 
+@pytest.mark.slow
 def test_a_result_that_is_taken_over_knows_its_files(run, tmp_path):
     file = tmp_path / "slope.txt"
     file.write_text("3")
@@ -314,6 +316,7 @@ def off(noisy, zeros):
 NOISY = "def noisy(scale=1.0):\n    noise = Random({}).random() * scale\n    return [noise] * 8\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "verdict"),
     [
@@ -333,6 +336,7 @@ def test_a_lucky_seed_is_not_better(lab, change, verdict):
     assert ("Only a seed differs" in str(evidence)) is (verdict == "unclear")
 
 
+@pytest.mark.slow
 def test_nobody_approves_her_own_experiment_alone_if_she_could_not_propose_it_alone(lab):
     lab.add_agent(hx.HumanAgent("marie"))
     run = lab.start(DAG, policy="pair")

@@ -1,5 +1,7 @@
 """`hx.Agent(experiment=fn)`."""
 
+import pytest
+
 import hexdag_lab as hx
 from tests.lab.study.conftest import improved, slope
 
@@ -9,6 +11,7 @@ def trying(*values):
     return lambda study: ideas.pop(0) if ideas else None
 
 
+@pytest.mark.slow
 def test_several_agents_share_a_study_each_under_its_own_name(lab, run):
     lab.add_agent(hx.Agent("up", experiment=trying(2.0, 3.0)))
     study = improved(run, agents=["up", hx.Agent("down", experiment=trying(0.5, 0.0))], experiments=4)
@@ -22,6 +25,7 @@ def test_several_agents_share_a_study_each_under_its_own_name(lab, run):
     assert (p.by, p.evidence.after) == ("up", 0)
 
 
+@pytest.mark.slow
 def test_an_agent_without_an_idea_is_asked_again_when_an_experiment_ends(lab, run):
     def climb(study):
         if any(e.state == "RUNNING" for e in study.experiments) or study.best.score == 0:
@@ -34,6 +38,7 @@ def test_an_agent_without_an_idea_is_asked_again_when_an_experiment_ends(lab, ru
     assert study.status == "ended: its agents have no more ideas"
 
 
+@pytest.mark.slow
 def test_an_agent_that_keeps_failing_is_left_out_with_its_error(lab, run):
     calls = []
 
@@ -49,6 +54,7 @@ def test_an_agent_that_keeps_failing_is_left_out_with_its_error(lab, run):
     assert len(calls) == 5
 
 
+@pytest.mark.slow
 def test_an_agent_that_is_added_later_joins_the_study_that_names_it(lab, run):
     study = improved(run, agents=["late"], experiments=1)
     lab.add_agent(hx.Agent("late", experiment=trying(3.0)))

@@ -6,6 +6,7 @@ import hexdag_lab as hx
 from tests.lab.study.conftest import DAG, FOREVER, improved, slope
 
 
+@pytest.mark.slow
 def test_an_experiment_has_a_score_and_leaves_the_run_alone(lab, run, study):
     seq = run.seq
     e = study.submit(**slope(2.0), reason="steeper", by="claude").wait(30)
@@ -20,6 +21,7 @@ def test_an_experiment_has_a_score_and_leaves_the_run_alone(lab, run, study):
     assert run.studies == [study]
 
 
+@pytest.mark.slow
 def test_an_experiment_builds_on_the_best_the_baseline_or_another_one(study):
     twice = study.submit(code={"features": "def features(rows):\n    return doubled(rows)\n"}).wait(30)
     on_best = study.submit(**slope(1.5)).wait(30)
@@ -35,6 +37,7 @@ def test_an_experiment_builds_on_the_best_the_baseline_or_another_one(study):
     assert list(table["predict.slope"].dropna()) == [1.5, 1.5, 3.0]
 
 
+@pytest.mark.slow
 def test_equal_code_on_equal_inputs_is_answered_from_the_record(study):
     study.control.wait(30)
     control = set(study.state.evaluations)
@@ -47,6 +50,7 @@ def test_equal_code_on_equal_inputs_is_answered_from_the_record(study):
     assert sorted(evaluated) == ["features", "features", "loss", "predict"]
 
 
+@pytest.mark.slow
 def test_new_nodes_go_between_the_changeable_ones_and_leave_when_nothing_takes_them(study):
     code = {"scaled": "def scaled(features):\n    return doubled(features)\n"}
     code["predict"] = "def predict(scaled):\n    return scaled\n"
@@ -89,6 +93,7 @@ def test_what_is_outside_the_terms_is_refused_with_a_fix(study):
         assert study.experiments == [], change
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "said"),
     [
@@ -108,6 +113,7 @@ def test_bad_code_fails_one_experiment_and_the_study_goes_on(study, body, said):
     assert study.submit(**slope(3.0)).wait(30).score == 0
 
 
+@pytest.mark.slow
 def test_a_score_with_fewer_rows_fails_and_so_does_a_loop(lab):
     @hx.node
     def kept():
@@ -126,6 +132,7 @@ def test_a_score_with_fewer_rows_fails_and_so_does_a_loop(lab):
     assert "TimeoutError" in study.submit(code={"kept": "def kept():\n    while True: pass"}).wait(30).error
 
 
+@pytest.mark.slow
 def test_experiments_run_side_by_side_and_stop_ends_those_that_run(study):
     endless = study.submit(code={"predict": FOREVER})
     assert study.submit(**slope(3.0)).wait(30).score == 0
@@ -136,6 +143,7 @@ def test_experiments_run_side_by_side_and_stop_ends_those_that_run(study):
         study.submit(**slope(2.0))
 
 
+@pytest.mark.slow
 def test_a_look_shows_what_experiments_get_and_nothing_else(study):
     study.submit(code={"features": "def features(rows):\n    return doubled(rows)\n"}).wait(30)
     shown = study.inspect(
@@ -182,6 +190,7 @@ def test_an_unchanged_node_reads_its_own_file_and_changed_code_does_not(lab, tmp
     assert "sandbox" in cheat.wait(30).error
 
 
+@pytest.mark.slow
 def test_a_study_works_on_every_pool(pool, tmp_path):
     with hx.Lab(pool=pool, store=f"sqlite:///{tmp_path}/lab.db") as lab:
         run = lab.start(DAG)
@@ -214,11 +223,13 @@ def test_code_that_is_too_deep_and_a_reason_that_is_no_text_are_refused(run, stu
     assert not study.experiments
 
 
+@pytest.mark.slow
 def test_code_that_was_read_with_its_byte_order_mark_is_accepted(study):
     code = "\ufeffdef predict(features):\n    return [3 * value for value in features]\n"
     assert study.submit(code={"predict": code}).wait(30).score == 0
 
 
+@pytest.mark.slow
 def test_waiting_ends_a_study_without_agents_after_its_submissions_although_one_is_a_repeat(run):
     study = improved(run, experiments=3, sandbox=False)
     for value in (2.0, 3.0):
@@ -229,6 +240,7 @@ def test_waiting_ends_a_study_without_agents_after_its_submissions_although_one_
     assert study.wait(30).evidence.experiment == "e2"
 
 
+@pytest.mark.slow
 def test_only_the_owner_may_seed_a_generator_above_her_function(study):
     code = {"predict": "import random\n\nrandom.seed(0)\n\n\ndef predict(features):\n    return features\n"}
     with pytest.raises(hx.Refused, match="move it into predict"):

@@ -69,6 +69,7 @@ def test_a_service_stays_for_a_study_and_asks_its_agents_after_the_kernel_is_kil
     assert service.returncode == 0
 
 
+@pytest.mark.slow
 def test_an_open_study_keeps_its_leader_busy(lab, run, study):
     run.wait(30)
     assert lab._connection.client.runs() == (study.id,), "a service is idle only while this is empty"

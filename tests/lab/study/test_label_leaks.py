@@ -61,6 +61,7 @@ def study_of(lab, table, holdout):
     return study
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("holdout", [scored, by_row, beside_other_columns])
 def test_labels_that_changed_code_can_read_give_no_verdict_until_the_advice_is_followed(lab, holdout):
     leaky = study_of(lab, without_weights, holdout)

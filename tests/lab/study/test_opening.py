@@ -6,6 +6,7 @@ import hexdag_lab as hx
 from tests.lab.study.conftest import DAG, improved, slope
 
 
+@pytest.mark.slow
 def test_the_card_says_who_may_run_what(study):
     said = "\n".join(study.opening.terms.lines())
     assert "claude may run code in place of features and predict without a vote, to lower mean of loss" in said
@@ -15,6 +16,7 @@ def test_the_card_says_who_may_run_what(study):
     assert study.isolated
 
 
+@pytest.mark.slow
 def test_while_its_vote_waits_a_study_is_not_open(lab):
     lab.add_agent(hx.HumanAgent("marie"))
     run = lab.start(DAG, policy=hx.HumanApproval())
@@ -104,6 +106,7 @@ def test_without_a_sandbox_every_card_says_so(run, monkeypatch):
     assert "No sandbox" in str(study.propose().evidence)
 
 
+@pytest.mark.slow
 def test_where_nothing_can_confine_the_owners_study_runs_unconfined_and_says_so(run, monkeypatch, capsys):
     obstacle = "this kernel has no Landlock; use another, or pass sandbox=False"
     monkeypatch.setattr("hexdag_lab.runtime.pools.inline.obstacle", lambda: obstacle)
@@ -117,6 +120,7 @@ def test_where_nothing_can_confine_the_owners_study_runs_unconfined_and_says_so(
         study.submit(**slope(2.0), by="claude")
 
 
+@pytest.mark.slow
 def test_an_agent_that_has_left_makes_no_more_experiments(tmp_path):
     with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db") as lab:
         invitation = lab.invite("claude", None)

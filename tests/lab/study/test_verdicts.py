@@ -20,6 +20,7 @@ def finished(lab, *nodes):
     return run
 
 
+@pytest.mark.slow
 def test_improve_prints_what_the_control_has_found(run, capsys):
     study = improved(run)
     control = study.control.wait(60)
@@ -216,6 +217,7 @@ def test_one_group_gives_no_interval_and_says_so_at_once(lab):
     assert (evidence.verdict, evidence.why) == ("unchecked", study.warnings[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "words"),
     first_or_all([("x[:-50, 0]", "575"), ("np.full(1200, np.nan)", "NaN"), ("np.full(1200, 'a')", "auc_score raised")]),
@@ -244,6 +246,7 @@ def test_resamples_of_one_test_set_are_said_to_count_as_independent_rows(lab):
     assert "counts the holdout's 50 values as independent rows" in str(study.propose().evidence)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rows", "fixed", "verdict"), first_or_all([(1000, 4, "unclear"), (2, 2, "unclear"), (1000, 9, "better")])
 )
@@ -257,6 +260,7 @@ def test_a_few_rows_that_fall_one_way_are_not_better(lab, rows, fixed, verdict):
     assert study.propose().evidence.verdict == verdict
 
 
+@pytest.mark.slow
 def test_the_noise_of_a_gain_is_its_paired_standard_error(run, study):
     first = study.submit(**slope(2.0)).wait(60)
     second = study.submit(**slope(2.5)).wait(60)
@@ -265,6 +269,7 @@ def test_the_noise_of_a_gain_is_its_paired_standard_error(run, study):
     assert [first.noise, second.noise] == pytest.approx(expected)
 
 
+@pytest.mark.slow
 def test_a_score_of_1e19_gets_a_sentence_and_the_study_goes_on(run, study):
     assert "scale the score down" in study.submit(**slope(1e18)).wait(60).error
     assert study.submit(**slope(3.0)).wait(60).score == 0
@@ -282,6 +287,7 @@ def test_repeats_is_a_small_whole_number(run, repeats):
     assert run.studies == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("spread", "verdict"), first_or_all([(0.0, "unclear"), (0.1, "better")]))
 def test_five_folds_get_the_t_interval_unless_all_differ_by_the_same(lab, spread, verdict):
     run = finished(

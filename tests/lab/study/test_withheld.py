@@ -233,6 +233,7 @@ def test_what_changeable_code_shares_with_the_holdout_still_works_and_the_holdou
         assert (evidence.holdout_before, evidence.holdout_after, evidence.cuts) == (14, 0, ())
 
 
+@pytest.mark.slow
 def test_the_owner_is_warned_if_changeable_code_brings_a_whole_module_with_the_holdouts_constants(lab, pipeline):
     data = pipeline.withheld_data
     run = started(lab, pipeline.DAG.replace_node("predict", hx.NodeSpec("predict", lambda train: [data.OFFSET] * 4)))

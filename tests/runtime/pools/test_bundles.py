@@ -152,6 +152,7 @@ def test_a_change_takes_out_what_has_not_begun_and_leaves_the_rest_of_the_bundle
     assert not {"n05", "n15"} & set(executions(witness))
 
 
+@pytest.mark.slow
 def test_what_a_run_that_is_cancelled_has_not_begun_does_not_begin(lab: hx.Lab, witness: Path, gate: Path) -> None:
     held = [spec(name, witness, gate) for name in ("n00", "n10")]
     run = lab.start(front(20, *held, witness=witness))

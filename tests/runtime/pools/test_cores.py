@@ -97,6 +97,7 @@ class TestOnOwnWorkers:
             assert run.nodes["node"].seconds < 1
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells the size of a process's libraries")
 def test_libraries_are_only_searched_again_after_one_was_loaded() -> None:
     program = """

@@ -199,6 +199,7 @@ def test_one_whose_result_is_never_kept_is_still_not_repeated_by_dask(
 # -- in the middle of what was submitted
 
 
+@pytest.mark.slow
 def test_an_error_in_the_middle_of_a_cone_runs_nothing_below_and_everything_beside(
     lab: hx.Lab, witness: Witness, gate: Path, node: Any
 ) -> None:
@@ -290,6 +291,7 @@ def test_an_execution_that_kills_its_worker_at_once_is_counted_with_its_worker(
     committed_once(run, witness)
 
 
+@pytest.mark.slow
 def test_a_run_goes_on_when_the_connection_to_the_scheduler_was_lost_for_a_moment(
     lab: hx.Lab, witness: Witness, gate: Path, node: Any
 ) -> None:

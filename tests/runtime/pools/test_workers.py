@@ -148,6 +148,7 @@ def test_a_frozen_worker_is_seen_ended_and_replaced_and_its_node_runs_elsewhere(
     assert any(f"its worker {frozen} is gone; the pool ran it again" in line for line in run.story("n0"))
 
 
+@pytest.mark.slow
 def test_one_that_computes_and_does_not_answer_is_left_alone(lab: hx.Lab) -> None:
     """As while a node holds the interpreter lock: only one whose process is stopped is ended."""
     own = lab.doors._pool._connection._own
@@ -169,6 +170,7 @@ def test_a_frozen_one_cannot_be_asked_to_leave(lab: hx.Lab, monkeypatch: pytest.
     until(lambda: frozen not in states(lab))
 
 
+@pytest.mark.slow
 def test_a_worker_that_leaves_ends_its_node_first_and_hands_over_what_only_it_has(
     lab: hx.Lab, witness: Path, gate: Path
 ) -> None:

@@ -168,6 +168,7 @@ def test_a_server_that_is_down_is_said_within_5_seconds() -> None:
         assert "geheim" not in message
 
 
+@pytest.mark.slow
 def test_a_server_that_is_no_store_is_said(server_url: Callable[[str], str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(server, "OPEN_TIMEOUT", 0.2)
 

@@ -55,6 +55,7 @@ def token_for(server_url):
     return make
 
 
+@pytest.mark.slow
 def test_a_token_that_may_only_read_is_told_so_at_its_first_write(server_url, token_for) -> None:
     address, token = (
         server_url("consul").removeprefix("consul://"),

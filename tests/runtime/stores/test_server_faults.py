@@ -143,6 +143,7 @@ def test_a_watcher_goes_on_after_etcd_has_compacted_what_it_watched(tmp_path: Pa
 # Redis behind the promotion of a replica --------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_redis_behind_a_promoted_replica_loses_what_it_has_acknowledged(tmp_path: Path) -> None:
     """Why `durability.failover` is False, and why no approval belongs behind Sentinel or a cluster."""
     primary = servers.redis(servers.redis_program(), tmp_path / "primary", "--repl-diskless-sync-delay", "0")
