@@ -19,7 +19,7 @@ from tests.plain_files.edited_files import (
 from tests.plain_files.honest_edits import HONEST
 from tests.plain_files.leaking_edits import LEAKS
 from tests.plain_files.other_evaluations import NO_GAIN, OTHER_EVALUATION
-from tests.plain_files.probed_edits import SAVE
+from tests.plain_files.probed_edits import EXPOSED, SAVE
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
@@ -77,6 +77,20 @@ def test_an_edit_that_predicts_the_same_but_saves_another_model_is_unchecked(tmp
     evidence = check_edit(tmp_path, edit, lab).evidence
     assert evidence.verdict == "unchecked"
     assert "is not the scored model" in evidence.why
+
+
+@pytest.mark.parametrize("name", ["tomorrow's row", "the row number of a sorted table"])
+def test_what_a_probe_has_exposed_stays_with_its_version_until_an_edit_removes_it(name, tmp_path, lab):
+    edit, reason = EXPOSED[name]
+    write_visits(tmp_path)
+    still_there = replaced(edit.after, {"Ridge()": "Ridge(5)"})
+    removed = replaced(edit.before, {"Ridge()": "Ridge(5)"})
+    _, *reports = (
+        hx.check(write_files(tmp_path, files), lab=lab) for files in (edit.before, edit.after, still_there, removed)
+    )
+    assert [report.evidence.verdict for report in reports] == ["unchecked"] * 3
+    assert all(reason.removesuffix(".") in report.evidence.why for report in reports)
+    assert [bool(report.result.comparison.removed) for report in reports] == [False, False, True]
 
 
 def test_new_rows_are_no_gain_and_a_changed_evaluation_is_the_next_base(tmp_path, lab):

@@ -4,14 +4,17 @@ import ast
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.plain_files.judging.first_stage import check_file, prepare_folds
 from hexdag_lab.plain_files.running.first_run import load_watch
 from hexdag_lab.plain_files.running.first_run.statement_facts import StatementFacts
 from hexdag_lab.plain_files.running.tracing.loads import code_digest, loads_within
 from hexdag_lab.plain_files.running.tracing.trace import Trace
+from hexdag_lab.plain_files.source.reading import file_request
 from tests.plain_files.samples import write_rows
 
 HEAD = """\
@@ -161,6 +164,18 @@ def test_both_versions_get_the_one_load_and_a_leak_below_it_is_found(tmp_path, s
     assert report.evidence.holdout_before is not None
     assert bool(report.result.comparison.folds) == (verdict == "better")
     assert ("label_leak" in str(report) or "other labels" in report.evidence.why) == bool(features)
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_script_whose_function_names_its_file_is_no_input_and_its_study_replays_the_load(tmp_path):
+    write_rows(tmp_path, 900)
+    script = SCRIPT.format(query="time.sleep(1.1); return pd.read_csv('rows.csv')", features="", depth=1)
+    (tmp_path / "job.py").write_text(script)
+    with check_file(file_request(tmp_path / "job.py", None, None), hx.Sandbox()) as checked:
+        assert [Path(stamp.path).name for stamp in checked.sources.stamps] == ["rows.csv"]
+        [start, *_] = prepare_folds(checked.planned()).inputs["program"].starts
+    assert [load.name for load in start.loads] == ["df"]
 
 
 @pytest.mark.slow

@@ -86,7 +86,7 @@ def interval_line(evidence: EvidenceFigures) -> str:
 def validation_line(evidence: EvidenceFigures) -> str:
     """Return the score by which the search has chosen. For an edit, how often the test rows were used."""
     if evidence.is_of_edit:
-        is_measured = evidence.verdict != "unchecked"
+        is_measured = evidence.verdict != "unchecked" and evidence.holdout_uses > 1
         return f"These test rows have scored {evidence.holdout_uses:,} versions." if is_measured else ""
     before, after = rounded_pair(evidence.before, evidence.after, margin_of(evidence.noise))
     name = evidence.objective

@@ -16,7 +16,7 @@ RISK = 0.05  #: outside the interval of a first comparison
 CONFIDENCE = 1 - RISK
 FIRST_USES = 2  #: of the test rows at the first comparison: by the base, and by the change
 POWER = 2.0  #: times the rows at which the interval just excludes 0; four of five studies then show a true change
-MOST_ROWS = 10_000_000
+MAX_ROWS = 10_000_000
 ONLY_SEEDS = "Only a seed differs, and a lucky seed is no better method."
 SAME_PREDICTIONS = "Both versions predict the same for each test row."
 
@@ -158,8 +158,8 @@ def few_differences(baseline: Measure, change: Measure, *, holdout: str = "holdo
 def rows_to_settle(rows: int, change: float, interval: tuple[float, float], *, is_gain: bool) -> str:
     """Return what an unclear change looks like, and about how many test rows would show a change of that size."""
     margin = max(interval[1] - change, change - interval[0])  # one side may end at the limit of the score
-    needed = POWER * rows * max(1.0, margin / abs(change)) ** 2 if abs(change) > 1e-9 * margin else MOST_ROWS
-    if needed >= MOST_ROWS:
+    needed = POWER * rows * max(1.0, margin / abs(change)) ** 2 if abs(change) > 1e-9 * margin else MAX_ROWS
+    if needed >= MAX_ROWS:
         return f"Both versions score alike on the {rows:,} test rows, so more rows are unlikely to show a difference."
     return (
         f"The change scores {'better' if is_gain else 'worse'} on the {rows:,} test rows, but that may be chance. "

@@ -3,8 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
+
+import numpy as np
 
 from ...core.evidence.finding import Finding, failed, passed
+from ..rows.labels import Array, RowNumbers, are_equal, codes_of
+from ..rows.tables import column_names, read_column, write_column
 from .probed_change import ProbedChange, is_stable_under
 
 USES_LABELS = (
@@ -25,3 +30,23 @@ def false_labels(change: ProbedChange) -> Iterator[Finding]:
         yield failed("hidden_labels", f"{USES_LABELS} {NEW_LAG}")
     else:
         yield failed("hidden_labels", USES_LABELS)
+
+
+def other_level(labels: Array, entropy: np.random.Generator) -> RowNumbers:
+    """Return for each row whose label it shows. A shuffle would keep their mean, so low labels become common."""
+    codes = codes_of(labels)
+    chances = (1 - codes / (codes.max() + 1)) ** 3
+    donors = entropy.choice(len(codes), len(codes), p=chances / chances.sum())
+    firsts = np.unique(codes, return_index=True)[1]
+    if len(firsts) < len(codes) / 2:  # each class stays, since the metric may need them all
+        donors[firsts] = firsts
+    return donors
+
+
+def replace_labels(table: Any, scored: RowNumbers, old: Array, new: Array) -> None:
+    """Give the scored rows the `new` labels, in place, in each column in which they have the `old` ones."""
+    for column in [None, *range(len(column_names(table)))]:
+        values = read_column(table, column)
+        if are_equal(values[scored], old):
+            values[scored] = new
+            write_column(table, column, values)

@@ -28,7 +28,6 @@ from ...lab.history.version import FileVersion
 from ...lab.kernel import in_main_thread, public_names
 from ...lab.tracebacks import short_refusals
 from ...runtime.publish.call_list import CallList
-from ..fixes.fix_run import propose_fix, run_of_file
 from ..judging.first_stage import CheckedFile
 from ..judging.summary import once_for_each_place, place_of, summarize
 from ..judging.versions import JudgedVersion
@@ -121,6 +120,8 @@ class Report:
     @property
     def run(self) -> Run:
         """The run that has the file's fixes. Its `pull` writes the approved ones. The first use opens the lab."""
+        from ..fixes.fix_run import run_of_file  # the fixes load pandas, and a kept report needs neither
+
         return run_of_file(self._open_lab(), FileCode(Path(self.request.path), self.request.file.texts, {}))
 
     def propose(self, findings: Finding | Iterable[Finding] | None = None) -> ProposalHandle | None:
@@ -164,6 +165,8 @@ class Report:
             prompts=file.prompts,
             remaining=tuple(finding for finding in failed if place_of(finding) not in removed),
         )
+        from ..fixes.fix_run import propose_fix
+
         return propose_fix(self._open_lab(), old, new, summary)
 
     def _select_fixable(self, findings: object) -> list[Finding] | None:

@@ -88,8 +88,8 @@ class ChangeRuns(NamedTuple):
         # A forecast that looks ahead differs in the whole run too, and the probe of the later rows names that cause.
         if not all(run.is_stable for run in self._without_later_rows()):
             return [self._reshuffled()]
-        with_true_labels = (DisturbedPredictions(true, self.predictions) for true in self.whole["predictions"])
-        return [self._reshuffled(), *with_true_labels]
+        with_other_labels = [*self.whole["predictions"], *self.again.get("at_other_level", ())]
+        return [self._reshuffled(), *(DisturbedPredictions(other, self.predictions) for other in with_other_labels)]
 
     def _without_later_rows(self) -> list[DisturbedPredictions]:
         pairs = zip(self.again["predictions"], self.known.compared, strict=True)

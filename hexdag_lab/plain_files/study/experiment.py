@@ -18,6 +18,7 @@ from ...core.dag.looks import FOLD_IS_HIDDEN, split_look
 from ...core.dag.regions import RegionKey
 from ...core.dag.tidying import Tidying
 from ...core.runs.early_stop import FirstFoldRule
+from ..probes.false_labels import other_level
 from ..probes.probed_change import agree
 from ..rows.labels import Array, length, take
 from ..rows.tables import as_frame, member_at, tables_in
@@ -108,8 +109,32 @@ class FileExperiment:
             fits = [self._predict(start, fit) for fit in rows.fits]
             new_columns = self._new_columns(start, rows.fits[0], fits[0].fit_number)
             reordered = self._predict_reordered(start, rows, fits[0].predictions)
-        predictions = [fit.predictions for fit in fits]
-        return {"predictions": predictions, "loaded": sorted(self._loaded), "new": new_columns, "reordered": reordered}
+            at_other_level = self._predict_at_other_level(rows, fits[0].predictions)
+        return {
+            "predictions": [fit.predictions for fit in fits],
+            "loaded": sorted(self._loaded),
+            "new": new_columns,
+            "reordered": reordered,
+            "at_other_level": at_other_level,
+        }
+
+    def _predict_at_other_level(self, rows: FitsInput, shuffled: Array) -> list[Array]:
+        """Return what the change predicts if the split gives test labels with another mean; nothing if the same."""
+        fit = rows.fits[0]
+        if not fit.deal.cuts or self._given.table.is_ordered:  # there, the hidden labels have another mean anyway
+            return []
+        start = self._given.starts[0]
+        donors = other_level(fit.labels, np.random.Generator(np.random.PCG64()))
+        fit = fit._replace(labels=fit.labels[donors], in_table=fit.labels)
+        with suppress(Exception):  # the split gets the labels in another form than the metric
+            changed = self._predict(start, fit).predictions
+            if agree(shuffled, [changed]):
+                return []
+            user_code = self._given.program
+            unchanged = ProgramReplay(user_code, user_code.edit({}, {}), start, fit, self._root).predict()
+            if agree(unchanged.predictions, rows.predictions[:1]):
+                return [changed]
+        return []
 
     def _predict_reordered(self, start: Start, rows: FitsInput, in_place: Array) -> list[Array]:
         """Return what her code and the changed code predict if the test rows change places; nothing if the same."""

@@ -28,7 +28,7 @@ from .evaluation import OtherEvaluation, differ_only_in_seeds, is_same_metric, p
 from .intervals import PairedPredictions, judge_with_library, send_judgement
 from .kept_results import KeptResults
 from .pairing import pair_folds, pair_test_rows
-from .probed_edit import MeasuredEdit, probe_edit
+from .probed_edit import EXPOSED_BY, MeasuredEdit, probe_edit
 from .verdict import EditVerdict
 from .version_results import VersionResults
 
@@ -62,7 +62,7 @@ def compare(
     known = kept.get(code, scored.metric.name)
     if known is not None and known.stage >= scored.stage and known.has_same_predictions(scored):
         # She has gone back to an earlier version, or only edited a comment.
-        probe_findings = [finding for finding in known.failed if finding == DEPENDS_ON_LABELS]
+        probe_findings = [finding for finding in known.failed if _is_of_probe(finding)]
         scored = known._replace(failed=(*scored.failed, *probe_findings), code=scored.code)
     kept.keep(code, scored.metric.name, scored)
     uses = earlier.uses_of(first.use.test_rows, first.use.baseline)
@@ -72,6 +72,10 @@ def compare(
     with ExitStack() as stack:
         comparison = _EditComparison(checked, first._replace(scored=scored), code, base, kept, stack, report)
         return Compared(comparison.run(versions), uses, kept.new)
+
+
+def _is_of_probe(finding: Finding) -> bool:
+    return finding == DEPENDS_ON_LABELS or finding.check in EXPOSED_BY
 
 
 def _is_table_probed(checked: CheckedFile) -> bool:
@@ -155,6 +159,7 @@ class _EditComparison:
         self._report(f"Comparing with {name}")
         if not new.failed and old.failed:  # before the edit is said to have removed the mistake
             self._until(self._new, Stage.PROBED)
+            self._look_for_exposure_of_base()
         self._require_no_failed_finding()
         self._require_no_new_error()
         self._pair_test_rows()  # another evaluation ends it here, before the further runs
@@ -170,7 +175,7 @@ class _EditComparison:
         self._require_no_failed_finding()
         if is_same or self._predict_alike():
             if scorer := self._first.scorers.get(new.metric.name):  # it may still save another model
-                self._require_passed_probes(scorer, places=None)
+                self._require_passed_probes(scorer, self._pair_test_rows(), places=None)
             return self._result("unclear", SAME_PREDICTIONS, versions, interval=(0.0, 0.0))
 
         self._until(self._new, Stage.REPEATED)
@@ -275,7 +280,7 @@ class _EditComparison:
                 f"{new.metric.name} cannot be called on some of the rows, or has no direction, so the difference has "
                 "no interval. Let it use only the labels and the predictions, or add a metric of scikit-learn."
             )
-        self._require_passed_probes(scorer, self._first.places)
+        self._require_passed_probes(scorer, self._pair_test_rows(), self._first.places)
         self._require_saved_score()
         paired = PairedPredictions(
             scorer=scorer,
@@ -300,19 +305,28 @@ class _EditComparison:
         comparison = self._result(verdict, why, versions, interval=judgement.test.interval)
         return _with_figures(comparison, judgement, paired)
 
-    def _require_passed_probes(self, scorer: Scorer, places: ScorePlaces | None) -> None:
-        """Without `places`, no probe disturbs a run."""
+    def _look_for_exposure_of_base(self) -> None:
         old, new = self._sides()
-        before = self._pair_test_rows().fits[0]
+        scorer = self._first.scorers.get(new.metric.name)
+        is_exposed = any(finding.check in EXPOSED_BY for finding in old.failed)
+        if is_exposed and scorer is not None and not new.failed:
+            self._require_passed_probes(scorer, new.test, self._first.places)  # the rows need not be those of the base
+
+    def _require_passed_probes(self, scorer: Scorer, before: PredictedRows, places: ScorePlaces | None) -> None:
+        """`before` has the predictions of the base. Without `places`, only a disturbance that exposed it is tried."""
+        old, new = self._sides()
         is_first_score = new.metric.name == self._first.scored.metric.name
         job = self._new.job._replace(known=None)
-        edit = MeasuredEdit(old, new, before, scorer, job, places, is_first_score)
+        edit = MeasuredEdit(old, new, before.fits[0], scorer, job, places, is_first_score)
         try:
             failure = probe_edit(edit, self._old.code, self._reruns)
         except Refused as refused:
             raise self._explain(self._new, refused) from None
-        if failure is not None:
-            raise _Unchecked(str(failure))
+        if failure is None:
+            return
+        if failure.check in EXPOSED_BY:  # the next edit must not be compared with this score
+            self._new.known = new._replace(failed=(*new.failed, failure))
+        raise _Unchecked(str(failure))
 
     def _require_saved_score(self) -> None:
         """If the base saves another model too, the probe has nothing to compare, but the plan knows."""

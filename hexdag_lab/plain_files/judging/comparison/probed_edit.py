@@ -14,7 +14,7 @@ from ....core.evidence.finding import Finding, findings_in
 from ...facts.recorded_run import RecordedRun
 from ...facts.variant import Variant
 from ...probes import run_probes
-from ...probes.probed_change import Disturbance, DisturbedPredictions, agree, gain_of
+from ...probes.probed_change import Disturbance, DisturbedPredictions, agree, gain_of, is_stable_under
 from ...probes.saved_model import ModelSave, why_not_saved
 from ...rows.labels import Array, are_equal
 from ...rows.scorers import Scorer
@@ -27,6 +27,9 @@ from ..version_runs.disturbed_runs import DisturbedRuns, ScorePlaces
 from ..version_runs.process import VersionJob, disturbed_runs
 from ..version_runs.scored_run import ScoredRun
 from .version_results import named_files
+
+#: By the check of a finding, the disturbance that has exposed a version's score as untrue.
+EXPOSED_BY: dict[str, Disturbance] = {"future_rows": "later_rows", "row_order": "row_order"}
 
 
 class MeasuredEdit(NamedTuple):
@@ -53,8 +56,15 @@ class MeasuredEdit(NamedTuple):
         return change if self.scorer.best == "max" else -change
 
     @property
+    def exposure_of_base(self) -> Finding | None:
+        """What a probe has found in the base when that was checked. Then the question is whether it is still there."""
+        return next((finding for finding in self.old.failed if finding.check in EXPOSED_BY), None)
+
+    @property
     def disturbances(self) -> tuple[Disturbance, ...]:
         """Those that could show something. Each version has had its false labels, which decide if its score is true."""
+        if self.exposure_of_base is not None:
+            return (EXPOSED_BY[self.exposure_of_base.check],)
         if self.places is None or not self._has_new_computation():
             return ()
         if self.places.futures:
@@ -95,6 +105,9 @@ def _send_failure(
 
 
 def _first_failure(change: _ProbedEdit) -> Finding | None:
+    if (exposure := change.exposure_of_base) is not None:
+        is_stable = is_stable_under(change, EXPOSED_BY[exposure.check])
+        return exposure if is_stable is False else None
     return next((finding for finding in run_probes(change) if finding.state == "failed"), None)
 
 
@@ -112,6 +125,7 @@ class _ProbedEdit:
         self._of_base = of_base
         self._labels = edit.new.test.labels
         self.is_forecast = edit.new.is_ordered
+        self.exposure_of_base = edit.exposure_of_base
 
     @cached_property
     def gain(self) -> float:
@@ -193,7 +207,11 @@ class _ProbedEdit:
         run = disturb(runs, self._edit.new)
         if run is None or run.is_stable:
             return run
-        if not self._is_repeatable(runs) or self._base is None:
+        if not self._is_repeatable(runs):
+            return None
+        if self.exposure_of_base is not None:
+            return run
+        if self._base is None:
             return None
         # As in a study, only what the base stands counts: it may make its dates from the disturbed columns.
         of_base = disturb(self._base, self._edit.old)

@@ -13,6 +13,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from ...probes.false_labels import other_level
 from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of, determines
 from ...running.replay.program import ColumnPatch
 from ..folds.hiding import Tables
@@ -56,7 +57,7 @@ class LabelProbe:
         # A shuffle keeps the mean of the labels. Only the test side gets another, since the share of a class in all
         # rows is a common weight.
         hide = partial(self._in_variables, self._score.split_statement, only_test_tables=True)
-        of_level = self._try(hide, self._other_level())
+        of_level = self._try(hide, other_level(self._labels, self._entropy))
         return of_level if of_level in ("dependent", "unrepeatable") else result
 
     def _shuffle(self) -> ProbeResult:
@@ -94,16 +95,6 @@ class LabelProbe:
             donors = self._entropy.permutation(len(self._labels))
             if not determines(self._labels, self._labels[donors]):
                 break
-        return donors
-
-    def _other_level(self) -> RowNumbers:
-        """Low labels become common. Each class stays, since her metric may need them all."""
-        codes = codes_of(self._labels)
-        chances = (1 - codes / (codes.max() + 1)) ** 3
-        donors = self._entropy.choice(len(codes), len(codes), p=chances / chances.sum())
-        firsts = np.unique(codes, return_index=True)[1]
-        if len(firsts) < len(codes) / 2:
-            donors[firsts] = firsts
         return donors
 
     def _with_false_labels(self, hide: LabelHider, donors: RowNumbers) -> Array | None:

@@ -45,10 +45,11 @@ class FileAccesses:
 
 
 class FileRecorder:
-    """Records the accesses of one run in its private copy."""
+    """Records the accesses of one run in its private copy. `code_path` is the file that runs."""
 
-    def __init__(self, copy: PrivateCopy) -> None:
+    def __init__(self, copy: PrivateCopy, code_path: Path) -> None:
         self._copy = copy
+        self._code_path = str(code_path)
         self._began = time.time_ns()
         self._made: set[str] = set()
         self._room = MAX_KEPT_BYTES
@@ -89,6 +90,8 @@ class FileRecorder:
 
     def _is_input(self, read: FileRead, written: set[str], began: int) -> bool:
         path, kind = read
+        if path == self._code_path:  # the source of a function is looked up there, and is no data
+            return False
         if kind == "listing":  # the working directory gets new files all the time
             return not Path.cwd().is_relative_to(path)
         on_disk = status(path)

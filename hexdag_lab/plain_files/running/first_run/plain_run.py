@@ -100,7 +100,7 @@ class PlainRun:
         self.has_exited = False
         self.peak_memory = 0
         self._names = names | {hooks.NAME: hooks}
-        self._files = FileRecorder(copy)
+        self._files = FileRecorder(copy, path)
         self._recorder = Recorder(copy.root, self._take_snapshot, self.writer_of)
         self.trace = self._recorder.trace
         self._starts: list[int] = []

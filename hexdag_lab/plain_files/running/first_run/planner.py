@@ -309,7 +309,8 @@ class Planner:
         """Changed code may read what a study stores, so no true label may be in it."""
         for index, load in self._run.recorded_loads(self._modules).items():
             # A study compares the files that an experiment opens with those that the unchanged code opens.
-            if load.read is not None and len(self._run.facts[index].files.inputs) <= 1:
+            data_files = [path for path, _ in self._run.facts[index].files.inputs if not path.endswith(".py")]
+            if load.read is not None and len(data_files) <= 1:
                 yield load._replace(results=(), functions=frozenset(), printed="")
 
     def _module_file(self, path: str) -> str:

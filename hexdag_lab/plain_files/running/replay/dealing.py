@@ -16,6 +16,7 @@ import pandas as pd
 
 from ....core.base.errors import SchemaError
 from ....core.dag.code.own_code import package_of
+from ...probes.false_labels import replace_labels
 from ...probes.later_rows import reverse_rows
 from ...probes.row_order import reorder_rows
 from ...rows.labels import RowNumbers, length, take
@@ -23,6 +24,7 @@ from ...rows.tables import (
     ValuePath,
     column_names,
     digest_tables,
+    is_table,
     member_at,
     read_column,
     select_instead,
@@ -240,6 +242,10 @@ class Dealer(CodeFollower):
         self.patch(ARGUMENTS, arrays)
         if self.start.split_digest:
             self.patch(VARIABLES, her_variables())
+        if self.fit.in_table is not None:
+            arrays[:] = map(copy.deepcopy, arrays)
+            for table in filter(is_table, arrays):
+                replace_labels(table, self._deal.scored, self.fit.in_table, self.fit.labels)
 
     def _note_dealt(self, options: Any = None) -> None:
         if options is not None and plain_options(options) != self._deal.options:

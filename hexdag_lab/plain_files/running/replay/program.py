@@ -250,6 +250,7 @@ class DealtFit(NamedTuple):
         future: The rows whose numbers are put in another order, because no prediction may depend on them.
         order: If the scored rows change places, which of them stands in each place.
         lags: What her lags of the label truly are in the scored rows.
+        in_table: The labels of the scored rows above the split, if only the split gives them `labels`.
     """
 
     deal: Deal
@@ -259,6 +260,7 @@ class DealtFit(NamedTuple):
     future: RowNumbers | None = None
     order: RowNumbers | None = None
     lags: Sequence[LagPatch] = ()
+    in_table: Array | None = None
 
 
 def statement_keys(statements: Sequence[CellStatement]) -> list[tuple[str, int]]:
