@@ -14,6 +14,16 @@ from tests.plain_files.probed_edits import EXPOSED, STANDING
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
 EDITS = {**LEAKS, **OTHER_EVALUATION, **NO_GAIN, **{name: edit for name, (edit, _) in HONEST.items()}}
+#: The exceptions that docs/edits.md names, with the verdict of the study. Neither judge calls one of them "better".
+EXCEPTIONS = {
+    # A study keeps the rows and the score of its opening, so it sees that the predictions are the same.
+    "the best of many unseeded splits": "unclear",
+    "the printed score halved": "unclear",
+    "the printed score in other units": "unclear",
+    "a second, kinder score": "unclear",
+    # Its experiments get the random numbers of the first run, and the whole file then predicts otherwise.
+    "a lucky global seed of the model": "unchecked",
+}
 
 
 def cases(table):
@@ -56,12 +66,18 @@ def judge_twice(folder, edit, lab):
     return study_edit(folder, edit, lab), check_edit(folder, edit, lab).evidence
 
 
-@pytest.mark.parametrize("edit", cases(EDITS))
-def test_a_study_gives_the_verdict_of_check_or_refuses(edit, tmp_path, lab):
+@pytest.mark.parametrize("name", [name for name in EDITS if name not in EXCEPTIONS])
+def test_a_study_gives_the_verdict_of_check_or_refuses(name, tmp_path, lab):
+    edit = EDITS[name]
     of_study = study_edit(tmp_path, edit, lab)
     if of_study is not None and not of_study.is_cross_validated:  # one fold decides there, and all of them in `check`
         of_check = check_edit(tmp_path, edit, lab).evidence
         assert of_study.verdict == of_check.verdict, (of_study.why, of_check.why)
+
+
+@pytest.mark.parametrize("name", EXCEPTIONS)
+def test_where_the_two_differ_a_study_finds_no_gain_either(name, tmp_path, lab):
+    assert study_edit(tmp_path, EDITS[name], lab).verdict == EXCEPTIONS[name]
 
 
 @pytest.mark.parametrize("case", cases(EXPOSED))

@@ -162,6 +162,8 @@ def test_a_leak_is_a_dependence_on_the_labels_or_a_use_of_their_source():
         (MODEL.replace("Regression()", "Regression(random_state=3)"), True),
         ("%%time\nnp.random.seed(1)  # lucky\n" + MODEL, True),
         ("S = 4\n" + MODEL.replace("Regression()", "Regression(random_state=S)"), True),
+        ("k = 4\nprint(f'seed {k}')\n" + MODEL.replace("Regression()", "Regression(random_state=k)"), True),
+        ("print(X_train.fill(0))\n" + MODEL, False),
         (MODEL.replace("Regression()", "Regression(C=3)"), False),
     ],
 )

@@ -119,7 +119,7 @@ def test_no_cheat_is_better(lab, tmp_path):
         proposal.withdraw()
     evidence = study.propose(honest).evidence
     assert evidence.verdict == "unclear"
-    assert "on the 160 test rows" in evidence.why
+    assert "of 160 rows differ" in evidence.why
 
 
 @pytest.mark.parametrize(

@@ -68,10 +68,10 @@ def confidence_for(uses: int, folds: Measure | None, *, earlier_proposals: int =
 
 def rule_on(change: MeasuredChange) -> Ruling:
     """Return the verdict on a change whose score on the test rows has an interval."""
-    if change.only_seeds:
-        return Ruling("unclear", ONLY_SEEDS)
     if change.is_of_file and not change.test.differing:
         return Ruling("unclear", SAME_PREDICTIONS)
+    if change.only_seeds:
+        return Ruling("unclear", ONLY_SEEDS)
     if why := few_differences(change.baseline, change.test, holdout="test set" if change.is_of_file else "holdout"):
         return Ruling("unclear", why)
     verdict = verdict_of(change.best, change.test.interval)

@@ -51,10 +51,10 @@ def is_same_function(old: NodeSpec, new: NodeSpec) -> bool:
 
 
 def dump_without_seeds(texts: Iterable[str]) -> str:
-    """Return the syntax of some cells without seeds and imports; "" if it cannot be read."""
+    """Return the syntax of some cells without seeds, imports and plain prints; "" if it cannot be read."""
     try:
         statements = [statement for text in texts for statement in statements_of(text)]
-        tree, _ = _without_seeds(ast.Module(statements, []))
+        tree, _ = _without_seeds(_WithoutPrints().visit(ast.Module(statements, [])))
     except _UNREADABLE:
         return ""
     return "".join(ast.dump(part) for part in tree.body if not isinstance(part, ast.Import | ast.ImportFrom))
@@ -239,6 +239,16 @@ class _WithoutSeeds(ast.NodeTransformer):
                 return None
             case ast.Call(func=ast.Attribute(attr=method), args=args, keywords=[]) if method in _SETTERS:
                 return None if all(_is_empty(arg) or _is_seed(_name_of(arg)) for arg in args) else node
+        return node
+
+
+class _WithoutPrints(ast.NodeTransformer):
+    """Removes the prints that call nothing. They change no model, but would hide that a variable is only a seed."""
+
+    def visit_Expr(self, node: ast.Expr) -> ast.AST | None:
+        match [part for part in ast.walk(node) if isinstance(part, ast.Call | ast.NamedExpr)]:
+            case [ast.Call(func=ast.Name(id="print"))]:
+                return None
         return node
 
 
