@@ -11,7 +11,7 @@ from typing import Any
 from ...agents import Agent
 from ...core.base.wording import shortened
 from ...core.dag.cells import CELLS
-from ...core.dag.regions import regions_in
+from ...core.dag.regions import RegionTexts, regions_in
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.team import MAX_TEXT_LENGTH
 from ...core.runs.change_summary import FeatureChange
@@ -20,7 +20,7 @@ from ...core.runs.run import NodeState
 from ...core.studies.file_plan import FilePlan
 from ...lab.study.built_in import BuiltInExperiments, time_budget
 from ...lab.study.experiment import Experiment
-from ...lab.study.step_writer import KeptStep, RegionTexts
+from ...lab.study.step_writer import KeptStep
 from ...lab.study.study import Study
 from ...lab.study.turns import built_in_teammates
 from ..tuner.families import BY_CLASS

@@ -21,6 +21,7 @@ from ...core.dag.code.source.text_nodes import own_params, undecorated
 from ...core.dag.code.syntax import Function, written_defaults
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec, part_of
+from ...core.dag.regions import RegionTexts
 from ...core.dag.tidying import Tidying
 from ...core.runs.change_summary import ModelChange
 from ...core.studies.file_plan import FilePlan
@@ -31,7 +32,7 @@ from ...lab.source_change import source_of
 from ...lab.study.built_in import BuiltInExperiments, time_budget
 from ...lab.study.changes import offered_names
 from ...lab.study.experiment import Experiment
-from ...lab.study.step_writer import KeptStep, RegionTexts
+from ...lab.study.step_writer import KeptStep
 from ...lab.study.study import Study
 from ...lab.tidying.tidy import loses_member, tidy
 from ...runtime.artifacts.shipping import Shipping

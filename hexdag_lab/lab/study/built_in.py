@@ -10,12 +10,13 @@ from typing import Any, ClassVar, NamedTuple
 
 from ...agents import Agent
 from ...core.dag.dag import Dag
+from ...core.dag.regions import RegionTexts
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.pacing import allowed_seconds
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.terms import StudyTerms
 from ...runtime.artifacts.shipping import Shipping
-from .step_writer import KeptStep, RegionTexts
+from .step_writer import KeptStep
 from .study import Study
 
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ...core.base.errors import DagError, Refused
 from ...core.base.wording import listed
 from ...core.dag.cells import CELLS
-from ...core.dag.regions import RegionKey, edited_regions, regions_in
+from ...core.dag.regions import RegionKey, RegionTexts, edited_regions, regions_in
 from ...core.evidence.proposed_parts import ProposedPart
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
@@ -18,7 +18,7 @@ from ..connection.connection import Connection
 from ..pull.region_merge import carry_over
 from .cell_changes import cell_change
 from .experiment import Experiment
-from .step_writer import KeptStep, RegionTexts, write_again
+from .step_writer import KeptStep, write_again
 
 DEPENDS = "leave out what depends on it too, or keep it"
 
