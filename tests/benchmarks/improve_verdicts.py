@@ -36,7 +36,7 @@ NO_EFFECT = {
     "other draws in unseeded code": (FOREST.format(seed=""), "np.random.random({n})\n" + FOREST.format(seed="")),
     "another seed, and a print": (
         FOREST.format(seed=", random_state=0"),
-        "print()\n" + FOREST.format(seed=", random_state={n}"),
+        "print(len(X_train))\n" + FOREST.format(seed=", random_state={n}"),
     ),
 }
 
