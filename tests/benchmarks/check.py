@@ -1,6 +1,6 @@
 """How long does `check FILE` take against plain runs, and how does it grow with the rows?
 
-python -m tests.benchmarks.check [rounds] [--write]
+python -m tests.benchmarks.check [rounds]
 """
 
 from __future__ import annotations
@@ -104,4 +104,4 @@ def table(rounds: int) -> str:
 
 
 if __name__ == "__main__":
-    command("check", __doc__, table, 3)
+    command(None, __doc__, table, 3)
