@@ -57,7 +57,9 @@ def main() -> None:
 def _fork(lines: Iterator[bytes], directory: str) -> None:
     """Fork or reap a copy for each line."""
     parent = os.getpid()
+    has_forked = False
     for line in lines:
+        has_forked = True
         if line.strip().isdigit():
             copy, _ = os.waitpid(int(line), 0)
         else:
@@ -66,6 +68,8 @@ def _fork(lines: Iterator[bytes], directory: str) -> None:
             if not copy:
                 return _become(json.loads(line), directory, parent)
         os.write(1, b"%d\n" % copy)
+    if not has_forked:  # otherwise the scheduler removes it
+        remove_folder(Path(directory))
     return None
 
 
