@@ -163,7 +163,8 @@ def test_both_versions_get_the_one_load_and_a_leak_below_it_is_found(tmp_path, s
     assert report.evidence.verdict == verdict
     assert report.evidence.holdout_before is not None
     assert bool(report.result.comparison.folds) == (verdict == "better")
-    assert ("label_leak" in str(report) or "other labels" in report.evidence.why) == bool(features)
+    leaks = {finding.check for finding in report.problems} & {"label_leak", "label_in_features"}
+    assert bool(leaks or "other labels" in report.evidence.why) == bool(features)
 
 
 @pytest.mark.slow
