@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import sys
-
+from ..worker.sandbox.libraries import warm_up_sklearn
 from .judging import first_stage, reruns
 from .judging.comparison import intervals
 from .judging.folds import preparation
@@ -17,5 +16,4 @@ MODULES = (first_stage, reruns, preparation, process, intervals, graph)  #: they
 def preload() -> None:
     """Do once what each process would do before its first cell."""
     watcher()  # before any estimator is imported, because those take their metrics then
-    # At its first call, scikit-learn looks through all installed packages for plugins.
-    sys.modules["sklearn.metrics"].mean_absolute_error([0.0], [0.0])
+    warm_up_sklearn()

@@ -66,9 +66,17 @@ def warm_up(preload: Iterable[str]) -> None:
             import_module("torch._dynamo")  # otherwise each attempt would import it for its first optimizer
     with suppress(Exception):
         sys.modules["joblib"].cpu_count(only_physical_cores=True)  # it runs a program, and remembers the answer
+    warm_up_sklearn()
+
+
+def warm_up_sklearn() -> None:
+    """Pay once for what scikit-learn does at its first calls, if it is imported."""
     with suppress(Exception):
-        # At its first call, scikit-learn looks through all installed packages for plugins.
+        # It looks through all installed packages for plugins.
         sys.modules["sklearn.metrics"].mean_absolute_error([0.0], [0.0])
+        # Its first table imports some thirty modules, which a fork would have to compile each time.
+        table = sys.modules["pandas"].DataFrame({"column": [0.0]})
+        import_module("sklearn.dummy").DummyRegressor().fit(table, table["column"])
 
 
 def reseed() -> None:
