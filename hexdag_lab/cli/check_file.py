@@ -59,7 +59,7 @@ def check_file(options: argparse.Namespace) -> int:
 def _check(options: argparse.Namespace) -> Report:
     request = with_options(file_request(options.file, options.score, None), options.script_args, None, ())
     options.store = store_of_history(options.store, request.path)  # a fix belongs to that history
-    asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store, finds_errors=False)
+    asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store, finds_errors=options.json)
     progress = ProgressLine()
     first_answer: FirstAnswer | None = None
 

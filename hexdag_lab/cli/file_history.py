@@ -34,6 +34,8 @@ def run_command(options: argparse.Namespace) -> None:
     history = history_of(Path(options.file).expanduser(), options.store)
     if options.diff is not None:
         lines, data = _diff(history, options.diff)
+    elif options.accept is not None:
+        lines, data = _accept(history, options)
     elif options.restore is not None:
         lines, data = _restore(history, options)
     elif options.recover is not None:
@@ -73,6 +75,16 @@ def _diff(history: FileHistory, number: int) -> _LinesAndData:
         facts.append("Its code is missing from the lab's blobs.")
     lines = [*map(safe_line, facts), "", *map(visible, version.diff.rstrip("\n").split("\n"))]
     return lines, version.to_dict() | {"diff": version.diff}
+
+
+def _accept(history: FileHistory, options: argparse.Namespace) -> _LinesAndData:
+    number = history.accept(options.accept).number
+    latest = max(version.number for version in history if version.is_accepted)
+    line = f"Accepted v{number}. Your next edit is compared with it."
+    if latest > number:
+        restore = shlex.join([*_command(options), "--restore", str(number)])
+        line = safe_line(f"Accepted v{number}, but v{latest} is later, and stays the base. To go back: {restore}")
+    return [line], {"accepted": number, "base": latest}
 
 
 def _restore(history: FileHistory, options: argparse.Namespace) -> _LinesAndData:

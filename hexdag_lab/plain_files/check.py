@@ -50,7 +50,7 @@ def check(
     Args:
         file: A `.ipynb` or `.py` file. In a notebook, it defaults to the saved cells above this one.
         base: What to compare it with: a git revision, the number of a version, or another file. Defaults to the
-            last version that differs.
+            latest accepted version that splits and scores in the same way.
         score: The score to check: a cell, a line of a script, a metric, or "7:f1_score". Defaults to the first
             metric of the model that the file goes on to use, or else of the best.
         args: A script's arguments, as in `["--data", "sales.csv"]`.
@@ -59,7 +59,7 @@ def check(
         lab: The lab that keeps the history and the proposals of fixes. Defaults to that of the working directory.
 
     Returns:
-        The report, with its `findings`, and the verdict in its `evidence`.
+        The report, with its `findings`, whether to `keep` the edit, and the verdict in its `evidence`.
 
     Raises:
         Refused: If the file cannot be read, fails, or has no such `score` or `base`. The message has the fix.

@@ -16,6 +16,7 @@ def add(commands: Commands) -> None:
     actions.add_argument("--all", action="store_true", dest="lists_all", help="list all, also beyond one screen")
     for name, text in (
         ("--diff", "show what version N changes"),
+        ("--accept", "keep version N although its check has not said so, as a base for later edits"),
         ("--restore", "write the code of version N, as a new version"),
         ("--recover", "write copies of the files of version N that a restore has overwritten"),
     ):

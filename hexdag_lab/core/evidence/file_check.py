@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
 from math import isfinite
 from typing import Any
 
@@ -12,6 +13,7 @@ from ..runs.metrics import Direction
 from ..runs.model_errors import ModelErrors
 from .evidence import Evidence
 from .finding import Finding
+from .keep_rule import REASONS_TO_KEEP, KeepReason
 
 
 @record
@@ -53,6 +55,10 @@ class BaseComparison:
         folds: The mean scores of the base and of the file on folds of the training rows; None without folds.
         folds_interval: The interval of their difference.
         removed: The failed findings of the base that the file no longer has. They made its score untrue.
+        keep_reason: Why the edit should be kept, or why not; None if that cannot be told, and up to release 0.5.
+        total: The comparison with the first accepted version that has this evaluation, if that is not the base.
+        returns_to: The number of an earlier version that has the same code as the file.
+        go_back_to: The number of the accepted version that takes the edit back; None if the edit should stay.
     """
 
     base: str
@@ -61,9 +67,32 @@ class BaseComparison:
     folds: tuple[float, float] | None = None
     folds_interval: tuple[float, float] | None = None
     removed: tuple[Finding, ...] = ()
+    keep_reason: KeepReason | None = None
+    total: BaseComparison | None = None
+    returns_to: int | None = None
+    go_back_to: int | None = None
+
+    @property
+    def keep(self) -> bool | None:
+        """Whether to keep the edit; None if it is unchecked, unless a check newly fails."""
+        if self.keep_reason is None:
+            return None
+        return self.keep_reason in REASONS_TO_KEEP
 
     def to_dict(self) -> dict[str, Any]:
-        """Return it as plain data, for JSON."""
+        """Return it as plain data, for JSON. The `total` is not part of it."""
+        return self.scores_to_dict() | {
+            "folds": _finite_pair(self.folds),
+            "folds_interval": _finite_pair(self.folds_interval),
+            "versions_scored": self.evidence.holdout_uses,
+            "findings": [finding.to_dict() for finding in self.evidence.found if not finding.is_routine],
+            "removed": [finding.check for finding in self.removed],
+            "keep_reason": self.keep_reason,
+            "returns_to": self.returns_to,
+        }
+
+    def scores_to_dict(self) -> dict[str, Any]:
+        """Return the verdict with both test scores, for JSON."""
         evidence = self.evidence
         return {
             "base": self.base,
@@ -74,11 +103,6 @@ class BaseComparison:
             "before": finite(evidence.holdout_before),
             "after": finite(evidence.holdout_after),
             "interval": _finite_pair(evidence.interval),
-            "folds": _finite_pair(self.folds),
-            "folds_interval": _finite_pair(self.folds_interval),
-            "versions_scored": evidence.holdout_uses,
-            "findings": [finding.to_dict() for finding in evidence.found if not finding.is_routine],
-            "removed": [finding.check for finding in self.removed],
         }
 
 
@@ -101,6 +125,7 @@ class FileCheck:
         prompts: The execution counts by which its findings name the cells.
         predictions: The digest of what it predicts for the scored rows; empty if that is not known.
         lacks_errors: Whether nobody has asked for its `errors`, as in a terminal.
+        seconds: The time that its code took in the first run; None up to release 0.5.
     """
 
     score: MainScore | None = None
@@ -117,6 +142,18 @@ class FileCheck:
     prompts: Prompts = ()
     predictions: str = ""
     lacks_errors: bool = False
+    seconds: float | None = None
+
+    def errors_to_dict(self) -> dict[str, Any] | None:
+        """Return where the model is wrong, for JSON. An assistant reads it, so it is never about the test rows."""
+        errors = self.errors
+        if errors is None or not errors.is_of_training_rows:
+            return None
+        groups = [
+            asdict(group) | {"error": finite(group.error), "other_error": finite(group.other_error)}
+            for group in errors.groups
+        ]
+        return {"rows": errors.rows, "error": finite(errors.error), "groups": groups, "lines": errors.lines()}
 
 
 def finite(value: float | None) -> float | None:

@@ -42,6 +42,8 @@ class RecordedScore:
         mistake: What makes it untrue; empty if no check has failed.
         why: The reason for the verdict of a proposal. That of a check is in its `FileCheck`.
         predictions: The digest of what it predicts for the test rows; empty if that is not known.
+        keep: Whether the edit should be kept; None if that cannot be told.
+        is_accepted: Whether the check makes its version a base for later edits; None if it has no say in that.
     """
 
     metric: str = ""
@@ -54,11 +56,17 @@ class RecordedScore:
     mistake: str = ""
     why: str = ""
     predictions: str = ""
+    keep: bool | None = None
+    is_accepted: bool | None = None
 
 
 @record
 class FileVersionRecorded:
-    """The code was seen to differ from the version before."""
+    """The code was seen to differ from the version before.
+
+    Attributes:
+        awaits_acceptance: Whether it is no base until it is accepted. Up to release 0.5, each version was one.
+    """
 
     at: float
     number: int
@@ -66,6 +74,16 @@ class FileVersionRecorded:
     title: str
     code: StoredCode
     origin: VersionOrigin = "edit"
+    awaits_acceptance: bool = False
+
+
+@record
+class FileVersionAccepted:
+    """A version is a base for later edits, whatever its check has said."""
+
+    at: float
+    number: int
+    by: str
 
 
 @record
@@ -127,7 +145,13 @@ class ColumnAnswered:
 
 
 HistoryEvent = (
-    FileVersionRecorded | FileTextUpdated | FileVersionScored | FileBytesSaved | FixRunStarted | ColumnAnswered
+    FileVersionRecorded
+    | FileVersionAccepted
+    | FileTextUpdated
+    | FileVersionScored
+    | FileBytesSaved
+    | FixRunStarted
+    | ColumnAnswered
 )
 
 
@@ -140,6 +164,6 @@ def blobs_of(event: HistoryEvent) -> list[str]:
             names = [event.check, *event.results.values()]
         case FileBytesSaved():
             names = list(event.files.values())
-        case FixRunStarted() | ColumnAnswered():
+        case FileVersionAccepted() | FixRunStarted() | ColumnAnswered():
             names = []
     return [name for name in names if name]

@@ -90,13 +90,13 @@ def _explain_chance(change: MeasuredChange) -> str:
     test = change.test
     if change.baseline.rows is None or test.interval is None:
         return "The scores differ by no more than chance would explain."
-    is_gain = _is_gain(change.best, test)
+    has_gained = is_gain(change.best, test)
     if change.is_ordered:  # more rows of the same period would not help
         return (
-            f"It scores {'better' if is_gain else 'worse'} in the test period, but the difference varies too much "
+            f"It scores {'better' if has_gained else 'worse'} in the test period, but the difference varies too much "
             "over time to rule out chance. A longer period may settle it."
         )
-    return rows_to_settle(change.baseline.rows, test.mean, test.interval, is_gain=is_gain)
+    return rows_to_settle(change.baseline.rows, test.mean, test.interval, is_gain=has_gained)
 
 
 def _doubt_of_folds(change: MeasuredChange) -> str:
@@ -104,7 +104,7 @@ def _doubt_of_folds(change: MeasuredChange) -> str:
     folds = change.folds
     if folds is None:
         return ""
-    if not _is_gain(change.best, folds):
+    if not is_gain(change.best, folds):
         return "It scores better on the test rows, but not on folds of the training rows, so that may be luck."
     if change.uses <= FIRST_USES or folds.interval is None:
         return ""
@@ -116,7 +116,8 @@ def _doubt_of_folds(change: MeasuredChange) -> str:
     )
 
 
-def _is_gain(best: Direction, change: Measure) -> bool:
+def is_gain(best: Direction, change: Measure) -> bool:
+    """Return whether a score has moved in the better direction, by however little."""
     if best == "max":
         return change.mean > 0
     return change.mean < 0

@@ -16,6 +16,7 @@ from ...core.base.wording import counted
 from ...core.evidence.file_check import FileCheck, finite
 from ...core.evidence.file_history import (
     ColumnAnswered,
+    FileVersionAccepted,
     FileVersionScored,
     FixRunStarted,
     HistoryEvent,
@@ -99,6 +100,29 @@ class FileHistory(Sequence[FileVersion]):
             raise TypeError(f'give a name and True, False or None, as in answer("paid", False), not {given}')
         self._log.append(lambda: [ColumnAnswered(time.time(), self.owner, column, is_known)])
 
+    def accept(self, number: int) -> FileVersion:
+        """Keep a version although its check has not said so. Each edit is compared with the latest accepted version.
+
+        No file changes. To bring back the code of a version, use `restore`.
+
+        Args:
+            number: The version.
+
+        Returns:
+            That version.
+
+        Raises:
+            Refused: If there is no such version.
+
+        Example:
+            >>> hx.history("churn.ipynb").accept(5)
+        """
+        with short_refusals():
+            self.refresh()
+            number = self.version(number).number
+            self._log.append(lambda: [FileVersionAccepted(time.time(), number, self.owner)])
+            return self.version(number)
+
     def refresh(self) -> None:
         """Read what has been recorded since it was opened."""
         self._log.refresh()
@@ -144,16 +168,19 @@ class FileHistory(Sequence[FileVersion]):
         :meta private:"""
         return record_code(self._log, code, by=by, title=title, origin=origin)
 
-    def record_check(self, number: int, check: FileCheck, results: Mapping[str, bytes]) -> None:
+    def record_check(
+        self, number: int, check: FileCheck, results: Mapping[str, bytes], *, is_accepted: bool | None = None
+    ) -> None:
         """Keep what a check has found in a version, and the predictions that later comparisons may reuse.
 
         :meta private:"""
         self.version(number)
         shelf = self._log.shelf
+        score = _score_of(check, is_accepted)
 
         def decide() -> list[HistoryEvent]:
             blobs = FrozenDict({key: shelf.blobs.put(data) for key, data in results.items()})
-            return [FileVersionScored(time.time(), number, _score_of(check), shelf.put_check(check), blobs)]
+            return [FileVersionScored(time.time(), number, score, shelf.put_check(check), blobs)]
 
         self._log.append(decide)
 
@@ -257,7 +284,7 @@ class FileHistory(Sequence[FileVersion]):
         return public_names(self)
 
 
-def _score_of(check: FileCheck) -> RecordedScore:
+def _score_of(check: FileCheck, is_accepted: bool | None) -> RecordedScore:
     score, comparison = check.score, check.comparison
     return RecordedScore(
         metric="" if score is None else score.metric,
@@ -268,4 +295,6 @@ def _score_of(check: FileCheck) -> RecordedScore:
         test_rows=check.test_rows,
         mistake=first_mistake(check.findings),
         predictions=check.predictions,
+        keep=None if comparison is None else comparison.keep,
+        is_accepted=is_accepted,
     )

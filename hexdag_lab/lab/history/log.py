@@ -15,6 +15,7 @@ from ...core.evidence.file_history import (
     ColumnAnswered,
     FileBytesSaved,
     FileTextUpdated,
+    FileVersionAccepted,
     FileVersionRecorded,
     FileVersionScored,
     FixRunStarted,
@@ -186,8 +187,18 @@ class HistoryLog:
                 read_code = partial(self.shelf.code, code, self.path)
                 self.stored[number] = code
                 self.versions[number] = FileVersion(
-                    number, at, by, title, origin, read_code=read_code, previous=self.latest, shelf=self.shelf
+                    number,
+                    at,
+                    by,
+                    title,
+                    origin,
+                    read_code=read_code,
+                    previous=self.latest,
+                    shelf=self.shelf,
+                    awaits_acceptance=event.awaits_acceptance,
                 )
+            case FileVersionAccepted():
+                self.versions[event.number].mark_accepted()
             case FileTextUpdated():
                 self.versions[event.number].update_text(partial(self.shelf.code, event.code, self.path))
                 self.stored[event.number] = event.code

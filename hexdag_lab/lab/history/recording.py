@@ -38,7 +38,9 @@ def record_code(
         if known is not None and by is None and origin == "edit":
             credit = credit_for(log, known, code)
         named = title or credit.title or _title(latest, known, code)
-        return [FileVersionRecorded(time.time(), number, credit.by, named, log.shelf.put_code(code), credit.origin)]
+        stored = log.shelf.put_code(code)
+        event = FileVersionRecorded(time.time(), number, credit.by, named, stored, credit.origin)
+        return [replace(event, awaits_acceptance=True)]
 
     log.append(decide)
     return log.versions[number]
@@ -67,4 +69,4 @@ def copy_score(log: HistoryLog, version: FileVersion, earlier: FileVersion) -> N
     """Give a version the score of an earlier one with the same code. It has no verdict, and is no further look."""
     if earlier.value is not None and not version.scores:
         score = replace(earlier.score, verdict=None, base=None, test_rows="", is_of_proposal=False, why="")
-        record_score(log, version.number, score)
+        record_score(log, version.number, replace(score, keep=None, is_accepted=None))

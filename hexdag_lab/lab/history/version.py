@@ -38,6 +38,7 @@ class FileVersion:
         read_code: Callable[[], FileCode],
         previous: FileVersion | None,
         shelf: Shelf,
+        awaits_acceptance: bool = False,
     ) -> None:
         self.number = number
         self.at = at
@@ -47,6 +48,8 @@ class FileVersion:
         self._read_code = read_code
         self._previous = previous
         self._shelf = shelf
+        self._awaits_acceptance = awaits_acceptance
+        self._is_marked_accepted = False
         self._scored: list[FileVersionScored] = []
 
     @property
@@ -61,6 +64,24 @@ class FileVersion:
         return None if judged is None else judged.score.verdict
 
     @property
+    def keep(self) -> bool | None:
+        """Whether its check has said to keep it; None if it was compared with nothing, or is unchecked."""
+        judged = self._event_with_verdict()
+        return None if judged is None else judged.score.keep
+
+    @property
+    def is_accepted(self) -> bool:
+        """Whether later edits may be compared with it. An edit that was rejected is easy to beat, so it is not."""
+        if self._is_marked_accepted or self._previous is None or self.origin != "edit":
+            return True
+        for score in reversed(self.scores):
+            if score.is_accepted is not None:
+                return score.is_accepted
+        if self._awaits_acceptance:
+            return False
+        return self.verdict not in ("worse", "unchecked")
+
+    @property
     def comparison(self) -> BaseComparison | None:
         """What stands behind the `verdict`; None if there is none, or if it is that of a study.
 
@@ -71,10 +92,11 @@ class FileVersion:
 
     def _event_with_verdict(self) -> FileVersionScored | None:
         judged = [event for event in self._scored if event.score.verdict is not None]
-        # A study has looked at the test rows first. Of the checks, those against the version before fit the diff.
+        # A study has looked at the test rows first. A check against a base that the user has named counts last.
         of_proposal = [event for event in judged if event.score.is_of_proposal]
+        deciding = [event for event in judged if event.score.is_accepted is not None]
         of_diff = [event for event in judged if event.score.base == self.number - 1]
-        fitting = of_proposal or of_diff or judged
+        fitting = of_proposal or deciding or of_diff or judged
         return fitting[-1] if fitting else None
 
     @cached_property
@@ -142,6 +164,12 @@ class FileVersion:
         :meta private:"""
         self._scored.append(event)
 
+    def mark_accepted(self) -> None:
+        """Take it as accepted, whatever its checks say.
+
+        :meta private:"""
+        self._is_marked_accepted = True
+
     def update_text(self, read_code: Callable[[], FileCode]) -> None:
         """Take a later text of the same code.
 
@@ -152,7 +180,7 @@ class FileVersion:
 
     def to_dict(self) -> dict[str, Any]:
         """Return it as plain data, for JSON, without the diff."""
-        names = ("number", "at", "by", "title", "origin", "value", "verdict")
+        names = ("number", "at", "by", "title", "origin", "value", "verdict", "keep", "is_accepted")
         data = {name: getattr(self, name) for name in names}
         return data | {"metric": self.score.metric or None, "runs": list(self.runs)}
 

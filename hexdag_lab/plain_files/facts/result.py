@@ -55,7 +55,7 @@ class CheckOutcome(NamedTuple):
         errors: Where the model of that score is wrong; None if that cannot be told.
         suspicions: The mistakes that only a further run can show.
         failure: Why the file does not reach a further score, below this one; None if it has lost none.
-        inputs: Known only for the first run. So are its `calls` of language models.
+        inputs: Known only for the first run. So are its `calls` of language models, and its `seconds`.
     """
 
     findings: tuple[Finding, ...]
@@ -66,6 +66,7 @@ class CheckOutcome(NamedTuple):
     failure: Refused | None = None
     inputs: RunInputs = RunInputs()
     calls: tuple[FileCall, ...] = ()
+    seconds: float | None = None
 
     def add_to(self, plan: FilePlan) -> FilePlan:
         """Return a plan with the figures of the run. Agents read it, so it gets no errors on the test rows."""

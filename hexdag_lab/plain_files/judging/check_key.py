@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from ...core.evidence.file_check import MainScore
@@ -14,7 +15,12 @@ from ..source.saved_outputs import output_without_score
 
 
 def check_key(
-    request: FileRequest, code: FileCode, base: BaseCode | None, commit: str, saved_score: MainScore | None
+    request: FileRequest,
+    code: FileCode,
+    base: BaseCode | None,
+    commit: str,
+    accepted: Sequence[int],
+    saved_score: MainScore | None,
 ) -> str:
     """Return the key. It is of exact texts, since findings have lines, and a comment can silence one.
 
@@ -23,7 +29,7 @@ def check_key(
     file = request.file
     text = "\n".join([file.text(), *code.modules.values()])
     without_counts = request._replace(file=file._replace(prompts=(), outdated_outputs=()))
-    parts: list[object] = [without_counts, code.modules, base, commit, conditions_of(text)]
+    parts: list[object] = [without_counts, code.modules, base, commit, list(accepted), conditions_of(text)]
     if saved_score is not None and saved_score.cell is not None:
         parts.append(output_without_score(Path(request.path), file, saved_score.cell, saved_score.value))
     return digest_of(*parts)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -52,8 +53,10 @@ def run_first(
     watch = InputWatch()
     run = PlainRun(request.file, Path(path), names, copy)
     tap.install()
+    start = time.monotonic()
     with recording(listener := CallListener()):
         run.run(send)
+    seconds = round(time.monotonic() - start, 2)
     modules = module_finder().imported(copy.twin(str(Path(request.path).parent)))
     choice = ScoreChoice(run, modules)
     paths = [module.path for module in modules.values()]
@@ -61,7 +64,7 @@ def run_first(
     def send_checks(checked: CheckedRun) -> None:
         result = run_checks(checked)._replace(failure=_failure_above_score(run, choice))
         inputs = watch.inputs_of(run, modules)._replace(has_saved_output=checked.has_read_saved_output)
-        send(result._replace(inputs=inputs, calls=calls_heard_by(listener)))
+        send(result._replace(inputs=inputs, calls=calls_heard_by(listener), seconds=seconds))
         # It has her data, which the parent would hold for nothing if no further run can follow.
         send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
         send(describe(checked, list(modules)))

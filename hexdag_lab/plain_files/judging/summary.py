@@ -27,6 +27,7 @@ def summarize(checked: CheckedFile) -> FileCheck:
         misfit=str(checked.study) if isinstance(checked.study, Refused) else "",
         sources=checked.sources,
         prompts=checked.request.file.prompts,
+        seconds=checked.result.seconds,
     )
 
 

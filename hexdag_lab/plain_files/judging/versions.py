@@ -15,6 +15,7 @@ from ...core.runs.files import Site
 from ...core.studies.plan_parts import HoldoutUses
 from ...lab import Lab
 from ...lab.histories import history_lab, open_history, store_of_history
+from ...lab.history.accepted import find_same_code
 from ...lab.history.code import FileCode, is_same_version
 from ...lab.history.diffs import pair_cells
 from ...lab.history.history import FileHistory
@@ -23,12 +24,13 @@ from ...lab.history.version import FileVersion
 from ...lab.lab import DEFAULT_STORE
 from ...worker.files.stamps import Disk
 from ..source.bases.base_code import BaseCode
-from ..source.bases.choosing import BaseName, choose_base
+from ..source.bases.choosing import BaseName, ChosenBase, base_of_version, choose_base
 from ..source.request import FileRequest
 from .check_key import check_key
 from .comparison.base import Compared
 from .first_stage import CheckedFile, Reporter
 from .renumbering import with_prompts
+from .standing import Standing
 from .summary import summarize
 
 _STORE_ERRORS = (HexdagError, OSError)
@@ -65,7 +67,7 @@ class VersionJudge:
     Args:
         request: The file.
         lab: Keeps its history. A store's address, or None for the default one, is opened without workers.
-        base: What she has named; None for the last version that differs.
+        base: What she has named; None for the latest accepted version with the same evaluation.
         finds_errors: Whether this check works out where the model is wrong.
 
     Raises:
@@ -85,11 +87,27 @@ class VersionJudge:
         except _STORE_ERRORS as error:
             self._do_without_history(error)
         self._base = choose_base(base, self._code, self._history)
+        self._standing = Standing(self._history or [], self._code, is_base_named=base is not None)
+        if self._base is not None and self._standing.has_brought_mistake(self._base.version):
+            self._base = self._likeliest_base()  # else any edit after it would "remove a mistake"
 
     @property
     def base(self) -> BaseCode | None:
-        """The code that her file is compared with."""
-        return None if self._base is None else self._base.code
+        """The code that the file is compared with, unless its run shows that this has another evaluation."""
+        likeliest = self._likeliest_base()
+        return None if likeliest is None else likeliest.code
+
+    def _likeliest_base(self) -> ChosenBase | None:
+        if self._base is None or not self._standing.candidates:
+            return self._base
+        return base_of_version(self._standing.candidates[0])
+
+    def _base_of(self, comparison: BaseComparison | None) -> ChosenBase | None:
+        """Return the base that a comparison has chosen."""
+        for version in self._standing.candidates:
+            if comparison is not None and comparison.version == version.number:
+                return base_of_version(version)
+        return self._base
 
     def earlier_result(self) -> JudgedVersion | None:
         """Return what the last check has found, if nothing has changed since."""
@@ -108,7 +126,8 @@ class VersionJudge:
         if Disk(Site(socket.gethostname())).change(result.sources) != "":
             return None
         result = with_prompts(result, self._request.file.name, self._request.file.prompts)
-        return JudgedVersion(self._code, result, self._history, version, self.base)
+        base = self._base_of(result.comparison)
+        return JudgedVersion(self._code, result, self._history, version, base and base.code)
 
     def score_of_base(self, metric: str) -> BaseScore | None:
         """Return the score that the history has of the base; None if it has none by this metric."""
@@ -119,45 +138,56 @@ class VersionJudge:
 
     def _version_of_base(self) -> FileVersion | None:
         """A commit or another file may have the code of a version too."""
-        if self._base is None:
+        base = self._likeliest_base()
+        if base is None:
             return None
-        if self._base.version is not None:
-            return self._base.version
-        code = FileCode(self._code.path, self._base.code.cells, self._base.code.modules)
-        for version in reversed(self._history or []):
-            if version.stored_code is not None and is_same_version(version.stored_code, code):
-                return version
-        return None
+        return base.version or find_same_code(self._history or [], self._file_code_of(base))
+
+    def _file_code_of(self, base: ChosenBase) -> FileCode:
+        return FileCode(self._code.path, base.code.cells, base.code.modules)
 
     def judge(self, checked: CheckedFile, *, is_final: bool, report: Reporter | None = None) -> JudgedVersion:
         """Record a file that has run, and compare it. `is_final`: a later check may return this result."""
-        from .comparison.compare import compare  # pandas is loaded only if something has to run
-
         key = self._key(checked.result.score if checked.result.inputs.has_saved_output else None)
         modules = {**self._code.modules, **checked.result.inputs.modules}  # the run knows of computed imports
         code = self._code._replace(modules=modules)
         version = self._record(code)
-        earlier = _NoHistory() if self._history is None else self._history
-        compared = compare(checked, self._base_to_run(checked), earlier, modules=modules, report=report)
-        result = replace(summarize(checked), comparison=self._with_remarks(compared, checked, code))
+        compared = self._compare(checked, modules, report)
+        base = self._base_of(compared.comparison)
+        result = replace(summarize(checked), comparison=self._with_remarks(compared.comparison, checked, code))
         result = replace(result, test_rows=compared.uses.test_rows, predictions=compared.uses.baseline)
         result = replace(result, lacks_errors=not self._finds_errors)
         if is_final and not checked.obstacle:
             result = replace(result, key=key)
         if version is not None:
-            self._record_check(version, result, compared.results)
-        return JudgedVersion(code, result, self._history, version, self.base, tuple(self._remarks))
+            self._record_check(version, result, compared)
+        return JudgedVersion(code, result, self._history, version, base and base.code, tuple(self._remarks))
+
+    def _compare(self, checked: CheckedFile, modules: Mapping[str, str], report: Reporter | None) -> Compared:
+        from .comparison.compare import compare  # pandas is loaded only if something has to run
+
+        earlier = _NoHistory() if self._history is None else self._history
+        if self._base is None:
+            return compare(checked, None, earlier, modules=modules, report=report)
+
+        def to_run(version: FileVersion) -> BaseCode:
+            return self._code_to_run(base_of_version(version), checked)
+
+        series = self._standing.series(to_run, self._file_code_of(self._base))
+        base = self._code_to_run(self._base, checked)
+        compared = compare(checked, base, earlier, series=series, modules=modules, report=report)
+        assert compared.comparison is not None
+        go_back_to = self._standing.version_to_go_back_to(compared)
+        return compared._replace(comparison=replace(compared.comparison, go_back_to=go_back_to))
 
     def _key(self, saved_score: MainScore | None) -> str:
         revision = None if self._base is None else self._base.revision
         commit = "" if revision is None else revision.commit
-        return check_key(self._request, self._code, self.base, commit, saved_score)
+        return check_key(self._request, self._code, self.base, commit, self._standing.accepted_numbers, saved_score)
 
-    def _base_to_run(self, checked: CheckedFile) -> BaseCode | None:
+    def _code_to_run(self, chosen: ChosenBase, checked: CheckedFile) -> BaseCode:
         """A cell checks only the cells above it, so the base must end at the same place."""
-        if self._base is None:
-            return None
-        base = self._base.code._replace(settings=self._base.settings(checked.sources))
+        base = chosen.code._replace(settings=chosen.settings(checked.sources))
         last = max(self._request.file.texts, default=0)
         if last == max(self._code.cells, default=0):
             return base
@@ -169,12 +199,15 @@ class VersionJudge:
                 cells[old] = base.cells[old]
         return base._replace(cells=cells)
 
-    def _with_remarks(self, compared: Compared, checked: CheckedFile, code: FileCode) -> BaseComparison | None:
-        if compared.comparison is None or self._base is None:
+    def _with_remarks(
+        self, comparison: BaseComparison | None, checked: CheckedFile, code: FileCode
+    ) -> BaseComparison | None:
+        base = self._base_of(comparison)
+        if comparison is None or base is None:
             return None
-        evidence = compared.comparison.evidence
-        findings = (*evidence.found, *self._base.remarks_on_files(checked.sources, code))
-        return replace(compared.comparison, evidence=replace(evidence, found=findings))
+        findings = (*comparison.evidence.found, *base.remarks_on_files(checked.sources, code))
+        evidence = replace(comparison.evidence, found=findings)
+        return replace(comparison, evidence=evidence)
 
     def _record(self, code: FileCode) -> FileVersion | None:
         if self._history is None:
@@ -185,10 +218,13 @@ class VersionJudge:
             self._do_without_history(error)
             return None
 
-    def _record_check(self, version: FileVersion, result: FileCheck, results: Mapping[str, bytes]) -> None:
+    def _record_check(self, version: FileVersion, result: FileCheck, compared: Compared) -> None:
         assert self._history is not None
+        is_accepted = self._standing.is_accepted(compared, version)
         try:
-            self._history.record_check(version.number, result, results)
+            self._history.record_check(version.number, result, compared.results, is_accepted=is_accepted)
+            if base := self._standing.base_to_accept(compared):
+                self._history.accept(base.number)
         except _STORE_ERRORS as error:
             self._do_without_history(error)
 

@@ -103,6 +103,20 @@ class Report:
         return None if comparison is None else comparison.evidence
 
     @property
+    def keep(self) -> bool | None:
+        """Whether to keep the edit. None without a base, or if the edit is unchecked and no check newly fails."""
+        comparison = None if self._judged is None else self._judged.result.comparison
+        return None if comparison is None else comparison.keep
+
+    @property
+    def total(self) -> Evidence | None:
+        """The comparison with the first accepted version that has this evaluation; None if that is the base."""
+        comparison = None if self._judged is None else self._judged.result.comparison
+        if comparison is None or comparison.total is None:
+            return None
+        return comparison.total.evidence
+
+    @property
     def waves(self) -> list[list[int]]:
         """The positions of the notebook's cells, or the first lines of a script's blocks, wave by wave."""
         return [list(wave) for wave in self.cells.graph.waves]
@@ -332,16 +346,25 @@ class Report:
         return self.text.to_markdown(shlex.join(["hexdag-lab", "check", self.request.file.name, "--fix"]))
 
     def to_dict(self) -> dict[str, Any]:
-        """Return what `hexdag-lab check --json` prints: `label`, `value`, `interval`, `findings` and `verdict`.
+        """Return what `hexdag-lab check --json` prints.
 
-        With a base, it also has the `comparison`."""
+        It has `label`, `value`, `interval`, `findings`, `errors` and `seconds`, and for the edit `verdict`, `keep`,
+        `go_back_to` and `total`. With a base, it also has the `comparison`."""
         findings = [finding.to_dict() | {"honest_value": finite(finding.honest_value)} for finding in self.findings]
         interval = None if self.interval is None else list(self.interval)
-        data = {"label": self.label, "value": self.value, "interval": interval, "findings": findings}
-        comparison = self.result.comparison
+        data: dict[str, Any] = {"label": self.label, "value": self.value, "interval": interval, "findings": findings}
+        result = self.result
+        data |= {"errors": result.errors_to_dict(), "seconds": result.seconds}
+        comparison = result.comparison
         if comparison is None:
-            return data | {"verdict": None}
-        return data | {"verdict": comparison.evidence.verdict, "comparison": comparison.to_dict()}
+            return data | {"verdict": None, "keep": None, "go_back_to": None, "total": None}
+        return data | {
+            "verdict": comparison.evidence.verdict,
+            "keep": comparison.keep,
+            "go_back_to": comparison.go_back_to,
+            "total": None if comparison.total is None else comparison.total.scores_to_dict(),
+            "comparison": comparison.to_dict(),
+        }
 
     def __str__(self) -> str:
         return "\n".join(self.text.lines("python", "report.propose()"))

@@ -53,10 +53,27 @@ def is_same_function(old: NodeSpec, new: NodeSpec) -> bool:
 def dump_without_seeds(texts: Iterable[str]) -> str:
     """Return the syntax of some cells without seeds, imports and plain prints; "" if it cannot be read."""
     try:
-        statements = [statement for text in texts for statement in statements_of(text)]
-        tree, _ = _without_seeds(_WithoutPrints().visit(ast.Module(statements, [])))
+        tree, _ = _without_seeds(_without_prints(texts))
     except _UNREADABLE:
         return ""
+    return _dump_without_imports(tree)
+
+
+def dump_with_seeds(texts: Iterable[str]) -> str:
+    """Return the same as `dump_without_seeds`, but with the seeds."""
+    try:
+        return _dump_without_imports(_without_prints(texts))
+    except _UNREADABLE:
+        return ""
+
+
+def _without_prints(texts: Iterable[str]) -> ast.Module:
+    statements = [statement for text in texts for statement in statements_of(text)]
+    tree: ast.Module = _WithoutPrints().visit(ast.Module(statements, []))
+    return tree
+
+
+def _dump_without_imports(tree: ast.Module) -> str:
     return "".join(ast.dump(part) for part in tree.body if not isinstance(part, ast.Import | ast.ImportFrom))
 
 

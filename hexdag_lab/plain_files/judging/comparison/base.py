@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from ....core.evidence.file_check import BaseComparison
 from ....core.studies.plan_parts import HoldoutUses
+from ...source.bases.base_code import BaseCode
 
 
 class EarlierChecks(Protocol):
@@ -19,6 +20,28 @@ class EarlierChecks(Protocol):
         """Return the uses of some test rows, with that by the present version, which makes these `predictions`."""
 
 
+class SeriesStart(NamedTuple):
+    """The first version of a series of edits, and how many were kept and tried between it and the present one."""
+
+    code: BaseCode
+    kept_since: int
+    tried_since: int
+
+
+class Series(NamedTuple):
+    """What the accepted versions of a file add to a comparison.
+
+    Attributes:
+        accepted: The first of these that splits and scores as the file does is its base.
+        starts_for: Gets the number of the base, if it has one. Gives the versions that the total may be against.
+        returns_to: The number of an earlier version that has the present code.
+    """
+
+    accepted: Sequence[BaseCode] = ()
+    starts_for: Callable[[int | None], Sequence[SeriesStart]] = lambda base: ()
+    returns_to: int | None = None
+
+
 class Compared(NamedTuple):
     """The result of a comparison.
 
@@ -26,8 +49,10 @@ class Compared(NamedTuple):
         comparison: None without a base.
         uses: Those of the scored rows.
         results: Predictions that later comparisons may reuse, by key. They hold no copy of her table.
+        has_same_evaluation: Whether the base runs, and splits and scores as the file does; None if that is unknown.
     """
 
     comparison: BaseComparison | None
     uses: HoldoutUses
     results: Mapping[str, bytes]
+    has_same_evaluation: bool | None = None

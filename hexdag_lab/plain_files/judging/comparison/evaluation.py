@@ -5,7 +5,8 @@ from __future__ import annotations
 from math import isclose
 from typing import NamedTuple
 
-from ....core.dag.forms.seeds import dump_without_seeds
+from ....core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
+from ....lab.history.code import statement_keys
 from ...rows.labels import are_equal
 from ...running.first_run.her_number import NEGLIGIBLE, TOLERANCE
 from ...source.bases.base_code import BaseCode
@@ -22,13 +23,15 @@ class OtherEvaluation(NamedTuple):
     detail: str = ""
 
     def spell(self, place: str, base: str) -> str:
-        """Return it as the reason of a verdict."""
+        """Return it as the reason of a verdict. Without the name of a `base`, it does not advise to follow that."""
         detail = f", {self.detail}" if self.detail else ""
         where = f" ({place})" if place else ""
         if self.aspect == "printed":
             return f"{self.change}{where}. Print the metric's value as it is."
-        fix = f"For a verdict, evaluate as {base} does."
-        return f"{self.change}{detail}{where}, so the two scores cannot be compared. {fix}"
+        reason = f"{self.change}{detail}{where}, so the two scores cannot be compared."
+        if not base:
+            return reason
+        return f"{reason} For a verdict, evaluate as {base} does."
 
 
 def pair_evaluations(old: ScoredRun, new: ScoredRun) -> PredictedRows | OtherEvaluation:
@@ -71,17 +74,52 @@ def is_same_metric(old: MetricFacts, new: MetricFacts) -> bool:
     return old.best == new.best and all(are_close)
 
 
-def differ_only_in_seeds(old: tuple[BaseCode, ScoredRun], new: tuple[BaseCode, ScoredRun]) -> bool:
+RunVersion = tuple[BaseCode, ScoredRun]
+
+
+def differ_only_in_seeds(old: RunVersion, new: RunVersion) -> bool:
     """Return whether two versions have the same code, or the same model on the same rows, apart from seeds."""
-    old_code, before = old
-    new_code, after = new
-    if before.code.recipe and before.code.recipe == after.code.recipe:
+    return _have_same_recipe(old, new) or _have_same_code_but_for_seeds(old, new)
+
+
+def has_edited_only_seeds(old: RunVersion, new: RunVersion) -> bool:
+    """Return whether the code of two versions differs in a seed, and in nothing else."""
+    if _have_same_code(old, new) or not _have_same_code_but_for_seeds(old, new):
+        return False
+    old_text, new_text = map(dump_with_seeds, _texts(old, new))
+    return old_text != new_text
+
+
+def is_same_random_model(old: RunVersion, new: RunVersion) -> bool:
+    """Return whether two versions predict otherwise only because neither gives its model a seed."""
+    if _have_same_code(old, new):
         return True
+    are_random = all(len(scored.test.fits) > 1 for _, scored in (old, new))
+    return are_random and differ_only_in_seeds(old, new) and not has_edited_only_seeds(old, new)
+
+
+def _have_same_recipe(old: RunVersion, new: RunVersion) -> bool:
+    (_, before), (_, after) = old, new
+    return bool(before.code.recipe) and before.code.recipe == after.code.recipe
+
+
+def _have_same_code(old: RunVersion, new: RunVersion) -> bool:
+    old_code, _ = old
     if old_code.settings:
         return False
-    paths = sorted({*before.modules, *after.modules})
-    old_text, new_text = (
-        dump_without_seeds([*(code.modules.get(path, "") for path in paths), *code.cells.values()])
-        for code in (old_code, new_code)
-    )
+    old_keys, new_keys = (statement_keys(dict(enumerate(texts, 1))) for texts in _texts(old, new))
+    return old_keys == new_keys
+
+
+def _have_same_code_but_for_seeds(old: RunVersion, new: RunVersion) -> bool:
+    (old_code, before), (_, after) = old, new
+    if old_code.settings:
+        return False
+    old_text, new_text = map(dump_without_seeds, _texts(old, new))
     return bool(old_text) and old_text == new_text and before.code.model == after.code.model
+
+
+def _texts(*versions: RunVersion) -> list[list[str]]:
+    """Return the code of each version, with the modules that any of them has imported."""
+    paths = sorted({path for _, scored in versions for path in scored.modules})
+    return [[*(code.modules.get(path, "") for path in paths), *code.cells.values()] for code, _ in versions]

@@ -18,13 +18,15 @@ from ...rows.scorers import MetricFunction, Scorer
 from ...running.confinement.child import Sender, cell_process
 from ...running.confinement.warm_parent import warm_parent
 from ..version_runs.scored_run import PredictedRows
-from .verdict import EditVerdict, PairedScores, judge
+from .verdict import EditVerdict, PairedScores, judge, judge_total
 
 MAX_AVERAGED_FOLDS = 30  #: more are so small that they are scored as one
 
 
 class PairedPredictions(NamedTuple):
-    """All that a verdict needs. Each pair has the rows of the base and of her file, in the same order."""
+    """All that a verdict needs. Each pair has the rows of the base and of her file, in the same order.
+
+    With `looks_at_total`, the base is the first version of a series, and so many versions share the risk."""
 
     scorer: Scorer
     test: tuple[PredictedRows, PredictedRows]
@@ -35,11 +37,15 @@ class PairedPredictions(NamedTuple):
     only_seeds: bool
     too_short: str = ""
     awaits_folds: bool = False
+    looks_at_total: int = 0
 
 
 def judge_predictions(paired: PairedPredictions) -> EditVerdict:
     """Return the verdict. Raises `Refused` if the metric does not take the predictions."""
     test = _scores(paired, *paired.test, is_mean_of_folds=paired.is_mean_of_folds)
+    if looks := paired.looks_at_total:
+        best = paired.scorer.best
+        return judge_total(test, best=best, looks=looks, only_seeds=paired.only_seeds, too_short=paired.too_short)
     try:
         folds = None if paired.folds is None else _scores(paired, *paired.folds, is_mean_of_folds=False)
     except Refused:  # it may need exactly as many rows as she tests on

@@ -6,6 +6,13 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ....core.evidence.figures import HoldoutVerdict
+from ....core.evidence.keep_rule import (
+    LEVEL_ON_FOLDS,
+    LEVEL_WITHOUT_FOLDS,
+    KeepReason,
+    confidence_of_total,
+    reason_to_keep_or_not,
+)
 from ....core.evidence.verdict_rule import CONFIDENCE, FIRST_USES, MeasuredChange, confidence_for, rule_on
 from ....core.runs.metrics import Direction
 from ....worker.scores.comparison import Values
@@ -37,6 +44,7 @@ class EditVerdict(NamedTuple):
     Attributes:
         why: Why it is "unclear" or "unchecked"; else empty.
         confidence: The level of the interval on the test rows. That of the folds is always `CONFIDENCE`.
+        keep_reason: Why the edit is kept, or why not; None if it is "unchecked".
     """
 
     verdict: HoldoutVerdict
@@ -44,6 +52,7 @@ class EditVerdict(NamedTuple):
     confidence: float
     test: Difference
     folds: Difference | None
+    keep_reason: KeepReason | None = None
 
 
 def judge(
@@ -80,6 +89,11 @@ def judge(
         best, on_test.baseline, on_test.change, change_on_folds, versions, only_seeds, too_short, is_ordered
     )
     verdict, why, _ = rule_on(change)
+    if folds is None or change_on_folds is None or change_on_folds.interval is None:
+        deciding = measure_pair(*test, LEVEL_WITHOUT_FOLDS, best)
+    else:
+        deciding = measure_pair(*folds, LEVEL_ON_FOLDS, best)
+    figures = figures._replace(keep_reason=reason_to_keep_or_not(change, verdict, deciding.change))
     if confidence == CONFIDENCE:
         return figures._replace(verdict=verdict, why=why)
     at_first_use = measure_pair(*test, CONFIDENCE, best)
@@ -88,6 +102,25 @@ def judge(
     first_verdict = rule_on(change._replace(test=at_first_use.change, uses=FIRST_USES)).verdict
     if verdict == "unclear" and first_verdict != "unclear":
         why = _explain_further_use(first_verdict, versions)
+    return figures._replace(verdict=verdict, why=why)
+
+
+def judge_total(
+    test: PairedScores, *, best: Direction, looks: int, only_seeds: bool = False, too_short: str = ""
+) -> EditVerdict:
+    """Return whether a file is better than the first version of its series, by the test rows alone.
+
+    `looks` counts the versions that share the risk. The other arguments are as for `judge`."""
+    confidence = confidence_of_total(looks)
+    on_test = measure_pair(*test, confidence, best)
+    figures = EditVerdict("unchecked", "", confidence, _difference(on_test), None)
+    if on_test.change.interval is None:
+        return figures._replace(why=f"The score has no interval: {on_test.why}.")
+    is_ordered = isinstance(test.before[0], OrderedScore)
+    change = MeasuredChange(
+        best, on_test.baseline, on_test.change, only_seeds=only_seeds, too_short=too_short, is_ordered=is_ordered
+    )
+    verdict, why, _ = rule_on(change)
     return figures._replace(verdict=verdict, why=why)
 
 

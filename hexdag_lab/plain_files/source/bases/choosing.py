@@ -99,7 +99,7 @@ def choose_base(name: BaseName | None, code: FileCode, history: FileHistory | No
     """
     if name is None:
         earlier = (version for version in reversed(history or []) if not is_same_version(version.code, code))
-        return next(map(_of_version, earlier), None)
+        return next(map(base_of_version, earlier), None)
     if isinstance(name, bool) or not (isinstance(name, str | os.PathLike) or hasattr(name, "__index__")):
         raise TypeError(f'base must be a git revision, the number of a version or a file, as in "HEAD", not {name!r}')
     if isinstance(name, os.PathLike):
@@ -134,10 +134,11 @@ def _of_number(number: int, code: FileCode, history: FileHistory | None) -> Chos
     if history is None:
         text = f"{code.path.name} has no version {number}, because its history cannot be opened"
         raise Refused(text, rule="base", fix="name a git revision or another file")
-    return _of_version(history.version(number))
+    return base_of_version(history.version(number))
 
 
-def _of_version(version: FileVersion) -> ChosenBase:
+def base_of_version(version: FileVersion) -> ChosenBase:
+    """Return a version of the file's history as a base."""
     code = version.code
     return ChosenBase(BaseCode(f"v{version.number}", code.cells, code.modules, code.prompts, version.number), version)
 

@@ -1,0 +1,201 @@
+"""The verdict on an edit, and whether to keep it. Each step may end the comparison, so the cheap ones come first."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ....core.base.errors import Refused
+from ....core.evidence.file_check import BaseComparison
+from ....core.evidence.finding import Finding
+from ....core.evidence.keep_rule import KeepReason
+from ....core.evidence.verdict_rule import SAME_PREDICTIONS
+from ....core.runs.metrics import Direction
+from ...rows.scorers import Scorer
+from ..first_stage import PlannedFile
+from ..version_runs.disturbed_runs import ScorePlaces
+from ..version_runs.process import DEPENDS_ON_LABELS, rows_of_folds
+from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
+from .evaluation import has_edited_only_seeds, is_same_random_model
+from .intervals import PairedPredictions
+from .pairing import pair_folds
+from .probed_edit import EXPOSED_BY, MeasuredEdit, probe_edit
+from .verdict import EditVerdict
+from .version_pair import Unchecked, VersionPair
+
+
+class EditComparison:
+    """The steps from a file and its base to the verdict."""
+
+    def __init__(self, pair: VersionPair) -> None:
+        self._pair = pair
+        self._first = pair.present.first
+        self._planned = pair.present.plan_with_folds
+        self._report = pair.present.report
+        self._failed_probes: list[Finding] = []
+
+    def run(self) -> BaseComparison:
+        """Return the comparison. Whatever keeps it from a verdict makes that "unchecked"."""
+        try:
+            comparison = self._compare()
+        except Unchecked as unchecked:
+            comparison = self._pair.result("unchecked", str(unchecked))
+        if self._fails_newly():
+            return replace(comparison, keep_reason="failed_check")
+        return replace(comparison, removed=self._removed_findings())
+
+    def _fails_newly(self) -> bool:
+        old = self._pair.old.known
+        new = self._pair.new.known
+        if old is None or new is None or not old.metric.name:  # nothing shows that the mistake is new
+            return False
+        known = {finding.check for finding in old.failed}
+        return any(finding.check not in known for finding in (*new.failed, *self._failed_probes))
+
+    def _removed_findings(self) -> tuple[Finding, ...]:
+        old = self._pair.old.known
+        new = self._pair.new.known
+        if old is None or new is None:
+            return ()
+        is_cleared = bool(new.metric.name) and not new.failed and new.stage >= Stage.PROBED
+        return old.failed if is_cleared else ()
+
+    def _compare(self) -> BaseComparison:
+        pair = self._pair
+        old, new = pair.run_both()
+        self._report(f"Comparing with {pair.old.code.name}")
+        if not new.failed and old.failed:  # before the edit is said to have removed the mistake
+            pair.until(pair.new, Stage.PROBED)
+            self._look_for_exposure_of_base()
+        self._require_no_failed_finding()
+        self._require_no_new_error()
+        pair.pair_test_rows()  # another evaluation ends it here, before the further runs
+
+        self._report("Running with false test labels")
+        pair.start(pair.new, Stage.REPEATED)
+        is_same = pair.predict_alike()
+        if not is_same:
+            pair.start(pair.old, Stage.REPEATED if self._planned is None else Stage.FOLDED)
+        has_leak = bool(pair.until(pair.new, Stage.PROBED).failed)
+        if has_leak or not is_same:
+            pair.until(pair.old, Stage.PROBED)
+        self._require_no_failed_finding()
+        if is_same or pair.predict_alike():
+            return self._judge_same_predictions()
+
+        pair.until(pair.new, Stage.REPEATED)
+        pair.until(pair.old, Stage.REPEATED)
+        return self._judge()
+
+    def _judge_same_predictions(self) -> BaseComparison:
+        pair = self._pair
+        old, new = pair.sides()
+        if scorer := self._first.scorers.get(new.metric.name):  # it may still save another model
+            self._require_passed_probes(scorer, pair.pair_test_rows(), places=None)
+        comparison = pair.result("unclear", SAME_PREDICTIONS, interval=(0.0, 0.0))
+        if has_edited_only_seeds((pair.old.code, old), (pair.new.code, new)):
+            return replace(comparison, keep_reason="only_seed")
+        return replace(comparison, keep_reason="same")
+
+    def _judge(self) -> BaseComparison:
+        paired = self._pair.paired_predictions()
+        self._require_passed_probes(paired.scorer, paired.test[0], self._first.places)
+        self._require_saved_score()
+        judgement = self._judge_with_folds(paired)
+        comparison = self._pair.result_of(judgement, paired)
+        if comparison.evidence.verdict == "unchecked":
+            return comparison
+        return replace(comparison, keep_reason=self._keep_reason(judgement))
+
+    def _keep_reason(self, judgement: EditVerdict) -> KeepReason | None:
+        pair = self._pair
+        old, new = pair.sides()
+        if judgement.keep_reason == "gain" and new.unprobed:
+            return "unprobed"
+        # Fits without a seed differ by themselves, as after an edit of a plot's title.
+        if judgement.keep_reason == "only_seed" and is_same_random_model((pair.old.code, old), (pair.new.code, new)):
+            return "same"
+        return judgement.keep_reason
+
+    # -- what must hold
+
+    def _require_no_failed_finding(self) -> None:
+        old, new = self._pair.sides()
+        if new.failed:
+            finding = new.failed[0]
+            if finding == DEPENDS_ON_LABELS and (place := self._pair.find_changed_line("leak")) and not old.failed:
+                finding = replace(finding, text=f"{finding.text} ({place})")
+            raise Unchecked(str(finding))
+        if old.failed:
+            finding = replace(old.failed[0], advice="", honest_value=None)
+            raise Unchecked(f"The score of {self._pair.old.code.name} was untrue. {str(finding).removesuffix('.')}.")
+
+    def _require_no_new_error(self) -> None:
+        """An edit that breaks the code below the score must not be kept for its score."""
+        old, _ = self._pair.sides()
+        for statement, error in self._first.late_errors.items():
+            if statement not in old.failing:
+                raise Unchecked(f"Below the score, {error}. Fix that for a verdict.")
+
+    def _look_for_exposure_of_base(self) -> None:
+        old, new = self._pair.sides()
+        scorer = self._first.scorers.get(new.metric.name)
+        is_exposed = any(finding.check in EXPOSED_BY for finding in old.failed)
+        if is_exposed and scorer is not None and not new.failed:
+            self._require_passed_probes(scorer, new.test, self._first.places)  # the rows need not be those of the base
+
+    def _require_passed_probes(self, scorer: Scorer, before: PredictedRows, places: ScorePlaces | None) -> None:
+        """`before` has the predictions of the base. Without `places`, only a disturbance that exposed it is tried."""
+        pair = self._pair
+        old, new = pair.sides()
+        is_first_score = new.metric.name == self._first.scored.metric.name
+        job = pair.new.job._replace(known=None)
+        edit = MeasuredEdit(old, new, before.fits[0], scorer, job, places, is_first_score)
+        try:
+            failure = probe_edit(edit, pair.old.code, pair.present.reruns)
+        except Refused as refused:
+            raise pair.explain(pair.new, refused) from None
+        if failure is None:
+            return
+        self._failed_probes.append(failure)
+        if failure.check in EXPOSED_BY:  # the next edit must not be compared with this score
+            pair.new.known = new._replace(failed=(*new.failed, failure))
+        raise Unchecked(str(failure))
+
+    def _require_saved_score(self) -> None:
+        """If the base saves another model too, the probe has nothing to compare, but the plan knows."""
+        for finding in self._pair.present.findings_of_plan("saved_model"):
+            if finding.effect == "leak":
+                raise Unchecked(str(finding))
+
+    # -- the folds
+
+    def _judge_with_folds(self, paired: PairedPredictions) -> EditVerdict:
+        """A clear loss is "worse" whatever the folds say, so it does not wait for them."""
+        if self._planned is not None and self._has_lost(paired.scorer.best):
+            judgement = self._pair.apply_rule(paired._replace(awaits_folds=True))
+            if judgement.verdict == "worse":
+                return judgement
+        return self._pair.apply_rule(paired._replace(folds=self._pair_folds()))
+
+    def _has_lost(self, best: Direction) -> bool:
+        before, after = (scored.metric.value or 0.0 for scored in self._pair.sides())
+        return after < before if best == "max" else after > before
+
+    def _pair_folds(self) -> tuple[PredictedRows, PredictedRows] | None:
+        if self._planned is None:
+            return None
+        self._report("Scoring both on folds of the training rows")
+        side = self._pair.new
+        try:
+            side.known = side.until(Stage.FOLDED) if side.job.folds else self._with_folds_of_study(self._planned)
+            return pair_folds(self._pair.old.until(Stage.FOLDED), side.known)
+        except Refused:  # the rule then asks more of the test rows
+            return None
+
+    def _with_folds_of_study(self, planned: PlannedFile) -> ScoredRun:
+        """Take the file's folds from the first stage, which predicts them anyway."""
+        _, new = self._pair.sides()
+        if new.stage >= Stage.FOLDED:
+            return new
+        rows = rows_of_folds(self._first.split_rows, planned.predicted_folds(lambda step: None))
+        return new._replace(stage=Stage.FOLDED, folds=rows)

@@ -1,0 +1,296 @@
+"""`VersionPair`: the user's file and one earlier version, run on today's data and paired row by row."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from typing import NamedTuple
+
+from ....core.base.errors import Refused
+from ....core.base.safe_text import safe_line
+from ....core.evidence.evidence import Evidence
+from ....core.evidence.figures import HoldoutVerdict
+from ....core.evidence.file_check import BaseComparison
+from ....core.evidence.finding import Finding, not_run
+from ....core.evidence.verdict_rule import SAME_PREDICTIONS
+from ...facts.variant import Variant
+from ...rows.labels import are_equal
+from ...rows.scorers import OwnScorer
+from ...source.bases.base_code import BaseCode
+from ..first_stage import CheckedFile, PlannedFile, Reporter
+from ..reruns import Reruns
+from ..version_runs.process import FirstScore, VersionJob
+from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
+from .changed_line import Aspect, find_changed_line
+from .evaluation import OtherEvaluation, differ_only_in_seeds, is_same_metric, pair_evaluations
+from .intervals import PairedPredictions, judge_with_library, send_judgement
+from .kept_results import KeptResults
+from .pairing import pair_test_rows
+from .verdict import EditVerdict
+from .version_results import VersionResults
+
+
+class Unchecked(Exception):
+    """Ends a comparison with its reason."""
+
+
+class UnfitBase(Unchecked):
+    """The base does not run on today's data, or has no score."""
+
+
+class PresentVersion(NamedTuple):
+    """The user's file, which all its comparisons share.
+
+    Attributes:
+        first: The score of its first run.
+        results: What is known of it so far.
+        uses: Of its test rows, with that by the base.
+        is_return: Whether an earlier version had this code.
+    """
+
+    checked: CheckedFile
+    first: FirstScore
+    results: VersionResults
+    reruns: Reruns
+    kept: KeptResults
+    uses: int
+    is_return: bool
+    report: Reporter
+
+    @property
+    def plan_with_folds(self) -> PlannedFile | None:
+        """None if it fits no study, or if all its rows are test rows, so that none is left for further folds."""
+        study = self.checked.study
+        if not isinstance(study, PlannedFile) or study.plan.is_cross_validated:
+            return None
+        return study
+
+    def findings_of_plan(self, check: str) -> list[Finding]:
+        """Return what one check of its study's plan has found."""
+        study = self.checked.study
+        findings = study.plan.findings if isinstance(study, PlannedFile) else ()
+        return [finding for finding in findings if finding.check == check]
+
+
+class VersionPair:
+    """The file (`new`) and a base (`old`). Leaving its block ends the base's process, and keeps what was computed.
+
+    Its methods raise `Unchecked` for whatever keeps the two from being compared.
+    """
+
+    def __init__(self, present: PresentVersion, base: BaseCode) -> None:
+        self.present = present
+        self._stack = ExitStack()
+        planned = present.plan_with_folds
+        folds = 0 if planned is None else planned.plan.folds
+        job = present.results.job
+        self.new = present.results
+        self.old = self._make_side(base, job._replace(known=present.kept.get(base, job.metric), folds=folds))
+
+    def __enter__(self) -> VersionPair:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        with self._stack:
+            for side in (self.old, self.new):
+                if side.known is not None:
+                    self.present.kept.keep(side.code, side.job.metric, side.known)
+
+    def _make_side(self, code: BaseCode, job: VersionJob) -> VersionResults:
+        return VersionResults(code, job, self.present.reruns, self._stack)
+
+    # -- running
+
+    def until(self, side: VersionResults, stage: Stage) -> ScoredRun:
+        """Return what is known of a side at a stage."""
+        try:
+            return side.until(stage)
+        except Refused as refused:
+            raise self.explain(side, refused) from None
+
+    def start(self, side: VersionResults, stage: Stage) -> None:
+        """Let a side work towards a stage, while the other one is waited for."""
+        with suppress(Refused):  # `until` says so, if it comes to that
+            side.start(stage)
+
+    def explain(self, side: VersionResults, refused: Refused) -> Unchecked:
+        """Return why there is no verdict if a side cannot run."""
+        if refused.rule == "sandbox":
+            cause = f"Both versions would have to run again, and there is no sandbox: {self.present.reruns.obstacle}"
+            return Unchecked(f"{cause}. To compare them, {refused.fix}.")
+        if side is self.new:
+            return Unchecked(f"Your file has to run again for a verdict, but {refused.message}.")
+        return UnfitBase(f"{side.code.name} does not run on today's data: {refused.message}. Choose another base.")
+
+    def run_both(self) -> tuple[ScoredRun, ScoredRun]:
+        """Return the scores of the base and of the file. A further call runs nothing."""
+        new = self.until(self.new, Stage.RUN)
+        name = self.old.code.name
+        if not new.metric.name:
+            cause = new.unprobed or "no predictions of it reach a metric"
+            raise Unchecked(f"Your file cannot be compared, because {cause}. Score them, as with accuracy_score.")
+        if self.old.known is None and not self.old.has_run:
+            self.present.report(f"Running {name}")
+            if not new.failed:
+                self.start(self.new, Stage.REPEATED)
+        old = self.until(self.old, Stage.RUN)
+        has_other_rows = not isinstance(pair_test_rows(old, new), PredictedRows)
+        if has_other_rows and old.has_unseeded_rows and not self.old.has_run:  # it may yet get the file's rows
+            self.old = self._make_side(self.old.code, self.old.job._replace(known=None))
+            old = self.until(self.old, Stage.RUN)
+        if not old.metric.name:
+            raise UnfitBase(f"No score was found in {name}, so there is nothing to compare yours with.")
+        if not is_same_metric(old.metric, new.metric) and old.metric.name in new.metric.others:
+            new = self._take_metric(old.metric.name)
+        return old, new
+
+    def _take_metric(self, metric: str) -> ScoredRun:
+        """Score the file by the metric of the base, which it still computes, although a new one comes first."""
+        job = self.new.job._replace(metric=metric, known=None, folds=self.old.job.folds)
+        self.new = self._make_side(self.new.code, job)
+        scored = self.until(self.new, Stage.RUN)
+        if failed := self.present.first.scored.failed:
+            self.new.known = scored = scored._replace(failed=failed)
+        return scored
+
+    def sides(self) -> tuple[ScoredRun, ScoredRun]:
+        """Return what is known of the base and of the file, after `run_both`."""
+        assert self.old.known is not None
+        assert self.new.known is not None
+        return self.old.known, self.new.known
+
+    # -- pairing
+
+    def has_same_evaluation(self) -> bool | None:
+        """Return whether the base splits and scores as the file does; None if the file cannot be compared at all."""
+        try:
+            before = pair_evaluations(*self.run_both())
+        except UnfitBase:
+            return False
+        except Unchecked:
+            return None
+        # Arithmetic on the printed number leaves the split and the metric as they are.
+        return not isinstance(before, OtherEvaluation) or before.aspect == "printed"
+
+    def find_changed_line(self, aspect: Aspect) -> str:
+        """Return the place of the edited line that has most likely changed an aspect; "" if there is none."""
+        old, new = self.sides()
+        file = self.present.checked.request.file.name
+        return find_changed_line(aspect, file, (self.old.code, old.code), (self.new.code, new.code))
+
+    def pair_test_rows(self) -> PredictedRows:
+        """Return the test rows of the base, in the order of the file's."""
+        before = pair_evaluations(*self.sides())
+        if isinstance(before, OtherEvaluation):
+            to_follow = "" if self.present.is_return else self.old.code.name  # the user has left that on purpose
+            raise Unchecked(before.spell(self.find_changed_line(before.aspect), to_follow))
+        return before
+
+    def predict_alike(self) -> bool:
+        """Return whether the first fits of both predict the same for each test row."""
+        _, new = self.sides()
+        before = self.pair_test_rows().fits
+        after = new.test.fits
+        return len(before) > 0 and len(after) > 0 and are_equal(before[0], after[0], tolerance=1e-9)
+
+    # -- judging
+
+    def paired_predictions(self) -> PairedPredictions:
+        """Return all that the rule needs, apart from the folds."""
+        old, new = self.sides()
+        scorer = self.present.first.scorers.get(new.metric.name)
+        if scorer is None:
+            raise Unchecked(
+                f"{new.metric.name} cannot be called on some of the rows, or has no direction, so the difference has "
+                "no interval. Let it use only the labels and the predictions, or add a metric of scikit-learn."
+            )
+        return PairedPredictions(
+            scorer=scorer,
+            test=(self.pair_test_rows(), new.test),
+            folds=None,
+            is_ordered=new.is_ordered if len(new.test.groups) else old.is_ordered,
+            is_mean_of_folds=new.metric.is_mean_of_folds,
+            versions=self.present.uses,
+            only_seeds=differ_only_in_seeds((self.old.code, old), (self.new.code, new)),
+            too_short=next((finding.text for finding in self.present.findings_of_plan("test_period")), ""),
+        )
+
+    def apply_rule(self, paired: PairedPredictions) -> EditVerdict:
+        """Return the verdict. The user's own metric runs in the sandbox."""
+        try:
+            if not isinstance(paired.scorer, OwnScorer):
+                return judge_with_library(paired)
+            with self.present.reruns.start(send_judgement, Variant(), paired) as process:
+                judgement: EditVerdict = process.receive()
+        except Refused as refused:
+            raise Unchecked(f"The difference has no interval: {refused.message}.") from None
+        return judgement
+
+    # -- the result
+
+    def result_of(self, judgement: EditVerdict, paired: PairedPredictions) -> BaseComparison:
+        """Return the comparison with all figures of a judgement."""
+        verdict, why = self._doubt_unprobed(judgement)
+        test = judgement.test
+        folds = judgement.folds
+        comparison = self.result(verdict, why, test.interval)
+        repeats = max(len(rows.fits) for rows in paired.test)
+        evidence = replace(
+            comparison.evidence,
+            before=(folds or test).before,
+            after=(folds or test).after,
+            holdout_before=test.before,
+            holdout_after=test.after,
+            confidence=judgement.confidence,
+            random=repeats > 1,
+            repeats=repeats,
+        )
+        comparison = replace(comparison, evidence=evidence)
+        if folds is None:
+            return comparison
+        return replace(comparison, folds=(folds.before, folds.after), folds_interval=folds.interval)
+
+    def _doubt_unprobed(self, judgement: EditVerdict) -> tuple[HoldoutVerdict, str]:
+        """A leak only makes a score look better, so it cannot be why its version loses."""
+        old, new = self.sides()
+        if judgement.verdict == "better" and new.unprobed:
+            return "unchecked", f"A leak cannot be ruled out in your file, because {new.unprobed}."
+        if judgement.verdict == "worse" and old.unprobed:
+            return "unchecked", f"A leak cannot be ruled out in {self.old.code.name}, because {old.unprobed}."
+        return judgement.verdict, judgement.why
+
+    def result(self, verdict: HoldoutVerdict, why: str, interval: tuple[float, float] | None = None) -> BaseComparison:
+        """Return a comparison that has the scores as the two versions print them."""
+        present = self.present
+        old = self.old.known or ScoredRun()
+        new = self.new.known or present.first.scored
+        before, after = old.metric.value, new.metric.value
+        if why == SAME_PREDICTIONS:  # also if one of the two is in percent
+            before = after
+        findings: list[Finding] = []
+        if new.unprobed and new.metric.name and new.unprobed not in why:
+            findings.append(not_run("label_leak", f"Not checked with false test labels, because {new.unprobed}"))
+        score = present.checked.result.score
+        evidence = Evidence(
+            study="",
+            experiment="",
+            objective=new.metric.name,
+            best=new.metric.best or "max",
+            before=before or 0.0,
+            after=after or 0.0,
+            tried=0,
+            holdout="on the test rows",
+            holdout_before=before,
+            holdout_after=after,
+            holdout_uses=present.uses,
+            interval=None if verdict == "unchecked" else interval,
+            verdict=verdict,
+            why=safe_line(why),
+            confined=present.reruns.is_confined,
+            holdout_best=new.metric.best,
+            rows=score.rows if score else 0,
+            is_ordered=new.is_ordered,
+            subject="file",
+            found=tuple(findings),
+        )
+        return BaseComparison(self.old.code.name, evidence, self.old.code.version)
