@@ -94,8 +94,12 @@ def is_same_random_model(old: RunVersion, new: RunVersion) -> bool:
     """Return whether two versions predict otherwise only because neither gives its model a seed."""
     if _have_same_code(old, new):
         return True
-    are_random = all(len(scored.test.fits) > 1 for _, scored in (old, new))
-    return are_random and differ_only_in_seeds(old, new) and not has_edited_only_seeds(old, new)
+    (_, before), (_, after) = old, new
+    if len(before.test.fits) == 1 or len(after.test.fits) == 1:
+        return False
+    if before.code.recipe != after.code.recipe:  # an import may give the same name to another function
+        return False
+    return differ_only_in_seeds(old, new) and not has_edited_only_seeds(old, new)
 
 
 def _have_same_recipe(old: RunVersion, new: RunVersion) -> bool:
