@@ -21,6 +21,7 @@ Reader = Literal["python", "terminal", "agent"]
 """Who reads a finding: the owner in a notebook or a browser, the owner at a terminal, or an agent that has tools."""
 
 MARKS: dict[FindingState, str] = {"failed": "✕", "warned": "⚠", "not_run": "–", "passed": "✓"}  #: the worst first
+USED_AS_TRAINED = "used_as_trained"  #: the check of predictions that no score gets
 _FLAGS = {"allow_columns": "--allow-column", "hide_columns": "--hide-column"}
 
 
@@ -78,7 +79,8 @@ class Finding:
         prompt: The number that Jupyter shows beside that cell, as in `[9]`; None if the cell has not run.
         columns: The columns that it is about.
         honest_value: The score without the mistake; None if that was not measured.
-        is_of_other_score: Whether it is about another score of the file than the one that is checked.
+        is_of_other_score: Whether it is about another score of the file than the one that is checked, or about
+            predictions that are not scored.
 
     Example:
         >>> [(f.check, f.cell, f.line) for f in study.findings if f.state == "failed"]

@@ -1,7 +1,7 @@
 """The checks of her file. They reason from its first run, in that process. A new one is a file, and a line here.
 
 A check gets a `CheckedRun`, and yields that it has passed, what it found, or why it cannot run. Only one that makes
-remarks may yield nothing. Each id has a section in `docs/checks.md`.
+remarks, or is about code that the file lacks, may yield nothing. Each id has a section in `docs/checks.md`.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from . import (
     related_rows,
     repeatable,
     study_notes,
+    used_as_trained,
 )
 
 CHECKS: dict[str, Callable[[CheckedRun], Iterable[Finding | FixHint | Suspicion]]] = {
@@ -43,6 +44,7 @@ CHECKS: dict[str, Callable[[CheckedRun], Iterable[Finding | FixHint | Suspicion]
     "beats_guessing": beats_guessing.check,
     "enough_rows": enough_rows.check,
     "repeatable": repeatable.check,
+    "used_as_trained": used_as_trained.check,
     "metric": study_notes.check_metric,
     "failing_code": study_notes.check_failing_code,
     "skipped_code": study_notes.check_skipped_code,

@@ -140,7 +140,12 @@ class FlowRecorder:
     def using(self, call: OwnerCall) -> Any:
         """Make a call that predicts or transforms."""
         features, _ = self._rows(call)
-        result = call.run()
+        try:
+            result = call.run()
+        except Exception:
+            clock, _ = self._tick()
+            self._flow.refusals.append(SeenUse(clock, call.site, call.receiver, call.function.__name__, features, None))
+            raise
         self._note_use(call, call.receiver, call.function.__name__, features, self._take(result))
         return result
 

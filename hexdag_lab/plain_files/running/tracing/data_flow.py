@@ -13,6 +13,7 @@ from .snapshots import Snapshots, size_of
 # Loops repeat a call thousands of times, and each record holds data. The latest turns are kept.
 MAX_RECORDS_AT_SITE = 60
 MAX_BYTES_AT_SITE = 100 * MB
+MAX_REFUSALS = 10
 OUT_OF_FOLD = "cross_val_predict"
 
 
@@ -68,12 +69,14 @@ class DataFlow:
     An array that passes unchanged from one call to the next is the same object in both records.
 
     Attributes:
+        refusals: The calls that have raised an error in place of an output, the latest few.
         checkpoint_loads: The clocks at which Keras has loaded a model or its weights.
     """
 
     fits: list[SeenFit] = field(default_factory=list)
     uses: list[SeenUse] = field(default_factory=list)
     filters: list[SeenFilter] = field(default_factory=list)
+    refusals: deque[SeenUse] = field(default_factory=lambda: deque(maxlen=MAX_REFUSALS))
     checkpoint_loads: list[int] = field(default_factory=list)
     snapshots: Snapshots = field(default_factory=Snapshots)
     _at_site: dict[object, deque[tuple[int, int]]] = field(default_factory=dict)
@@ -120,4 +123,5 @@ class DataFlow:
         self.fits.clear()
         self.uses.clear()
         self.filters.clear()
+        self.refusals.clear()
         self.snapshots = Snapshots()
