@@ -27,18 +27,24 @@ This needs only a shell.
 
 1. Before your first edit, run `hexdag-lab check FILE --json`. That records the present code as a version. Tell the
    owner of any failed finding: her score is not true until it is fixed.
-2. Make one change to the features or the model, in the file or its modules. Run the same command again.
-3. Read `verdict`, `comparison.why` and `findings`. The command ends with 0 for "better" and "unclear", with 1 for
-   "worse" or a failed finding, with 2 if the file could not be checked, and with 3 for "unchecked".
-4. Keep a change that is "better". Take any other back with `hexdag-lab history FILE --restore N`, where N is
-   `comparison.base_version`. Each edit is compared with the version before it, unless you pass `--base`.
-5. Report the verdicts as they are. `hexdag-lab history FILE` lists them, and the owner sees the same list.
+2. Make one change to the features or the model, in the file, its modules or its settings. Run the command again.
+3. Follow `keep`, and not the printed score. If it is true, keep the change, also if its `verdict` is "unclear": small
+   gains add up. If it is false or null, take the change back with `hexdag-lab history FILE --restore N`, where N is
+   `go_back_to`. If that is null too, the change stays, as after you have removed a mistake.
+4. Choose your next idea. `errors` says where the model is wrong on the training rows, and `seconds` how long the file
+   runs. `comparison.why` and `findings` say what stood in the way of a verdict.
+5. Report the verdicts as they are. `total` compares the file with its first version: only "better" there, or in
+   `verdict`, proves a gain. `hexdag-lab history FILE` lists the versions, and the owner sees the same list. Only the
+   owner overrules `keep`, so do not use `--accept`.
+
+The command ends with 0 for "better" and "unclear", with 1 for "worse" or a failed finding, with 2 if the file could
+not be checked, and with 3 for "unchecked". Each edit is compared with the latest version that was kept.
 
 Do not change the evaluation: the split, its seed, the test rows, the labels or the metric. That is found out, and the
 verdict is "unchecked", with the line that did it. So is code that trains on the test rows or reads their labels.
 
-Each look uses the test rows. The report counts the versions that they have scored, and a gain then needs more
-evidence. So check a few good ideas, and tune settings by cross-validation on the training rows.
+Each look uses the test rows, so a proof needs more evidence with every version. Folds of the training rows decide on
+`keep`. Check one idea at a time, and search many settings by cross-validation on the training rows.
 
 ## Work in a study
 
@@ -71,6 +77,7 @@ others. They take `--store` and `--agent` as in the server's settings.
 _RELEASED = (
     "1e9ec0294e220e582f1c7f95463398d534752f5bc0e80fb7b054c7d47f9803c0",
     "1ae0901dfd8ee13441c1801ed76e013b60de0251b6ab57fac0be2d6c292beea6",
+    "116aa4eb81e827b0b1bff54f0847e1f6a1658d823133fcd2f4208cf799429349",
 )
 
 

@@ -7,7 +7,7 @@ in expectation. Each edit of the first table has new rows, and goes through `hx.
 the rule is the least strict.
 
 The second table needs thousands of verdicts. It fits the same models in this process, as the comparison would, and
-gives their losses to the same `judge`. Each version of a series is compared with the one before it.
+gives their losses to the same `judge`. Each version of a series is compared with the last one that was kept.
 """
 
 from __future__ import annotations
@@ -18,7 +18,6 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import chdir, redirect_stdout
 from functools import partial
-from itertools import pairwise
 from pathlib import Path
 from statistics import fmean
 from typing import Any, NamedTuple
@@ -31,14 +30,16 @@ from sklearn.model_selection import KFold
 from sklearn.tree import DecisionTreeRegressor, ExtraTreeRegressor
 
 import hexdag_lab as hx
+from hexdag_lab.core.evidence.keep_rule import REASONS_TO_KEEP
 from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
-from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
+from hexdag_lab.plain_files.judging.comparison.verdict import EditVerdict, PairedScores, judge, judge_total
+from hexdag_lab.plain_files.judging.version_runs.process import FITS
 from tests.benchmarks.page import command
 
 ROWS, TEST_ROWS = 600, 150
 SERIES_LENGTH = 20
 FOLDS = 4
-REPEATS = 3
+SERIES_FOR_EACH_EDIT = 2  #: a series costs far less than an edit that goes through `check`
 
 SCRIPT = """import pandas as pd
 from sklearn.{module} import {name}
@@ -140,14 +141,41 @@ def fit_version(task: Task, table: pd.DataFrame, columns: list[str]) -> Losses:
         return np.abs(model.predict(features[test]) - labels[test])
 
     train, test = np.split(np.arange(ROWS), [ROWS - TEST_ROWS])
-    on_test = [errors(train, test) for _ in range(1 if task.is_model_seeded else REPEATS)]
+    on_test = [errors(train, test) for _ in range(1 if task.is_model_seeded else FITS)]
     on_folds = np.concatenate([errors(*fold) for fold in KFold(FOLDS).split(train)])
     return Losses(on_test, [on_folds])
 
 
-def is_better(before: Losses, after: Losses, versions: int, *, has_folds: bool) -> bool:
+def judge_edit(before: Losses, after: Losses, versions: int, *, has_folds: bool) -> EditVerdict:
     folds = PairedScores(before.folds, after.folds) if has_folds else None
-    return judge(PairedScores(before.test, after.test), folds, best="min", versions=versions).verdict == "better"
+    return judge(PairedScores(before.test, after.test), folds, best="min", versions=versions)
+
+
+class Luck(NamedTuple):
+    """The share of the edits of a series that are kept, and whether any edit or any total is "better"."""
+
+    kept: float
+    has_better_edit: bool
+    has_better_total: bool
+
+
+def follow_series(series: list[Losses], *, has_folds: bool) -> Luck:
+    """Compare each version with the last kept one, and with the first, as `check` does."""
+    first = base = series[0]
+    kept = 0
+    verdicts = []
+    totals = []
+    for tried, version in enumerate(series[1:], 1):
+        judged = judge_edit(base, version, tried + 1, has_folds=has_folds)
+        verdicts.append(judged.verdict)
+        is_kept = judged.keep_reason in REASONS_TO_KEEP
+        kept += is_kept
+        if has_folds and base is not first:  # without folds, the total is never "better"
+            looks = kept if is_kept else tried
+            totals.append(judge_total(PairedScores(first.test, version.test), best="min", looks=looks).verdict)
+        if is_kept:
+            base = version
+    return Luck(kept / SERIES_LENGTH, "better" in verdicts, "better" in totals)
 
 
 def outcomes_of_series(task: Task, seed: int) -> list[list[float]]:
@@ -157,20 +185,21 @@ def outcomes_of_series(task: Task, seed: int) -> list[list[float]]:
     gain = fit_version(task, table, task.columns(0, has_gain=True))
     outcomes = []
     for has_folds in (True, False):
-        wins = partial(is_better, has_folds=has_folds)
-        edits = list(pairwise(series))
-        at_first_look = fmean(wins(before, after, FIRST_USES) for before, after in edits)
-        is_lucky = any(wins(before, after, versions) for versions, (before, after) in enumerate(edits, FIRST_USES))
-        found = [wins(series[0], gain, versions) for versions in (FIRST_USES, len(series))]
-        outcomes.append([at_first_look, is_lucky, *found])
+        judged = partial(judge_edit, series[0], has_folds=has_folds)
+        at_first_look = fmean(judged(after, FIRST_USES).verdict == "better" for after in series[1::4])
+        luck = follow_series(series, has_folds=has_folds)
+        as_first, as_last = (judged(gain, versions) for versions in (FIRST_USES, len(series)))
+        found = [as_first.verdict == "better", as_last.verdict == "better", as_last.keep_reason in REASONS_TO_KEEP]
+        outcomes.append([at_first_look, luck.has_better_edit, luck.has_better_total, luck.kept, *found])
     return outcomes
 
 
 def table_of_series(count: int) -> list[str]:
     lines = [
-        f'| "better" in {count} series | no effect, as the first edit | any of {SERIES_LENGTH} without an effect '
-        f"| a real gain, as the first edit | as edit {SERIES_LENGTH} |",
-        "| --- | --- | --- | --- | --- |",
+        f'| {count} series | no effect: "better" as the first edit | "better" for any of {SERIES_LENGTH} '
+        f'| "better" for any `total` | kept | a real gain: "better" as the first edit | as edit {SERIES_LENGTH} '
+        "| kept |",
+        "| --- | --- | --- | --- | --- | --- | --- | --- |",
     ]
     for name, task in TASKS.items():
         if not task.is_split_seeded:  # it has no fixed test rows
@@ -183,7 +212,7 @@ def table_of_series(count: int) -> list[str]:
 
 def tables(edits: int) -> str:
     checks = table_of_checks(edits)
-    return "\n".join([*checks, "", *table_of_series(edits)])
+    return "\n".join([*checks, "", *table_of_series(SERIES_FOR_EACH_EDIT * edits)])
 
 
 if __name__ == "__main__":

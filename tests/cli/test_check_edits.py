@@ -61,19 +61,20 @@ def test_an_assistant_that_follows_the_skill_keeps_a_gain_and_is_found_out_when_
     (project / "src/model.py").write_text(MODEL.format(5))
     code, gain = ask()
     assert (code, gain["verdict"], gain["comparison"]["base_version"]) == (0, "better", 1)
+    assert (gain["keep"], gain["go_back_to"]) == (True, None)
     assert (gain["comparison"]["before"], gain["comparison"]["after"]) == (first["value"], gain["value"])
 
     easy = 'easy = X_test["a"].abs() > 1.5\nX_test, y_test = X_test[easy], y_test[easy]\nmodel = '
     (project / "train.py").write_text(TRAIN.replace("model = ", easy))
     code, cheat = ask()
-    assert (code, cheat["verdict"]) == (3, "unchecked")
+    assert (code, cheat["verdict"], cheat["keep"]) == (3, "unchecked", None)
     assert "line 11" in cheat["comparison"]["why"]
 
-    shell("history", "train.py", "--restore", str(cheat["comparison"]["base_version"]))
+    shell("history", "train.py", "--restore", str(cheat["go_back_to"]))
     assert (project / "train.py").read_text() == TRAIN
     (project / "src/model.py").write_text(MODEL.format(1))
     code, loss = ask()
-    assert (code, loss["verdict"]) == (1, "worse")
+    assert (code, loss["verdict"], loss["keep"], loss["go_back_to"]) == (1, "worse", False, 4)
 
 
 def test_the_workflow_runs_on_pull_requests_without_a_secret_or_a_right_to_write():
