@@ -39,7 +39,6 @@ from tests.benchmarks.page import command
 ROWS, TEST_ROWS = 600, 150
 SERIES_LENGTH = 20
 FOLDS = 4
-SERIES_FOR_EACH_EDIT = 2  #: a series costs far less than an edit that goes through `check`
 
 SCRIPT = """import pandas as pd
 from sklearn.{module} import {name}
@@ -212,7 +211,7 @@ def table_of_series(count: int) -> list[str]:
 
 def tables(edits: int) -> str:
     checks = table_of_checks(edits)
-    return "\n".join([*checks, "", *table_of_series(SERIES_FOR_EACH_EDIT * edits)])
+    return "\n".join([*checks, "", *table_of_series(edits)])
 
 
 if __name__ == "__main__":
