@@ -22,7 +22,8 @@ from ..plain_files.reporting.report import Report
 from ..plain_files.reporting.report_text import refusal_in_markdown
 from ..plain_files.source.reading import file_request
 from ..plain_files.source.request import with_options
-from ..views.render.terminal_report import first_answer_rows, print_report
+from ..views.model.report_cell import changes_of
+from ..views.render.terminal_report import ReportCommands, first_answer_rows, print_report
 from .fix_file import NO_FIX, has_fix, offer_fix
 from .parser import screen
 from .progress_line import ProgressLine
@@ -34,7 +35,8 @@ _CODES_OF_VERDICTS = {"worse": 1, "unchecked": 3}
 def check_file(options: argparse.Namespace) -> int:
     """Run the command. Return its exit code."""
     fix_command = "" if options.fix else _command(options, "--fix")
-    full_command = _command(options, "--markdown")
+    history_command = shlex.join(["hexdag-lab", "history", options.file, *_store_option(options)])
+    commands = ReportCommands(_command(options, "--markdown"), fix_command, history_command)
     try:
         report = _check(options)
     except (HexdagError, ValueError, OSError) as error:
@@ -45,9 +47,9 @@ def check_file(options: argparse.Namespace) -> int:
     if options.json:
         print(json.dumps(report.to_dict(), indent=2, allow_nan=False))
     elif options.markdown:
-        print(report.text.to_markdown(fix_command), end="")
+        print(report.text.to_markdown(fix_command, history_command), end="")
     else:
-        print_report(screen(), report.text, cells=report.cells, fix_command=fix_command, full_command=full_command)
+        print_report(screen(), report.text, commands, cells=report.cells, changes=changes_of(report))
     removed: tuple[Finding, ...] = ()
     if options.fix:
         sys.stdout.flush()
@@ -115,11 +117,16 @@ def _command(options: argparse.Namespace, flag: str) -> str:
         words.append("--in-place")
     if options.no_sandbox:
         words.append("--no-sandbox")
-    if options.store != os.environ.get("HEXDAG_STORE", DEFAULT_STORE):
-        words += ["--store", without_password(options.store)]
+    words += _store_option(options)
     if options.script_args:
         words += ["--", *options.script_args]
     return shlex.join(words)
+
+
+def _store_option(options: argparse.Namespace) -> list[str]:
+    if options.store == os.environ.get("HEXDAG_STORE", DEFAULT_STORE):
+        return []
+    return ["--store", without_password(options.store)]
 
 
 def _fix(report: Report, options: argparse.Namespace) -> tuple[Finding, ...]:

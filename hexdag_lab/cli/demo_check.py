@@ -12,7 +12,7 @@ from ..plain_files.check import CheckOptions, CheckScreen, check_request
 from ..plain_files.reporting.report import Report
 from ..plain_files.source.reading import file_request
 from ..views.render.terminal import print_diff, say, study_lines
-from ..views.render.terminal_report import print_report
+from ..views.render.terminal_report import ReportCommands, print_report
 from .demo_pager import DemoPager
 from .demo_vote import approve_for, ask_for_vote
 from .fix_file import NO_FIX
@@ -55,5 +55,5 @@ def _check(lab: Lab, file: Path, pager: DemoPager) -> Report:
     text = report.text._replace(edit=None)  # a deleted copy of an earlier demo may have left a version
     full_command = f"hexdag-lab check {file} --markdown"
     with pager.step() as console:
-        print_report(console, text, cells=report.cells, fix_command="", full_command=full_command)
+        print_report(console, text, ReportCommands(full_command), cells=report.cells)
     return report

@@ -115,7 +115,7 @@ def test_the_last_step_of_the_workflow_writes_the_verdict_and_leaves_the_clone_c
     subprocess.run(["bash", "-e", "-c", step], cwd=runner / "clone", env=variables, check=True)
 
     summary = (runner / "summary.md").read_text()
-    assert summary.startswith("## This change is better: accuracy")
+    assert summary.startswith("## Keep it: it is better. accuracy")
     assert "rows.csv changed since origin/main" in summary
     assert "config.yaml changed since origin/main. Each version ran with its own" in summary
     assert '+X, y = df[["a", "b"]]' in summary

@@ -2,6 +2,7 @@
 
 import io
 from dataclasses import replace
+from typing import get_args
 
 import pytest
 from rich.cells import cell_len
@@ -10,9 +11,11 @@ from rich.console import Console
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, MainScore
 from hexdag_lab.core.evidence.finding import Finding, Option, not_run, passed
+from hexdag_lab.core.evidence.keep_rule import KeepReason
 from hexdag_lab.plain_files.reporting.edit_text import EditText
 from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice
-from hexdag_lab.views.render.terminal_report import print_report
+from hexdag_lab.views.model.changed_lines import changed_lines
+from hexdag_lab.views.render.terminal_report import ReportCommands, print_report
 
 SCORE = MainScore("f1_score", 0.912, "max", "final", "Status", 900, (0.89, 0.93))
 HOSTILE = "[red]<img src=x>\x1b[2J\n# Better"
@@ -23,11 +26,10 @@ def text_of(*findings, score=SCORE):
     return ReportText("churn.ipynb", score, findings, (), fixable, silenced=2)
 
 
-def on_screen(text, height=25):
+def on_screen(text, height=25, changes=None):
     out = io.StringIO()
-    print_report(
-        Console(file=out, width=80, height=height), text, fix_command="check --fix", full_command="check --all"
-    )
+    commands = ReportCommands("check --all", "check --fix", "history churn.ipynb")
+    print_report(Console(file=out, width=80, height=height), text, commands, changes=changes)
     return out.getvalue().splitlines()
 
 
@@ -108,35 +110,93 @@ def test_an_option_is_named_with_the_call_that_takes_it():
 
 def edit_of(verdict, why="", **more):
     figures = {"holdout_before": 0.837, "holdout_after": 0.85, "interval": (0.004, 0.022), "holdout_uses": 3}
-    evidence = Evidence("", "", "f1_score", "max", 0.8, 0.8, 0, verdict=verdict, why=why, subject="file", **figures)
+    figures |= {"subject": "file", "holdout_best": "max"}
+    evidence = Evidence("", "", "f1_score", "max", 0.8, 0.8, 0, verdict=verdict, why=why, **figures)
     return EditText(BaseComparison("v2", evidence, 2, **more), 3, diff=f"+x = '```' {HOSTILE}\n")
 
 
-@pytest.mark.parametrize(
-    ("edit", "headline"),
-    [
-        (edit_of("better"), "Your edit is better: f1_score 0.837 → 0.850 on 900 test rows (+0.004 to +0.022)"),
-        (edit_of("unchecked", "Other rows."), "Your edit is unchecked: f1_score 0.837 → 0.850"),
-        (
-            edit_of("unchecked", removed=(Finding("overlap", "failed", "Copies"),)),
-            "Your edit removes a mistake, so the old score was untrue: f1_score 0.837 → 0.850",
-        ),
-    ],
-)
-def test_the_verdict_on_an_edit_comes_first_unless_a_check_has_failed(edit, headline):
-    assert text_of()._replace(edit=edit).headline == headline
-    failed = text_of(Finding("overlap", "failed", "Copies"))._replace(edit=edit)
-    assert failed.headline.startswith("Your score is not true")
+FOLDS = {"folds": (0.83, 0.831), "folds_interval": (-0.01, 0.012)}
+REJECTED = edit_of("worse", keep_reason="worse", go_back_to=2)
+ANSWERS = [
+    (edit_of("better", keep_reason="better"), "Keep it: it is better"),
+    (edit_of("unclear", keep_reason="gain"), "Keep it; the gain is not proven"),
+    (edit_of("unclear", keep_reason="same"), "Keep it: it predicts the same"),
+    (edit_of("unclear", keep_reason="no_gain", **FOLDS), "Take it back: it gains too little on the folds"),
+    (edit_of("unclear", keep_reason="no_gain"), "Take it back: it gains nothing"),
+    (edit_of("unclear", keep_reason="few_rows"), "Take it back: it changes too few predictions"),
+    (edit_of("unclear", keep_reason="unprobed"), "Take it back: a leak cannot be ruled out"),
+    (edit_of("unclear", keep_reason="only_seed"), "No gain: only a seed has changed"),
+    (edit_of("unchecked", keep_reason="failed_check"), "Take it back: a check fails"),
+    (REJECTED, "Take it back: it is worse"),
+    (REJECTED._replace(is_accepted=True), "Kept anyway, although it is worse"),
+    (edit_of("unclear", keep_reason="same", returns_to=2), "You are back at v2"),
+    (edit_of("worse", keep_reason="worse", returns_to=1)._replace(is_accepted=True), "You are back at v1: it is worse"),
+    (edit_of("unchecked", "Other rows."), "Your edit is unchecked"),
+    (edit_of("better"), "Your edit is better"),  # as release 0.5 has stored it
+    (
+        edit_of("unchecked", removed=(Finding("overlap", "failed", "Copies"),)),
+        "Keep it: it removes a mistake, so the old score was untrue",
+    ),
+]
 
 
-def test_the_verdict_names_the_metric_that_was_compared_although_she_has_put_another_first():
-    headline = edit_of("better").headline(replace(SCORE, metric="accuracy_score"))
-    assert "f1_score 0.837 → 0.850" in headline
+def test_each_reason_has_an_answer():
+    assert {edit.comparison.keep_reason for edit, _ in ANSWERS} == {None, *get_args(KeepReason)}
+
+
+@pytest.mark.parametrize(("edit", "answer"), ANSWERS)
+def test_every_text_begins_with_the_same_answer_and_has_the_verdict(edit, answer):
+    text = text_of()._replace(edit=edit)
+    headline = f"{answer}. f1_score 0.837 → 0.850"
+    assert text.headline == headline
+    for lines in (on_screen(text), text.lines("python", ""), text.to_markdown("").splitlines()):
+        whole = " ".join(" ".join(lines).split())
+        assert headline in whole[: len(headline) + 3]
+        assert f"verdict: {edit.verdict}" in whole
+
+
+def test_an_untrue_score_comes_before_the_verdict():
+    failed = text_of(Finding("overlap", "failed", "Copies"))
+    assert failed._replace(edit=edit_of("unchecked")).headline.startswith("Your score is not true")
+    newly = failed._replace(edit=edit_of("unchecked", keep_reason="failed_check"))
+    assert newly.headline.startswith("Take it back. Your score is not true")
+    assert "0.837" in "".join(on_screen(newly))
+
+
+def test_the_verdict_names_the_metric_that_was_compared_although_another_is_first():
+    text = text_of(score=replace(SCORE, metric="accuracy_score"))._replace(edit=edit_of("better"))
+    assert "f1_score 0.837 → 0.850" in text.headline
+
+
+def test_the_advice_is_a_command_until_the_edit_is_accepted_and_never_for_a_branch():
+    text = text_of()._replace(edit=REJECTED)
+    assert on_screen(text)[-2:] == [
+        "To go back to v2: history churn.ipynb --restore 2",
+        "To keep it anyway: history churn.ipynb --accept 3",
+    ]
+    assert text.lines("python", "", "history")[-1] == "To keep it anyway: history.accept(3)"
+    assert REJECTED._replace(is_accepted=True).commands("history", "terminal") == []
+    of_branch = REJECTED._replace(comparison=replace(REJECTED.comparison, base="main", version=None), is_accepted=True)
+    assert (of_branch.answer, of_branch.commands("history", "terminal")) == ("Take it back: it is worse", [])
+
+
+def test_the_terminal_draws_both_intervals_on_one_axis_and_shows_the_total_and_the_changed_lines():
+    total = replace(edit_of("better").comparison, base="v1")
+    edit = edit_of("unclear", keep_reason="gain", total=total, **FOLDS)
+    diff = ["--- v2/churn.ipynb, cell [7]", "+++ v3/churn.ipynb, cell [7]", "@@ -1,2 +1,2 @@", " a", "--- sql", "+b"]
+    assert on_screen(text_of()._replace(edit=edit), changes=changed_lines(diff, "churn.ipynb"))[2:7] == [
+        "  folds      ─━━━━━━━┿●━━━━━━━────────  -0.01 to +0.01",
+        "  test rows  ────────┼──━━━━━━●━━━━━━─  +0.004 to +0.022",
+        "Since v1: better, 0.837 → 0.850",
+        "  - -- sql  cell [7]",
+        "  + b",
+    ]
 
 
 def test_a_pull_request_gets_the_reason_the_folds_the_looks_and_a_diff_that_stays_text():
-    edit = edit_of("unclear", "That may be luck.", folds=(0.83, 0.831), folds_interval=(-0.01, 0.012))
+    edit = edit_of("unclear", "That may be luck.", **FOLDS)
     above, diff = text_of()._replace(edit=edit).to_markdown("").split("````diff")
     assert all(part in above for part in ("v3, against v2", "may be luck", "0.830 → 0.831", "scored 3 versions"))
+    assert "Higher is better. Brackets hold the 95 % interval of the change" in above
     assert "\x1b" not in diff
     assert diff.endswith("\n````\n\n</details>\n")

@@ -86,8 +86,7 @@ def interval_line(evidence: EvidenceFigures) -> str:
 def validation_line(evidence: EvidenceFigures) -> str:
     """Return the score by which the search has chosen. For an edit, how often the test rows were used."""
     if evidence.is_of_edit:
-        is_measured = evidence.verdict != "unchecked" and evidence.holdout_uses > 1
-        return f"These test rows have scored {evidence.holdout_uses:,} versions." if is_measured else ""
+        return "" if evidence.verdict == "unchecked" else uses_line(evidence.holdout_uses)
     before, after = rounded_pair(evidence.before, evidence.after, margin_of(evidence.noise))
     name = evidence.objective
     if evidence.holdout_before is None:  # no other line has the direction
@@ -97,6 +96,11 @@ def validation_line(evidence: EvidenceFigures) -> str:
         return f"{line}."
     chosen = "the best" if evidence.is_best else "one"
     return f"{line}, {chosen} of {evidence.tried:,} experiments, so probably too optimistic."
+
+
+def uses_line(uses: int) -> str:
+    """Return how often the test rows were used; "" before their first comparison."""
+    return f"These test rows have scored {uses:,} versions." if uses > 1 else ""
 
 
 def basis_of(evidence: EvidenceFigures) -> Iterator[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import os
 import shlex
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -34,6 +36,7 @@ from ..judging.versions import JudgedVersion
 from ..source.edits import changed_cells
 from ..source.request import FileRequest
 from ..source.waves.marks import MarkedCells, mark_cells
+from .changed_data import describe_new_rows
 from .edit_text import EditText
 from .report_text import ReportText
 
@@ -327,7 +330,14 @@ class Report:
         result = self.result
         remarks = (*result.remarks, *(() if self._judged is None else self._judged.remarks))
         name = self.request.file.name
-        return ReportText(name, result.score, result.findings, remarks, result.fixable, result.silenced, self._edit())
+        text = ReportText(name, result.score, result.findings, remarks, result.fixable, result.silenced)
+        return text._replace(edit=self._edit(), new_rows=self._describe_new_rows())
+
+    def _describe_new_rows(self) -> str:
+        history, version = self.history(), self.version
+        if history is None or version is None:
+            return ""
+        return describe_new_rows(self.result, version, history)
 
     def _edit(self) -> EditText | None:
         comparison = self.result.comparison
@@ -337,13 +347,15 @@ class Report:
         if version is None:
             return EditText(comparison, None, "This change", self.diff)
         subject = "This change" if comparison.version is None else _SUBJECTS[version.origin]
-        return EditText(comparison, version.number, subject, self.diff)
+        return EditText(comparison, version.number, subject, self.diff, is_accepted=version.is_accepted)
 
     # -- as text and as data
 
     def to_markdown(self) -> str:
         """Return it as Markdown, as for a pull request. Names and values from the data are shown as text."""
-        return self.text.to_markdown(shlex.join(["hexdag-lab", "check", self.request.file.name, "--fix"]))
+        name = self.request.file.name
+        fix = shlex.join(["hexdag-lab", "check", name, "--fix"])
+        return self.text.to_markdown(fix, shlex.join(["hexdag-lab", "history", name]))
 
     def to_dict(self) -> dict[str, Any]:
         """Return what `hexdag-lab check --json` prints.
@@ -367,7 +379,9 @@ class Report:
         }
 
     def __str__(self) -> str:
-        return "\n".join(self.text.lines("python", "report.propose()"))
+        file = json.dumps(os.path.relpath(self.request.path), ensure_ascii=False)
+        history = f"hx.history({file})" if self._lab is None else f"hx.history({file}, lab=lab)"
+        return "\n".join(self.text.lines("python", "report.propose()", history))
 
     def __repr__(self) -> str:
         return f"<Report of {self.request.file.name}. {self.text.headline}>"

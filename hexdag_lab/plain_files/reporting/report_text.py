@@ -11,8 +11,9 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.file_check import MainScore
-from ...core.evidence.finding import MARKS, Finding, FindingState, Reader, count_passed, spell_options
+from ...core.evidence.finding import MARKS, Finding, FindingState, Reader, count_passed, first_mistake, spell_options
 from ...core.machine.explain.markdown import as_text, diff_fold, with_code
+from ...core.runs.metrics import better
 from .edit_text import EditText
 
 MAX_MARKDOWN_BYTES = 1_000_000  #: GitHub drops the whole summary of a step if it passes 1 MiB
@@ -30,6 +31,7 @@ class ReportText(NamedTuple):
         fixable: Those that have an automatic fix.
         silenced: The number of findings that a comment in her code has silenced.
         edit: The verdict against its base; None without one.
+        new_rows: Says that the test rows are others than at an earlier check; mostly empty.
     """
 
     file: str
@@ -39,6 +41,7 @@ class ReportText(NamedTuple):
     fixable: Sequence[Finding]
     silenced: int
     edit: EditText | None = None
+    new_rows: str = ""
 
     def having(self, *states: FindingState) -> list[Finding]:
         """Return the findings in some states."""
@@ -56,16 +59,25 @@ class ReportText(NamedTuple):
         ]
 
     @property
+    def leading_edit(self) -> EditText | None:
+        """The edit, if the answer is about it. An untrue score comes first."""
+        return None if self.score is None or first_mistake(self.findings) else self.edit
+
+    @property
     def headline(self) -> str:
-        """The answer: whether the edit has helped, or else whether the score is true."""
+        """The answer: whether to keep the edit, or else whether the score is true."""
         if self.score is None:
             return safe_line(f"{self.file} runs, but no score was found that could be checked")
-        if self.edit is not None and not self.having("failed"):
-            return self.edit.headline(self.score)
+        if (edit := self.leading_edit) is not None:
+            scores = edit.scores or f"{rounded_as_printed(self.score.value)} now"
+            return safe_line(f"{edit.answer}. {edit.metric_of(self.score)} {scores}")
         failures = self.having("failed")
         if failures and all(finding.is_of_other_score for finding in failures):
             return safe_line(f"Another score has a mistake. The main one is {self._spell_score(self.score)}")
-        return safe_line(f"{self._answer(self.score)}: {self._spell_score(self.score)}")
+        answer = f"{self._answer(self.score)}: {self._spell_score(self.score)}"
+        if self.edit is not None and self.edit.outcome == "rejected":
+            answer = f"Take it back. {answer}"
+        return safe_line(answer)
 
     def _answer(self, score: MainScore) -> str:
         failed = {finding.check for finding in self.having("failed") if not finding.is_of_other_score}
@@ -103,21 +115,60 @@ class ReportText(NamedTuple):
 
     @property
     def about(self) -> str:
-        """The `subject`, and the versions that are compared."""
-        return " · ".join(filter(None, (self.subject, "" if self.edit is None else self.edit.against)))
+        """The `subject`, the versions that are compared, and the verdict."""
+        parts = [self.subject]
+        if self.edit is not None:
+            parts += [self.edit.against, f"verdict: {self.edit.verdict}"]
+        return " · ".join(filter(None, parts))
 
-    def edit_lines(self, reader: Reader) -> list[str]:
-        """Return what stands behind the verdict: its reason, what else the comparison has found, and its figures."""
+    def notes(self, reader: Reader) -> list[str]:
+        """Return what the answer cannot be understood without."""
         edit = self.edit
         if edit is None:
-            return []
-        if self.having("failed"):  # the headline is about that
-            return [safe_line(f"{edit.subject} is {edit.verdict}, because a check has failed.")]
-        found = (finding for finding in edit.findings if finding not in self.findings)
-        others = [f"{spell_finding(finding, reader)} {spell_advice(finding, reader)}".rstrip() for finding in found]
-        if edit.comparison.removed:
-            return [*(f"Removed: {spell_problem(finding, reader)}" for finding in edit.comparison.removed), *others]
-        return [line for line in (edit.why, *others, " ".join(edit.figures)) if line]
+            notes = []
+        elif self.leading_edit is None:
+            notes = [self._explain_unchecked(edit)]
+        else:
+            notes = [*edit.notes, *(f"Removed: {spell_problem(one, reader)}" for one in edit.comparison.removed)]
+        return [line for line in (*notes, self.new_rows) if line]
+
+    def _explain_unchecked(self, edit: EditText) -> str:
+        if self.score is None:
+            return edit.why
+        before = edit.comparison.evidence.holdout_before
+        of_base = "" if before is None else f" The score of {edit.comparison.base} is {rounded_as_printed(before)}."
+        return safe_line(f"{edit.subject} is {edit.verdict}, because a check has failed.{of_base}")
+
+    @property
+    def findings_of_edit(self) -> list[Finding]:
+        """What the comparison has found, and the file's own checks have not."""
+        edit = self.leading_edit
+        return [] if edit is None else [finding for finding in edit.findings if finding not in self.findings]
+
+    def lines_of_edit_findings(self, reader: Reader) -> list[str]:
+        """Return the `findings_of_edit`, each with its advice."""
+        return [f"{spell_finding(one, reader)} {spell_advice(one, reader)}".rstrip() for one in self.findings_of_edit]
+
+    def edit_lines(self, reader: Reader) -> list[str]:
+        """Return all that stands behind the answer on an edit, for a text without a picture or a fold."""
+        lines = [*self.notes(reader), *self.lines_of_edit_findings(reader)]
+        edit = self.leading_edit
+        if edit is not None and self.score is not None:
+            lines += [*edit.figures(self.score), edit.since, " ".join(edit.doubts)]
+        return [line for line in lines if line]
+
+    def commands(self, history: str, reader: Reader) -> list[tuple[str, str]]:
+        """Return the purpose and the text of each next step after an edit: see `EditText.commands`."""
+        return [] if self.edit is None else self.edit.commands(history, reader)
+
+    @property
+    def legend(self) -> str:
+        """How to read the figures, for somebody who has not run the check."""
+        if self.leading_edit is not None:
+            return self.leading_edit.legend
+        if self.score is None or self.score.best is None:
+            return ""
+        return f"{better(self.score.best).capitalize()} is better."
 
     @property
     def counts(self) -> str:
@@ -145,8 +196,8 @@ class ReportText(NamedTuple):
             by_reason.setdefault(spell_finding(finding, reader).split(_BECAUSE, 1)[-1], []).append(finding)
         return [_spell_not_run(findings, reason, reader) for reason, findings in by_reason.items()]
 
-    def lines(self, reader: Reader, how_to_fix: str) -> list[str]:
-        """Return all of it, as lines of any length."""
+    def lines(self, reader: Reader, how_to_fix: str, history: str = "") -> list[str]:
+        """Return all of it, as lines of any length. `history` is the command or the call that opens the history."""
         lines = [self.headline, self.about, *self.edit_lines(reader)]
         for finding in self.problems:
             lines.append(spell_problem(finding, reader))
@@ -155,9 +206,10 @@ class ReportText(NamedTuple):
         lines += self.not_checked(reader)
         lines += [spell_problem(finding, reader) for finding in self.remarks]
         lines += [self.counts, self.fix_offer(how_to_fix)]
+        lines += [f"{purpose}: {command}" for purpose, command in self.commands(history, reader)]
         return [line for line in lines if line]
 
-    def to_markdown(self, how_to_fix: str) -> str:
+    def to_markdown(self, how_to_fix: str, history: str = "") -> str:
         """Return all of it. Her names and values are shown as text."""
         items = []
         for finding in self.problems:
@@ -169,7 +221,8 @@ class ReportText(NamedTuple):
         subject = as_text(self.about) if "<" in self.about else with_code(self.about)  # code is not escaped
         about = ": ".join(filter(None, (as_text(self.file), subject)))
         parts = [f"## {as_text(self.headline)}", about, *map(with_code, self.edit_lines("terminal"))]
-        parts += ["\n".join(items), as_text(self.counts), as_text(self.fix_offer(how_to_fix))]
+        parts += [as_text(self.legend), "\n".join(items), as_text(self.counts), as_text(self.fix_offer(how_to_fix))]
+        parts += [as_text(f"{purpose}: {command}") for purpose, command in self.commands(history, "terminal")]
         if self.edit is not None and self.edit.diff:
             heading = f"The code against {self.edit.comparison.base}"
             room = MAX_MARKDOWN_BYTES - sum(len(part.encode(errors="replace")) for part in parts)

@@ -9,9 +9,10 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted
 from ...plain_files.reporting.report import Report
 from ...plain_files.reporting.report_text import ReportText, spell_advice
+from .changed_lines import changed_lines
 from .evidence import findings_data, metric_name
 from .file_history import code_diff
-from .review_data import DiffData
+from .review_data import ChangedLines, DiffData
 from .study_data import EditData, ReportData
 
 _DIFFS = WeakKeyDictionary[Report, DiffData]()  # each step of a run shows the report again
@@ -65,6 +66,13 @@ def diff_from_base(report: Report) -> DiffData:
         base = safe_line(report.result.comparison.base).replace("/", "∕")  # a slash ends the label of a side
         _DIFFS[report] = code_diff(report.base, report.code, (base, now), None)
     return _DIFFS[report]
+
+
+def changes_of(report: Report) -> ChangedLines | None:
+    """Return the first lines that differ from the base; None without one."""
+    if report.result.comparison is None or report.base is None:
+        return None
+    return changed_lines(diff_from_base(report)["source"] or (), safe_line(report.code.path.name))
 
 
 def _counts(text: ReportText) -> str:

@@ -17,6 +17,21 @@ class DiffData(TypedDict):
     unseen: Sequence[str]
 
 
+class ChangedLine(TypedDict):
+    """An added or removed line. `place` names its cell or file, unless the line above has the same."""
+
+    is_added: bool
+    text: str
+    place: str
+
+
+class ChangedLines(TypedDict):
+    """The first lines of a change, and the number of the others."""
+
+    lines: Sequence[ChangedLine]
+    more: int
+
+
 class ScoreChange(TypedDict):
     """A score of the baseline and of the proposed experiment, also as text. Only a confirmed gain has the tone "ok"."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from rich.cells import cell_len, chop_cells
@@ -9,19 +10,22 @@ from rich.console import Console
 from rich.text import Text
 
 from ...core.base.safe_text import safe_line
-from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.digits import rounded_as_printed, rounded_interval
 from ...core.evidence.finding import MARKS
+from ...plain_files.reporting.edit_text import OUTCOME_MARKS, MeasuredInterval
 from ...plain_files.reporting.first_answer import FirstAnswer
 from ...plain_files.reporting.report_text import ReportText, spell_advice, spell_problem
 from ...plain_files.source.waves.marks import MarkedCells
+from ..model.review_data import ChangedLines
 from .terminal import rows_of
 
 MAX_WIDTH = 100
 PROMPT_ROWS = 2  #: for her command, and for the next prompt
 MAX_ROWS = 4  #: of one sentence, which may quote a long value of hers
-MAX_EDIT_LINES = 4  #: so that the findings keep their room
+MAX_NOTES = 3  #: so that the findings keep their room
+AXIS_WIDTH = 25  #: columns of the picture of an interval
 _STYLES = {"failed": "red", "warned": "yellow"}
-_VERDICT_STYLES = {"better": "green", "worse": "red", "unclear": "", "unchecked": "yellow"}
+_OUTCOME_STYLES = {"proven": "green", "kept": "", "rejected": "red", "open": "yellow"}
 
 
 class _ReportEntry(NamedTuple):
@@ -31,25 +35,39 @@ class _ReportEntry(NamedTuple):
     short: list[Text]
 
 
+class ReportCommands(NamedTuple):
+    """The commands that a report names: for all of it if it is cut, for its fixes, and for its history."""
+
+    full: str
+    fix: str = ""
+    history: str = ""
+
+
 def print_report(
-    console: Console, text: ReportText, *, fix_command: str, full_command: str, cells: MarkedCells | None = None
+    console: Console,
+    text: ReportText,
+    commands: ReportCommands,
+    *,
+    cells: MarkedCells | None = None,
+    changes: ChangedLines | None = None,
 ) -> None:
-    """Print a report. It names `fix_command`, if any, for the automatic fixes, and `full_command` if it is cut."""
+    """Print a report. After an edit, its `changes` take the place of its `cells`."""
     width = min(console.width, MAX_WIDTH)
-    head = _rows(text.headline, width, f"bold {_colour(text)}") + _rows(text.about, width, "dim")
-    for line in text.edit_lines("terminal")[:MAX_EDIT_LINES]:
-        head += _rows(line, width)
+    head = _head(text, width)
     foot = _rows(text.counts, width, "dim")
-    if cells is not None:
+    if changes is not None and changes["lines"]:
+        head += _change_rows(changes, width)
+    elif cells is not None:
         foot = _rows(cells.line(width), width, "dim", most=1) + foot
-    if fix_command:
-        foot += _rows(text.fix_offer(fix_command), width)
+    foot += _rows(text.fix_offer(commands.fix), width)
+    # A command is never broken or cut, so that it can be copied.
+    foot += [Text(f"{purpose}: {command}") for purpose, command in text.commands(commands.history, "terminal")]
     entries = _entries(text, width)
     gap = [Text()] if text.having("failed", "warned") else []
     room = console.height - PROMPT_ROWS - len(head) - len(foot) - 2 * len(gap)
     body = [row for entry in entries for row in entry.whole]
     if body and len(body) > room:  # in a low terminal, even the other rows may not fit
-        body = _fit(entries, room, width, full_command)
+        body = _fit(entries, room, width, commands.full)
     for row in (*head, *gap, *body, *gap, *foot):
         console.print(row, soft_wrap=True)
 
@@ -66,12 +84,55 @@ def first_answer_rows(console: Console, answer: FirstAnswer) -> list[Text]:
     return [*head, *body]
 
 
-def _colour(text: ReportText) -> str:
-    if text.having("failed"):
-        return _STYLES["failed"]
-    if text.edit is not None:
-        return "" if text.edit.comparison.removed else _VERDICT_STYLES[text.edit.verdict]
-    return _STYLES["warned"] if text.having("warned") else ""
+def _head(text: ReportText, width: int) -> list[Text]:
+    edit = text.leading_edit
+    if edit is None:
+        worst = next(iter(text.problems), None)
+        rows = _rows(text.headline, width, f"bold {'' if worst is None else _STYLES[worst.state]}")
+    else:
+        rows = _rows(f"{OUTCOME_MARKS[edit.outcome]} {text.headline}", width, f"bold {_OUTCOME_STYLES[edit.outcome]}")
+    rows += _rows(text.about, width, "dim")
+    if edit is not None:
+        rows += _interval_rows(edit.intervals)
+        rows += _rows(edit.since, width)
+    for line in [*text.notes("terminal"), *text.lines_of_edit_findings("terminal")][:MAX_NOTES]:
+        rows += _rows(line, width)
+    return rows
+
+
+def _interval_rows(intervals: Sequence[MeasuredInterval]) -> list[Text]:
+    """Draw intervals on one axis that has zero, so that one sees which of them includes "no change"."""
+    ends = [0.0, *(end for one in intervals for end in one.interval)]
+    least, most = min(ends), max(ends)
+
+    def column(value: float) -> int:
+        share = (value - least) / (most - least)
+        return 1 + round(min(1.0, max(0.0, share)) * (AXIS_WIDTH - 3))
+
+    rows = []
+    for one in intervals:
+        low, high = one.interval
+        axis = ["─"] * AXIS_WIDTH
+        for index in range(column(low), column(high) + 1):
+            axis[index] = "━"
+        axis[column(one.after - one.before)] = "●"
+        axis[column(0)] = "┿" if low <= 0 <= high else "┼"
+        rows.append(Text(f"  {one.rows:<11}{''.join(axis)}  {' to '.join(rounded_interval(low, high))}"))
+    return rows
+
+
+def _change_rows(changes: ChangedLines, width: int) -> list[Text]:
+    rows = []
+    for line in changes["lines"]:
+        place = Text(line["place"] and f"  {safe_line(line['place'])}", "dim")
+        place.truncate(width // 3, overflow="ellipsis")
+        sign, style = ("+", "green") if line["is_added"] else ("-", "red")
+        code = Text(f"  {sign} {safe_line(line['text'])}", style)
+        code.truncate(width - place.cell_len, overflow="ellipsis")
+        rows.append(Text.assemble(code, place))
+    if changes["more"]:
+        rows.append(Text(f"  … and {changes['more']:,} more", "dim"))
+    return rows
 
 
 def _entries(text: ReportText, width: int) -> list[_ReportEntry]:
@@ -86,7 +147,9 @@ def _entries(text: ReportText, width: int) -> list[_ReportEntry]:
         whole += _rows(spell_advice(finding, "terminal"), width, indent="  ")
         short = f"{mark} {': '.join(filter(None, (place, finding.text)))}"
         entries.append(_ReportEntry(whole, _rows(short, width, style, most=1)))
-    for line in (*text.not_checked("terminal"), *(spell_problem(finding, "terminal") for finding in text.remarks)):
+    remarks = [spell_problem(finding, "terminal") for finding in text.remarks]
+    doubts = [] if text.leading_edit is None else text.leading_edit.doubts
+    for line in filter(None, (*text.not_checked("terminal"), *remarks, " ".join(doubts))):
         entries.append(_ReportEntry(_rows(line, width, "dim"), _rows(line, width, "dim", most=1)))
     return entries
 
