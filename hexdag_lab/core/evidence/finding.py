@@ -119,6 +119,13 @@ class Finding:
         return self.state == "passed" and self.effect == "none"
 
     @property
+    def is_about_later_use(self) -> bool:
+        """Whether it is about what a model gets below the score or in another file, which leaves every score true.
+
+        :meta private:"""
+        return self.is_of_other_score and self.check in (USED_AS_TRAINED, "saved_model")
+
+    @property
     def weakens_evidence(self) -> bool:
         """Whether a verdict is worth less because of it.
 

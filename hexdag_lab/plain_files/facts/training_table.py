@@ -78,6 +78,7 @@ class EarlierValues(NamedTuple):
 
     steps: tuple[str, ...]
     values: Array
+    name: str = ""  #: of the column that was read
 
 
 class CategoryCodes(NamedTuple):
@@ -240,7 +241,7 @@ class TrainingTable(NumberTable):
                 theirs = step.columns[position]
                 name = f"the {step.name}"
                 before = [EarlierValues((), step.source.values[:, theirs]), *step.source.earlier_values(theirs)]
-                return [EarlierValues((*earlier.steps, name), earlier.values) for earlier in before]
+                return [earlier._replace(steps=(*earlier.steps, name)) for earlier in before]
         return self._before_formula(position)
 
     def _before_formula(self, position: int) -> list[EarlierValues]:
@@ -252,7 +253,7 @@ class TrainingTable(NumberTable):
             may_be_scaled = name == self.known_names[position] or _looks_scaled(values)
             for step, functions in _FORMULAS.items():
                 if (step != SCALING or may_be_scaled) and any(_follows(values, raw, one) for one in functions):
-                    return [EarlierValues((step,), raw)]
+                    return [EarlierValues((step,), raw, name if isinstance(name, str) else "")]
         return []
 
     @cached_property
@@ -280,7 +281,7 @@ class TrainingTable(NumberTable):
     def codes(self) -> dict[int, CategoryCodes]:
         """The columns that stand for a text, as its code or as one of its dummies, by their position."""
         texts = [
-            (str(name), column)
+            (str(name), column.tolist())
             for frame in self._as_read
             for name, column in frame.items()
             if column.dtype.kind == "O" and column.nunique() <= min(MAX_CATEGORIES, len(column) / MIN_ROWS_OF_CATEGORY)
@@ -315,9 +316,9 @@ def is_narrow(table: Any) -> bool:
 def as_numbers(frame: pd.DataFrame) -> Array:
     """Return a frame as floats, with NaN for all that is no number."""
     values = np.full(frame.shape, np.nan)
-    for position, (_, column) in enumerate(frame.items()):
-        if column.dtype.kind in "biuf":
-            values[:, position] = column.to_numpy(float, na_value=np.nan)
+    numeric = [position for position, dtype in enumerate(frame.dtypes) if dtype.kind in "biuf"]
+    numbers = frame if len(numeric) == frame.shape[1] else frame.iloc[:, numeric]
+    values[:, numeric] = numbers.to_numpy(float, na_value=np.nan)
     return np.where(np.isinf(values), np.nan, values)
 
 
@@ -368,9 +369,10 @@ def _follows(values: Array, raw: Array, function: Callable[[Array], Array]) -> b
         return bool(np.corrcoef(made[known], values[known])[0, 1] > 1 - TOLERANCE**2)
 
 
-def _numbers_for(texts: pd.Series[Any], values: Array) -> dict[str, float]:
+def _numbers_for(texts: list[Any], values: Array) -> dict[str, float]:
     """The number that each text has in all its rows; empty if one has several."""
-    pairs = pd.DataFrame({"text": texts.to_numpy(), "number": values}).dropna().drop_duplicates()
-    if not pairs["text"].is_unique or pairs["number"].nunique() < 2:
-        return {}
-    return dict(zip(map(str, pairs["text"]), pairs["number"], strict=True))
+    numbers: dict[str, float] = {}
+    for text, number in zip(texts, values, strict=True):
+        if isinstance(text, str) and numbers.setdefault(text, number) != number:
+            return {}
+    return numbers if len(set(numbers.values())) > 1 else {}

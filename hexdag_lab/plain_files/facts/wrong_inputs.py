@@ -99,7 +99,8 @@ class _InputComparison:
         return tuple(filter(None, (self._training.known_names[position] for position in positions)))
 
     def _spell(self, position: int) -> str:
-        return _quoted(self._named([position])) or f"column {position}"
+        earlier = [one.name for one in self._training.earlier_values(position) if one.name]
+        return _quoted(self._named([position]) or earlier) or f"column {position}"
 
     # -- a call that has raised an error
 
@@ -277,7 +278,7 @@ class _InputComparison:
                     if any(step.fit is fit for step in self._new.tables.of(self._new.fit).steps):
                         text = f"pass the {name} twice"
                     elif wrapped_by(self._new.fit.estimator) is not None:
-                        text += " before the pipeline"
+                        text = f"pass the {name} before the pipeline, which has learned from raw values"
                     yield WrongInput(text, "leave that call out")
                     return
 
