@@ -37,7 +37,8 @@ BOTH += "model = Ridge().fit(scaler.fit_transform(X), train.rent)"
 PIPELINE = "model = make_pipeline(StandardScaler(), Ridge()).fit(train[N], train.rent)"
 BY_NAME = "steps = make_column_transformer((StandardScaler(), N))\n"
 BY_NAME += "model = make_pipeline(steps, Ridge()).fit(train[N], train.rent)"
-CODED = f"X = df[['area', 'age', 'heating']].copy()\ncoder = LabelEncoder()\nX['heating'] = coder.fit_transform(X.heating)\n{SPLIT}"
+CODED = "X = df[['area', 'age', 'heating']].copy()\ncoder = LabelEncoder()\n"
+CODED += f"X['heating'] = coder.fit_transform(X.heating)\n{SPLIT}"
 DUMMIES = f"X = pd.get_dummies(df[['area', 'age', 'heating']], drop_first=True)\n{SPLIT}"
 FILLED = "model = DecisionTreeRegressor(max_depth=2).fit(train[['area', 'floor']].fillna(2), train.rent)"
 IMPUTED = "filler = SimpleImputer()\nmodel = Ridge().fit(filler.fit_transform(train[['area', 'floor']]), train.rent)"
@@ -70,7 +71,11 @@ MISTAKES = {
     "a scaler twice": (SCALED, f"model.predict(scaler.transform(scaler.transform({FRAME})))", "StandardScaler twice"),
     "a scaler of another model": (f"{SCALED}\n{ARRAY}", f"model.predict(scaler.transform({FRAME}))", "did not"),
     "a scaler before a pipeline": (f"{SCALED}\n{PIPELINE}", f"model.predict(scaler.transform({FRAME}))", "pipeline"),
-    "typed values in another order": (RAW, "model.predict([[52000, 30, 80]])", "`area` is 52,000, which suits `income`"),
+    "typed values in another order": (
+        RAW,
+        "model.predict([[52000, 30, 80]])",
+        "`area` is 52,000, which suits `income`",
+    ),
     "that above the scaler": (SCALED, "model.predict(scaler.transform([[80, 52000, 30]]))", "another order"),
     "a frame in another order": (
         ARRAY,
@@ -120,7 +125,10 @@ SUSPICIONS = {
 CORRECT = {
     "a scaled row": (SCALED, f"model.predict(scaler.transform({ROW}))"),
     "a scaled outlier": (SCALED, "model.predict(scaler.transform([[2000, 900, 9000000]]))"),
-    "an outlier that is scaled by hand": (SCALED, "model.predict(([[2000, 30, 52000]] - scaler.mean_) / scaler.scale_)"),
+    "an outlier that is scaled by hand": (
+        SCALED,
+        "model.predict(([[2000, 30, 52000]] - scaler.mean_) / scaler.scale_)",
+    ),
     "a row in scaled units": (SCALED, "model.predict([[0.5, -1.2, 3]])"),
     "a test row": (SCALED_FIRST, "model.predict(B[:1])"),
     "a grid for a plot": (SCALED_FIRST, "model.predict(np.mgrid[-1:2:9j, -1:2:9j, -1:2:9j].reshape(3, -1).T)"),
@@ -132,7 +140,10 @@ CORRECT = {
     "a submission": (SCALED, f"{NEW}model.predict(scaler.transform(new[N]))"),
     "an equal scaler": (SCALED, f"model.predict(StandardScaler().fit(train[N]).transform({FRAME}))"),
     "a scaler that has seen all rows since": (SCALED, f"model.predict(scaler.fit(df[N]).transform({FRAME}))"),
-    "one scaled column": (PARTLY, f"row = {FRAME}\nrow[['income']] = scaler.transform(row[['income']])\nmodel.predict(row)"),
+    "one scaled column": (
+        PARTLY,
+        f"row = {FRAME}\nrow[['income']] = scaler.transform(row[['income']])\nmodel.predict(row)",
+    ),
     "scaling by hand": (BY_HAND, f"model.predict(({ROW} - mean) / sd)"),
     "that, and a scaler for the row": (BY_HAND, f"model.predict(StandardScaler().fit(df[N]).transform({FRAME}))"),
     "the logarithm of an outlier": (LOGGED, "model.predict([[80, 30, np.log1p(9e9)]])"),
@@ -162,7 +173,10 @@ CORRECT = {
         "flat = {'area': 80, 'age': 30, 'heating': 'oil'}\nrow = pd.DataFrame([dict(flat, heating='gas')])\n"
         f"row['heating'] = row.heating.map({RIGHT_MAP})\nmodel.predict(row)",
     ),
-    "dummies of one row": (DUMMIES, f"{FLAT}model.predict(pd.get_dummies(flat).reindex(columns=X.columns, fill_value=0))"),
+    "dummies of one row": (
+        DUMMIES,
+        f"{FLAT}model.predict(pd.get_dummies(flat).reindex(columns=X.columns, fill_value=0))",
+    ),
     "filled gaps": (FILLED, f"{NEW}model.predict(new[['area', 'floor']].fillna(2))"),
     "gaps as in training": (FILLED.replace(".fillna(2)", ""), f"{NEW}model.predict(new[['area', 'floor']])"),
     "a reduction": (REDUCED, f"model.predict(pca.transform({FRAME}))"),

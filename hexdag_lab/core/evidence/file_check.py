@@ -14,6 +14,7 @@ from ..runs.model_errors import ModelErrors
 from .evidence import Evidence
 from .finding import Finding
 from .keep_rule import REASONS_TO_KEEP, KeepReason
+from .saved_inputs import SavedInputs, SavedModelUse
 
 
 @record
@@ -55,6 +56,7 @@ class BaseComparison:
         folds: The mean scores of the base and of the file on folds of the training rows; None without folds.
         folds_interval: The interval of their difference.
         removed: The failed findings of the base that the file no longer has. They made its score untrue.
+        base_inputs: What the model that the base saves has to be given; None if it saves none.
         keep_reason: Why the edit should be kept, or why not; None if that cannot be told, and up to release 0.5.
         total: The comparison with the first accepted version that has this evaluation, if that is not the base.
         returns_to: The number of an earlier version that has the same code as the file.
@@ -71,6 +73,7 @@ class BaseComparison:
     total: BaseComparison | None = None
     returns_to: int | None = None
     go_back_to: int | None = None
+    base_inputs: SavedInputs | None = None
 
     @property
     def keep(self) -> bool | None:
@@ -125,6 +128,7 @@ class FileCheck:
         prompts: The execution counts by which its findings name the cells.
         predictions: The digest of what it predicts for the scored rows; empty if that is not known.
         lacks_errors: Whether nobody has asked for its `errors`, as in a terminal.
+        saved_model: What other files have to give to the model that it saves; None if it saves none.
         seconds: The time that its code took in the first run; None up to release 0.5.
     """
 
@@ -143,6 +147,7 @@ class FileCheck:
     predictions: str = ""
     lacks_errors: bool = False
     seconds: float | None = None
+    saved_model: SavedModelUse | None = None
 
     def errors_to_dict(self) -> dict[str, Any] | None:
         """Return where the model is wrong, for JSON. An assistant reads it, so it is never about the test rows."""

@@ -1,4 +1,4 @@
-"""Finds the predictions that no score has got, as of a demo row or a submission, and the code that builds their rows."""
+"""Finds the predictions that no score has got, as for an example or a submission, and the code of their rows."""
 
 from __future__ import annotations
 

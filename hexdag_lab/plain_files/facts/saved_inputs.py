@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import PurePath
@@ -14,7 +15,7 @@ from ..running.tracing.data_flow import SeenFit
 from ..running.tracing.model_description import InputSample
 from ..running.tracing.models import SeenSave, predictor_of
 from .checked_run import CheckedRun, SeenEvaluation
-from .training_table import TrainingStep, TrainingTable, TrainingTables, is_narrow
+from .training_table import TrainingTable, TrainingTables, is_narrow
 
 MAX_WRITTEN_FILES = 50
 #: Other code can do without these: it may have no gaps, or type the codes.
@@ -27,8 +28,8 @@ def describe_saved_inputs(checked: CheckedRun, main: SeenEvaluation) -> SavedInp
     saves = [] if scored is None else [save for save in checked.trace.models.saves_of(scored.state) if save.target]
     if not saves:
         return None
-    end = checked.trace.clocks[saves[-1].statement + 1 :][:1] or [max(fit.clock for fit in checked.trace.flow.fits) + 1]
-    fit = checked.trace.flow.fit_before(saves[-1].state.model.estimator, end[0])
+    next_statements = checked.trace.clocks[saves[-1].statement + 1 :]
+    fit = checked.trace.flow.fit_before(saves[-1].state.model.estimator, min(next_statements, default=sys.maxsize))
     if fit is None or not is_narrow(fit.features):
         return None
     with suppress(TypeError, ValueError):  # a model may take anything
@@ -43,7 +44,7 @@ def _describe(checked: CheckedRun, fit: SeenFit, saves: list[SeenSave]) -> Saved
     while len(table.steps) == 1 and len(table.steps[0].columns) == table.width:
         table = table.steps[0].source
         steps += table.steps
-    steps = [step for step in reversed(steps) if _is_needed(step)]
+    steps = [step for step in reversed(steps) if not step.name.endswith(_REPLACEABLE)]
     taken = _columns_taken_by_name(fit.estimator if table is tables.of(fit) else None)
     frames = [frame for _, read in tables.reads if (frame := as_frame(read)) is not None]
     as_read = {str(name) for frame in frames for name in frame.columns}
@@ -67,10 +68,6 @@ def _describe(checked: CheckedRun, fit: SeenFit, saves: list[SeenSave]) -> Saved
         cell=statement.cell,
         line=statement.first,
     )
-
-
-def _is_needed(step: TrainingStep) -> bool:
-    return not step.name.endswith(_REPLACEABLE)
 
 
 def _names_of(table: TrainingTable, taken: list[str], texts: list[str]) -> tuple[str, ...]:

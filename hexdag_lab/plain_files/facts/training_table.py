@@ -356,7 +356,7 @@ def _is_column_wise(step: TrainingStep, position: int) -> bool:
 
 def _looks_scaled(values: Array) -> bool:
     is_standard = abs(values.mean()) < 0.3 and 0.7 < values.std() < 1.3
-    return bool(is_standard or (-TOLERANCE < values.min() and 0.7 < values.max() < 1 + TOLERANCE))
+    return bool(is_standard or (values.min() > -TOLERANCE and 0.7 < values.max() < 1 + TOLERANCE))
 
 
 def _follows(values: Array, raw: Array, function: Callable[[Array], Array]) -> bool:

@@ -235,7 +235,9 @@ class _InputComparison:
             is_copied = len(self._values) >= MIN_TABLE_ROWS  # a median is no outlier
             is_proven = distance[position] >= (TYPED_DISTANCE if is_typed or is_copied else FAR_DISTANCE)
             skipping = self._named(other for other in is_raw if is_raw[other])
-            yield WrongInput(text, "pass them through the same steps, or put these into a Pipeline", skipping, is_proven)
+            yield WrongInput(
+                text, "pass them through the same steps, or put these into a Pipeline", skipping, is_proven
+            )
 
     def _is_output(self, value: float) -> bool:
         """Whether a transformer has returned a number, as for one row of a table that was scaled whole."""
@@ -338,7 +340,9 @@ class _InputComparison:
         names = self._training.known_names
         moved = [place for place, name in enumerate(order) if name and name in names and name != names[place]]
         first = moved[0]
-        text = f"have their columns in another order: {_quoted([order[first]])} stands where {self._spell(first)} belongs"
+        text = (
+            f"have their columns in another order: {_quoted([order[first]])} stands where {self._spell(first)} belongs"
+        )
         return WrongInput(text, "select the columns in the order of the training rows", self._named(moved))
 
     def _order_by_values(self, positions: list[int]) -> Iterator[WrongInput]:

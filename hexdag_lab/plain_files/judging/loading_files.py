@@ -54,6 +54,8 @@ def with_saved_model(
         return result
     loaders = _read_loaders(request, inputs)
     digests = tuple((loader.name, loader.digest) for loader in loaders)
+    # Without an earlier digest, a loader that imports the project's code may have changed with the edit.
+    standalone = tuple((loader.name, loader.digest) for loader in loaders if not loader.has_modules)
     old = None if result.comparison is None else result.comparison.base_inputs
     earlier = None if of_base is None else of_base.saved_model
     # A file that an earlier edit has broken stays broken, although this edit has not changed the inputs.
@@ -64,7 +66,7 @@ def with_saved_model(
         before=tuple(dict.fromkeys(filter(None, (old, *unmended))))[:MAX_EARLIER_INPUTS],
         change="" if old is None or is_undone else _describe_change(old, inputs),
         loaders=digests,
-        loaders_before=digests if earlier is None else earlier.loaders,
+        loaders_before=standalone if earlier is None else earlier.loaders,
     )
     return _with_findings(result, request, use, loaders)
 
@@ -85,8 +87,9 @@ def _read_loaders(request: FileRequest, inputs: SavedInputs) -> list[LoaderCode]
 def _describe_change(old: SavedInputs, new: SavedInputs) -> str:
     from ..running.tracing.model_description import InputDescription, describe_changed_inputs  # it loads pandas
 
-    has_same_rows = old.rows == new.rows
-    before, after = (InputDescription(one.names, one.width, one.checksums * has_same_rows) for one in (old, new))
+    # Checksums of other rows say nothing of the code.
+    before = InputDescription(old.names, old.width, old.checksums if old.rows == new.rows else ())
+    after = InputDescription(new.names, new.width, new.checksums)
     change = describe_changed_inputs(before, after)
     if not change and old.steps and not new.steps:
         return f"takes its rows without the {listed(old.steps)}"
@@ -107,9 +110,9 @@ def _with_findings(result: FileCheck, request: FileRequest, use: SavedModelUse, 
 def _proven_mismatch(loader: LoaderCode, use: SavedModelUse) -> Finding | None:
     """The loader spells out the inputs of an earlier version."""
     new = use.inputs
-    if new.width in loader.row_widths and not loader.lists_like(new.names):
-        return None
     for old in use.before:
+        if old.width != new.width and new.width in loader.row_widths and not loader.lists_like(old.names):
+            continue  # its typed row has been mended
         finding = _other_columns(loader, old, new) if old.names and new.names else None
         if finding is None and old.width != new.width and old.width in loader.row_widths:
             if loader.lists_like(new.names) or loader.calls("get_dummies"):  # its row is only the beginning
@@ -168,7 +171,8 @@ def _doubt(loader: LoaderCode, use: SavedModelUse) -> Finding | None:
         return None
     old, new = use.before[0], use.inputs
     if old.names != new.names and old.names and new.names:
-        is_visible = bool(loader.lists_like(old.names) or loader.lists_like(new.names)) or loader.follows_model
+        lists = [*loader.lists_like(old.names), *loader.lists_like(new.names)]
+        is_visible = loader.follows_model or list(new.names) in lists or (bool(lists) and not loader.has_modules)
         added = [name for name in new.names if name not in old.names]
         is_named = all(_is_named(name, loader) for name in added) and (bool(added) or new.takes_names)
         if is_visible or is_named:

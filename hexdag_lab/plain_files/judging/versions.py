@@ -29,6 +29,7 @@ from ..source.request import FileRequest
 from .check_key import check_key
 from .comparison.base import Compared
 from .first_stage import CheckedFile, Reporter
+from .loading_files import with_present_loaders, with_saved_model
 from .renumbering import with_prompts
 from .standing import Standing
 from .summary import summarize
@@ -125,6 +126,7 @@ class VersionJudge:
             return None
         if Disk(Site(socket.gethostname())).change(result.sources) != "":
             return None
+        result = with_present_loaders(result, self._request)
         result = with_prompts(result, self._request.file.name, self._request.file.prompts)
         base = self._base_of(result.comparison)
         return JudgedVersion(self._code, result, self._history, version, base and base.code)
@@ -157,6 +159,7 @@ class VersionJudge:
         result = replace(summarize(checked), comparison=self._with_remarks(compared.comparison, checked, code))
         result = replace(result, test_rows=compared.uses.test_rows, predictions=compared.uses.baseline)
         result = replace(result, lacks_errors=not self._finds_errors)
+        result = self._with_saved_model(result, checked, base)
         if is_final and not checked.obstacle:
             result = replace(result, key=key)
         if version is not None:
@@ -179,6 +182,11 @@ class VersionJudge:
         assert compared.comparison is not None
         go_back_to = self._standing.version_to_go_back_to(compared)
         return compared._replace(comparison=replace(compared.comparison, go_back_to=go_back_to))
+
+    def _with_saved_model(self, result: FileCheck, checked: CheckedFile, base: ChosenBase | None) -> FileCheck:
+        inputs = None if checked.first_score is None else checked.first_score.scored.code.saved_inputs
+        of_base = None if base is None or base.version is None else base.version.check
+        return with_saved_model(result, self._request, inputs, of_base)
 
     def _key(self, saved_score: MainScore | None) -> str:
         revision = None if self._base is None else self._base.revision

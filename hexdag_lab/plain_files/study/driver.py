@@ -196,4 +196,5 @@ def is_score_in_doubt(checked: CheckedFile) -> bool:
     """Return whether a search is probably wasted, because a check has failed or the score is perfect."""
     score = checked.result.score
     is_perfect = score is not None and score.is_perfect
-    return is_perfect or any(finding.state == "failed" for finding in checked.findings)
+    failed = (finding for finding in checked.findings if finding.state == "failed")
+    return is_perfect or not all(finding.is_about_later_use for finding in failed)

@@ -293,4 +293,4 @@ class VersionPair:
             subject="file",
             found=tuple(findings),
         )
-        return BaseComparison(self.old.code.name, evidence, self.old.code.version)
+        return BaseComparison(self.old.code.name, evidence, self.old.code.version, base_inputs=old.code.saved_inputs)

@@ -17,6 +17,7 @@ from ....core.dag.code.own_code import is_own
 from ....core.dag.code.syntax import first_line, name_nodes
 from ...facts.checked_run import CheckedRun, SeenEvaluation, is_output
 from ...facts.main_score import main_score
+from ...facts.saved_inputs import describe_saved_inputs
 from ...facts.saved_output import without_numbers
 from ...rows.labels import Array, columns_like, length
 from ...rows.rows import hash_rows
@@ -55,6 +56,7 @@ def code_facts(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -> 
         recipe=_recipe(main),
         saves=None if saves is None else tuple((save.name, save.file_name, save.difference) for save in saves),
         is_direct=model is not None and model.is_direct,
+        saved_inputs=describe_saved_inputs(checked, main),
     )
 
 

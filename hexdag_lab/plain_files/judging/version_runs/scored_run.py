@@ -11,6 +11,7 @@ import numpy as np
 
 from ....core.base.codec import compact, decode, encode
 from ....core.evidence.finding import Finding
+from ....core.evidence.saved_inputs import SavedInputs
 from ....core.runs.metrics import Direction
 from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
 
@@ -86,6 +87,7 @@ class CodeFacts(NamedTuple):
         is_direct: Whether the metric gets the predictions of that model as they are.
         computed_inputs: A hash of each column that the model gets for the test rows, unless it was read that way.
             None if more than these columns may decide on the predictions.
+        saved_inputs: What the saved model has to be given; None if the scored one is not saved in a file.
     """
 
     scoring: tuple[str, ...] = ()
@@ -99,6 +101,7 @@ class CodeFacts(NamedTuple):
     saves: tuple[tuple[str, str, str | None], ...] | None = None
     is_direct: bool = False
     computed_inputs: tuple[str, ...] | None = None
+    saved_inputs: SavedInputs | None = None
 
 
 class ScoredRun(NamedTuple):

@@ -272,6 +272,10 @@ class SeenModels:
             if save.state.is_like(scored) or (has_all_steps and save.state.has_same_fit(scored))
         ]
 
+    def has_saved(self, step: Any) -> bool:
+        """Return whether a transformer or a model was saved, alone or within another."""
+        return any(saved is step for saved in self._saved_steps)
+
     def shipped_as(self, scored: ModelState, scored_sizes: Collection[int]) -> list[ModelState]:
         """Return a model and its copies as far as they are saved, or else predict rows that are not scored."""
         if saves := self.saves_of(scored):
