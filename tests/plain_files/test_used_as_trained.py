@@ -76,6 +76,7 @@ MISTAKES = {
         "model.predict([[52000, 30, 80]])",
         "`area` is 52,000, which suits `income`",
     ),
+    "the last step of a pipeline": (PIPELINE, f"model[-1].predict({ROW})", "skip the StandardScaler, because"),
     "that above the scaler": (SCALED, "model.predict(scaler.transform([[80, 52000, 30]]))", "another order"),
     "a frame in another order": (
         ARRAY,
@@ -149,6 +150,7 @@ CORRECT = {
     "the logarithm of an outlier": (LOGGED, "model.predict([[80, 30, np.log1p(9e9)]])"),
     "raw values for a pipeline": (PIPELINE, f"model.predict({FRAME})"),
     "raw values beside an unused scaler": (f"{SCALED}\n{RAW}", f"model.predict({ROW})"),
+    "a pipeline, step by step": (PIPELINE, f"model[-1].predict(model[:-1].transform({FRAME}))"),
     "an extrapolation": (RAW, "model.predict([[5000, 30, 52000]])"),
     "a row of zeros": (RAW, "model.predict([[0, 0, 0]])"),
     "another order for a pipeline that takes names": (BY_NAME, f"{NEW}model.predict(new[N[::-1]])"),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from math import isfinite
 from typing import Any
 
@@ -12,7 +12,7 @@ from ..runs.files import Files
 from ..runs.metrics import Direction
 from ..runs.model_errors import ModelErrors
 from .evidence import Evidence
-from .finding import Finding
+from .finding import Finding, worst_first
 from .keep_rule import REASONS_TO_KEEP, KeepReason
 from .saved_inputs import SavedInputs, SavedModelUse
 
@@ -148,6 +148,12 @@ class FileCheck:
     lacks_errors: bool = False
     seconds: float | None = None
     saved_model: SavedModelUse | None = None
+
+    def with_saved_model(self, use: SavedModelUse | None) -> FileCheck:
+        """Return it with what was found in the files that load its model, in place of any earlier such findings."""
+        earlier = () if self.saved_model is None else self.saved_model.findings
+        own = (finding for finding in self.findings if finding not in earlier)
+        return replace(self, findings=worst_first([*own, *(use.findings if use else ())]), saved_model=use)
 
     def errors_to_dict(self) -> dict[str, Any] | None:
         """Return where the model is wrong, for JSON. An assistant reads it, so it is never about the test rows."""

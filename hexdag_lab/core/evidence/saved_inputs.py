@@ -21,8 +21,8 @@ class SavedInputs:
         steps: The classes of the transformers that its training rows have passed, outside the model.
         unsaved_steps: Those of them that the file does not save.
         written: The names of all files that the run writes.
-        cell: The position of the cell that saves it, or 1 in a script.
-        line: The line that does.
+        cell: That of the statement which saves it.
+        line: Likewise.
     """
 
     files: tuple[str, ...] = ()

@@ -44,6 +44,11 @@ class NewRows:
         self._fitting = checked.statement_at(fit.clock)
         self._using = checked.statement_at(use.clock)
 
+    @property
+    def bypasses_pipeline(self) -> bool:
+        """Whether the `fit` is that of a pipeline, and the rows go straight to its last step."""
+        return _ends_in(self.fit.estimator, self.use.estimator)
+
     @cached_property
     def _building(self) -> list[int]:
         """The statements that the rows may come from, without those that prepare the training rows."""
@@ -119,12 +124,14 @@ def find_new_rows(checked: CheckedRun) -> Iterator[NewRows]:
     scored = [(one.fit, one.use) for one in checked.evaluations[-MAX_USES:] if one.fit and one.use]
     for use in _unscored_uses(checked):
         fit = _fit_behind(checked, use)
-        if fit is None or not width_of(use.features) or values.have_same_values(fit.features, use.features):
+        if fit is None or not width_of(use.features):
             continue
         # A mistake in scored rows is a matter of `refitted_on_test`.
-        alike = (other for its_fit, other in scored if values.have_same_values(its_fit.features, fit.features))
-        if not any(values.have_same_values(other.features, use.features) for other in alike):
-            yield NewRows(tables, use, fit, is_refused=False)
+        alike = [other for its_fit, other in scored if values.have_same_values(its_fit.features, fit.features)]
+        are_known = any(values.have_same_values(other.features, use.features) for other in (fit, *alike))
+        new = NewRows(tables, use, fit, is_refused=False)
+        if new.bypasses_pipeline or not are_known:
+            yield new
 
 
 def _unscored_uses(checked: CheckedRun) -> list[SeenUse]:
@@ -144,7 +151,11 @@ def _is_beside_scores(checked: CheckedRun, use: SeenUse) -> bool:
     if checked.main is None or checked.main.score.moment.clock < use.clock:
         return True
     clock = checked.main.score.moment.clock
-    return checked.statement_at(use.clock) != checked.statement_at(clock) and not leads_to(checked, use.clock, clock)
+    statement = checked.statement_at(use.clock)
+    if statement == checked.statement_at(clock):
+        return False
+    node = checked.run.statements[statement].node
+    return (isinstance(node, ast.Expr) and not _changed_by(node)) or not leads_to(checked, use.clock, clock)
 
 
 def _fit_behind(checked: CheckedRun, use: SeenUse) -> SeenFit | None:
@@ -152,11 +163,16 @@ def _fit_behind(checked: CheckedRun, use: SeenUse) -> SeenFit | None:
     fit = flow.fit_before(use.estimator, use.clock)
     if fit is None and not any(other.estimator is use.estimator for other in flow.fits):
         latest = {id(other.estimator): other for other in flow.fits}
-        earlier = (other for other in reversed(latest.values()) if other.clock < use.clock)
-        fit = next((other for other in earlier if _is_copy(use.estimator, other)), None)
+        earlier = [other for other in reversed(latest.values()) if other.clock < use.clock]
+        pipelines = (other for other in earlier if _ends_in(other.estimator, use.estimator))
+        fit = next(pipelines, None) or next((other for other in earlier if _is_copy(use.estimator, other)), None)
     if fit is None or fit.method == "partial_fit" or not width_of(fit.features):
         return None
     return fit
+
+
+def _ends_in(pipeline: Any, model: Any) -> bool:
+    return hasattr(type(pipeline), "named_steps") and pipeline.steps[-1][1] is model
 
 
 def _is_copy(model: Any, fit: SeenFit) -> bool:

@@ -48,6 +48,22 @@ class NumberTable:
         has_names = all(isinstance(name, str) for name in self.frame.columns)
         self.names: list[str] = list(self.frame.columns) if has_names else []
 
+    @cached_property
+    def spread(self) -> Array:
+        """The standard deviation of each column; 0 for a text."""
+        return np.nan_to_num(pd.DataFrame(self.values).std().to_numpy())
+
+    @cached_property
+    def _range(self) -> tuple[Array, Array]:
+        frame = pd.DataFrame(self.values)
+        return frame.min().to_numpy(), frame.max().to_numpy()
+
+    def distance(self, values: Array) -> Array:
+        """Return how far outside each column's range a row is, in standard deviations."""
+        low, high = self._range
+        outside = np.maximum(np.maximum(low - values, values - high), 0)
+        return np.nan_to_num(outside / np.where(self.spread > 0, self.spread, np.inf))
+
 
 class TrainingStep(NamedTuple):
     """A call of a transformer that has made columns of a table.
@@ -190,22 +206,6 @@ class TrainingTable(NumberTable):
             positions = table.index.get_indexer(self.table.index[self.rows])
             if (positions >= 0).all():
                 yield frame_of(take(table, positions))
-
-    @cached_property
-    def spread(self) -> Array:
-        """The standard deviation of each column; 0 for a text."""
-        return np.nan_to_num(pd.DataFrame(self.values).std().to_numpy())
-
-    @cached_property
-    def _range(self) -> tuple[Array, Array]:
-        frame = pd.DataFrame(self.values)
-        return frame.min().to_numpy(), frame.max().to_numpy()
-
-    def distance(self, values: Array) -> Array:
-        """Return how far outside each column's range a row is, in standard deviations."""
-        low, high = self._range
-        outside = np.maximum(np.maximum(low - values, values - high), 0)
-        return np.nan_to_num(outside / np.where(self.spread > 0, self.spread, np.inf))
 
     @cached_property
     def _as_read(self) -> list[pd.DataFrame]:

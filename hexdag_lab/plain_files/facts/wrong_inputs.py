@@ -53,6 +53,8 @@ class WrongInput(NamedTuple):
 
 def find_wrong_inputs(new: NewRows) -> WrongInput | None:
     """Return the first difference that is proven, or else the first that is suspected."""
+    if new.bypasses_pipeline:
+        return _skipped_pipeline(new)
     if not is_narrow(new.fit.features) or not is_narrow(new.use.features):
         return _refit_of_wide_rows(new)
     comparison = _InputComparison(new, new.tables.of(new.fit), new.use)
@@ -79,8 +81,7 @@ class _InputComparison:
 
     @cached_property
     def _typical(self) -> Array:
-        """The median of each column. A grid for a plot reaches beyond the training rows, but its middle does not."""
-        return pd.DataFrame(self._values).quantile(0.5, interpolation="lower").to_numpy()
+        return _typical_row(self._values)
 
     @cached_property
     def _takes_by_name(self) -> bool:
@@ -424,6 +425,30 @@ def _refit(first: SeenFit, *, is_on_new_rows: bool) -> WrongInput:
     rows = "them" if is_on_new_rows else "other rows"
     text = f"get other units or codes than the training rows, because the {name} is fitted again on {rows}"
     return WrongInput(text, f"use transform, with the {name} that was fitted on the training rows")
+
+
+def _skipped_pipeline(new: NewRows) -> WrongInput | None:
+    """The last step of a pipeline may be given rows that have passed the others, but not raw ones."""
+    if not is_narrow(new.fit.features) or not is_narrow(new.use.features):
+        return None
+    raw = new.tables.of(new.fit)
+    given = NumberTable(new.use.features)
+    prepared = None
+    with suppress(Exception):  # the user's steps; a sampler cannot transform
+        prepared = new.fit.estimator[:-1].transform(take(raw.table, raw.rows))
+    if not is_narrow(prepared) or not raw.width == given.width == width_of(prepared):
+        return None
+    typical = _typical_row(given.values)
+    suits_raw = all(_suits(value, column) for value, column in zip(typical, raw.values.T, strict=True))
+    if not suits_raw or NumberTable(prepared).distance(typical).max() < TYPED_DISTANCE:
+        return None
+    steps = listed([type(step).__name__ for _, step in new.fit.estimator.steps[:-1]])
+    return WrongInput(f"skip the {steps}, because they go to the last step of a pipeline", "pass them to the pipeline")
+
+
+def _typical_row(values: Array) -> Array:
+    """The median of each column. A grid for a plot reaches beyond the training rows, but its middle does not."""
+    return np.asarray(pd.DataFrame(values).quantile(0.5, interpolation="lower"))
 
 
 def _refit_of_wide_rows(new: NewRows) -> WrongInput | None:

@@ -9,7 +9,7 @@ from pathlib import Path
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, listed, shortened
 from ...core.evidence.file_check import FileCheck
-from ...core.evidence.finding import USED_AS_TRAINED, Finding, caution, worst_first
+from ...core.evidence.finding import USED_AS_TRAINED, Finding, caution
 from ...core.evidence.saved_inputs import SavedInputs, SavedModelUse
 from ..running.confinement.private_copy import is_shared_folder, project_folders
 from ..source.ignoring import is_silenced
@@ -102,9 +102,7 @@ def _with_findings(result: FileCheck, request: FileRequest, use: SavedModelUse, 
         finding = _proven_mismatch(loader, use) or _skipped_step(loader, use.inputs, request) or _doubt(loader, use)
         if finding is not None and not is_silenced(finding, request):
             findings.append(replace(finding, is_of_other_score=True, file=finding.file or loader.name))
-    others = (finding for finding in result.findings if finding not in use.findings)
-    saved_model = replace(use, findings=tuple(findings))
-    return replace(result, findings=worst_first([*others, *findings]), saved_model=saved_model)
+    return result.with_saved_model(replace(use, findings=tuple(findings)))
 
 
 def _proven_mismatch(loader: LoaderCode, use: SavedModelUse) -> Finding | None:

@@ -228,7 +228,8 @@ class Report:
             return summarize(self.checked)
         if isinstance(self._checked, RunAgain):
             return self._judged.result
-        return replace(summarize(self._checked), comparison=self._judged.result.comparison)
+        result = summarize(self._checked).with_saved_model(self._judged.result.saved_model)
+        return replace(result, comparison=self._judged.result.comparison)
 
     @property
     def code(self) -> FileCode:

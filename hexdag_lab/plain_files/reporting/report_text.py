@@ -71,7 +71,7 @@ class ReportText(NamedTuple):
         if (edit := self.leading_edit) is not None:
             scores = edit.scores or f"{rounded_as_printed(self.score.value)} now"
             return safe_line(f"{edit.answer}. {edit.metric_of(self.score)} {scores}")
-        failures = self.having("failed")
+        failures = self._of_scores("failed")
         if failures and all(finding.is_of_other_score for finding in failures):
             return safe_line(f"Another score has a mistake. The main one is {self._spell_score(self.score)}")
         answer = f"{self._answer(self.score)}: {self._spell_score(self.score)}"
@@ -79,16 +79,23 @@ class ReportText(NamedTuple):
             answer = f"Take it back. {answer}"
         return safe_line(answer)
 
+    def _of_scores(self, state: FindingState) -> list[Finding]:
+        return [finding for finding in self.having(state) if not finding.is_about_later_use]
+
     def _answer(self, score: MainScore) -> str:
         failed = {finding.check for finding in self.having("failed") if not finding.is_of_other_score}
         if failed == {"your_number"}:  # as with weights, which are no mistake
             return "Your score could not be reproduced"
         if failed:
             return "Your score is not true"
-        if self.having("warned") or not isfinite(score.value):
+        if self._of_scores("warned") or not isfinite(score.value):
             return "Your score needs a second look"
         if any(finding.check == "held_out" for finding in self.having("not_run")):
             return "Your score could not be confirmed"
+        if self.having("failed"):
+            return "Your score holds, but the model gets wrong inputs below it"
+        if self.having("warned"):
+            return "Your score holds, but the model may get wrong inputs later"
         if self.having("not_run") or self.silenced:
             return "Your score holds, as far as it was checked"
         return "Your score holds"
