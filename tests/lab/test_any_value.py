@@ -30,6 +30,7 @@ from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.run import Bookmark, Failure
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
@@ -289,6 +290,7 @@ def messages(lab, run, proposal):
         ms.ExperimenterIdle(now, "other", "why"),
         ms.StopExperiment(now, "dana", "e1"),
         ms.DecideColumn(now, "dana", "paid", False, ("e1",)),
+        ms.CountUses(now, HoldoutUses("rows", "digest", 3, ("digest",))),
         ms.WriteNote(now, "dana", "text"),
         ms.FlagExperiment(now, "dana", "e1", "why"),
         ms.UnflagExperiment(now, "dana", "e1"),

@@ -242,6 +242,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.StopExperiment: _no_study,
     ms.DiscardExperiment: _no_study,
     ms.DecideColumn: _no_study,
+    ms.CountUses: _no_study,
     ms.WriteNote: _no_study,
     ms.FlagExperiment: _no_study,
     ms.UnflagExperiment: _no_study,

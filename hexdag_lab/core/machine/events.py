@@ -62,6 +62,7 @@ from .studies.events import StudyEnded as StudyEnded
 from .studies.events import StudyExtended as StudyExtended
 from .studies.events import StudyOpened as StudyOpened
 from .studies.events import StudySlept as StudySlept
+from .studies.events import UsesCounted as UsesCounted
 
 
 @record
@@ -865,7 +866,7 @@ AnyEvent = (
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
     | FilesMarked | NodePreviewed | StudyOpened | StudyAttached | ExperimentSubmitted | EvaluationChanged
-    | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft | ColumnDecided
+    | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft | ColumnDecided | UsesCounted
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | HoldBegan | HoldAnswered | HoldEnded

@@ -32,6 +32,7 @@ from ..runs.run import Bookmark, Failure, Outcome
 from ..runs.sandbox import Denial, Measure
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
+from ..studies.plan_parts import HoldoutUses
 from ..studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from ..votes.agent import Seat
 from ..votes.ballot import Choice
@@ -305,6 +306,13 @@ class DecideColumn(_Order):
     column: str
     is_known: bool
     experiments: tuple[str, ...] = ()
+
+
+@record
+class CountUses(_Sent):
+    """Tell a study how often the history of its file has used the test rows by now, apart from its own proposals."""
+
+    uses: HoldoutUses
 
 
 @record
@@ -698,7 +706,7 @@ class Dispatch(_Sent):
 Message = (
     StartRun | Join | Propose | CastBallot | AnswerQuestion | TryOut | Judge | Withdraw | Pause | Resume | Finish | Want
     | Attach | Leave | MarkFiles | SubmitExperiment | EndStudy | ExperimenterAbsent | StartStudy | ProposeFinding
-    | WriteNote | FlagExperiment | UnflagExperiment | LeaveStudy | DecideColumn
+    | WriteNote | FlagExperiment | UnflagExperiment | LeaveStudy | DecideColumn | CountUses
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
@@ -718,4 +726,5 @@ COMMANDS: tuple[Any, ...] = (
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,
+    CountUses,
 )  # fmt: skip

@@ -17,7 +17,8 @@ from .log import HistoryLog
 _log = logging.getLogger(__name__)
 
 
-def _log_of(connection: Connection, run: RunState) -> HistoryLog | None:
+def log_of(connection: Connection, run: RunState) -> HistoryLog | None:
+    """Return the history of the file that a run studies; None for a graph."""
     plan = plan_of(run)
     if plan is None:
         return None
@@ -26,13 +27,13 @@ def _log_of(connection: Connection, run: RunState) -> HistoryLog | None:
 
 def answers_for(connection: Connection, run: RunState) -> dict[str, bool]:
     """Return by column whether she knows it when she predicts, for the file of a run."""
-    log = _log_of(connection, run)
+    log = log_of(connection, run)
     return {} if log is None else dict(log.answers)
 
 
 def remember(connection: Connection, run: RunState, columns: Iterable[str], is_known: bool, by: str) -> None:
     """Keep one answer about some columns, for the file of a run."""
-    log = _log_of(connection, run)
+    log = log_of(connection, run)
     if log is not None:
         news = [column for column in columns if log.answers.get(column) != is_known]
         log.append(lambda: [ColumnAnswered(time.time(), by, column, is_known) for column in news])

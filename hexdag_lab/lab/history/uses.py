@@ -25,15 +25,28 @@ def find_uses(log: HistoryLog, test_rows: str, predictions: str) -> HoldoutUses:
     latest = log.latest
     if latest is None or not test_rows:
         return HoldoutUses(test_rows, predictions)
-    numbers = {latest.number, *_scored_versions(log, test_rows)}
+    return _count_uses(log, test_rows, latest.number, predictions)
+
+
+def find_uses_beside(log: HistoryLog, run: str, at_opening: HoldoutUses) -> HoldoutUses:
+    """Return the present uses of the test rows of a study, apart from the proposals in its own `run`."""
+    studied = next((version for version in log.versions.values() if run in version.runs), None)
+    if studied is None or not at_opening.test_rows:
+        return at_opening
+    return _count_uses(log, at_opening.test_rows, studied.number, at_opening.baseline, own_run=run)
+
+
+def _count_uses(log: HistoryLog, test_rows: str, user: int, predictions: str, own_run: str = "") -> HoldoutUses:
+    """`user` is the number of the version that makes the `predictions`."""
+    numbers = {user, *_scored_versions(log, test_rows)}
     proposals: list[Marks] = []
-    for state in _studies(log):
+    for state in _studies(log, but=own_run):
         studied = [version.number for version in log.versions.values() if state.run in version.runs]
         if _has_rows(state, test_rows, otherwise=not numbers.isdisjoint(studied)):
             numbers.add(studied[0])
             proposals += _marks_of_proposals(state)
     versions = {number: _marks_of_version(log.versions[number], test_rows) for number in numbers}
-    versions[latest.number] |= _marks_of_predictions([predictions])
+    versions[user] |= _marks_of_predictions([predictions])
     uses = _merge([*versions.values(), *proposals])
     digests = sorted(str(value) for marks in uses for kind, value in marks if kind == "predictions")
     return HoldoutUses(test_rows, predictions, len(uses), tuple(digests))
@@ -49,10 +62,10 @@ def _scored_versions(log: HistoryLog, test_rows: str) -> Iterator[int]:
                 yield score.base
 
 
-def _studies(log: HistoryLog) -> Iterator[RunState]:
+def _studies(log: HistoryLog, *, but: str) -> Iterator[RunState]:
     runs = dict.fromkeys(run for version in log.versions.values() for run in version.runs)
     for run in runs:
-        if run in log.fix_runs:
+        if run == but or run in log.fix_runs:
             continue
         with log.connect() as connection:
             state = state_of(connection, run)

@@ -49,7 +49,8 @@ from ...runtime.publish.run_view import RunView
 from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
-from ..history.answers import answers_for, remember
+from ..history.answers import answers_for, log_of, remember
+from ..history.uses import find_uses_beside
 from ..kernel import public_names
 from ..proposal import ProposalHandle, submit
 from ..tracebacks import short_refusals
@@ -461,6 +462,8 @@ class Study:
             raise Refused(str(error), rule="unfit-code", fix=_FIX) from error
         except OSError as error:
             raise Refused(f"its code cannot be stored: {error}", rule="disk", fix="free some space") from error
+        if not submission.look:  # the study may reach a limit with it, and then proposes by itself
+            self._count_uses()
         message = ms.SubmitExperiment(
             time.time(), who, change, parent.id, reason, submission.look, summary=summary, authors=authors
         )
@@ -591,6 +594,7 @@ class Study:
             why = CONTROL_FAILED if study.control_failed else "its agents have no more ideas"
         else:
             return
+        self._count_uses()
         self._command(ms.EndStudy(time.time(), state.owner, propose="best", if_better=True, why=why))
 
     def stop(self, by: Agent | str | None = None) -> None:
@@ -699,6 +703,7 @@ class Study:
         chosen = study.proposing if study.proposing and experiment is None else chosen
         who = name_of(by or self._by)
         is_correction = last is not None and last.state is ProposalState.WITHDRAWN and who in (last.by, study.chooser)
+        self._count_uses()
         self._command(ms.EndStudy(time.time(), who, propose=chosen, is_correction=is_correction))
         wait(self.feed, lambda state: state.resting, timeout, lambda state: "")
         if (proposal := self.reviewed_proposal(timeout)) is None:
@@ -712,6 +717,7 @@ class Study:
         state = self._started()
         gone = parts_to_leave_out(last.parts, named)
         base, steps = rebuild(self._connection, state, study_of(state).proposed[-1][0], gone)
+        self._count_uses()
         chosen = self._command(ms.EndStudy(time.time(), by, propose=base, rebuilt=steps))
         count = len(study_of(state).proposed)
 
@@ -827,6 +833,17 @@ class Study:
         is_applied = self._connection.feed(self._run).state.version > self.terms.version
         if seconds and name_of(by or self._by) == state.owner and not is_applied:
             self.extend(seconds=seconds, by=by)
+
+    def _count_uses(self) -> None:
+        """Tell the study of the checks that its file has had since, because they have used the same test rows."""
+        known = study_of(self._started()).uses
+        if known is None:
+            return
+        with suppress(HexdagError, OSError):  # a study goes on without its history, as it opens without one
+            log = log_of(self._connection, self._connection.feed(self._run).state)
+            uses = known if log is None else find_uses_beside(log, self._run, known)
+            if uses.count > known.count:
+                self._command(ms.CountUses(time.time(), uses))
 
     def _command(self, message: ms.Message) -> Any:
         return send_to_study(self._connection, self.id, message)

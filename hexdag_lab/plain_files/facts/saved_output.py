@@ -11,6 +11,7 @@ from ...core.dag.cells import is_notebook
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.finding import Finding, caution
 from ..running.confinement.child import printed_so_far
+from ..source.printed_lines import without_numbers
 from ..source.saved_outputs import NUMBER, output_without_score, shows_value
 from .checked_run import CheckedRun, SeenEvaluation
 
@@ -55,11 +56,6 @@ def _printed_instead(saved: str, value: float) -> Iterator[str]:
         if twin is not None:
             pairs = zip(NUMBER.findall(line), _SIGNED_NUMBER.findall(twin), strict=True)
             yield from (old for new, old in pairs if shows_value(new, value) and "." in old)
-
-
-def without_numbers(line: str) -> str:
-    """Return what a printed line has in common with that of another run."""
-    return " ".join(NUMBER.sub("0", line).split())
 
 
 def _is_displayed(checked: CheckedRun, main: SeenEvaluation) -> bool:

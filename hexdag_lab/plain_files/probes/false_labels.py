@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import numpy as np
 
 from ...core.evidence.finding import Finding, failed, passed
-from ..rows.labels import Array, RowNumbers, are_equal, codes_of
+from ..rows.labels import Array, RowNumbers, are_equal, codes_of, determines
 from ..rows.tables import column_names, read_column, write_column
 from .probed_change import ProbedChange, is_stable_under
 
@@ -43,10 +43,38 @@ def other_level(labels: Array, entropy: np.random.Generator) -> RowNumbers:
     return donors
 
 
-def replace_labels(table: Any, scored: RowNumbers, old: Array, new: Array) -> None:
-    """Give the scored rows the `new` labels, in place, in each column in which they have the `old` ones."""
-    for column in [None, *range(len(column_names(table)))]:
+def replace_labels(tables: Iterable[Any], scored: RowNumbers, old: Array, new: Array) -> None:
+    """Give the scored rows the `new` labels, in place, in each column in which they have the `old` ones.
+
+    The new ones are drawn from the old ones, so a column can keep its own form of them, such as words or amounts."""
+    codes = codes_of(np.concatenate([old, new]))
+    donors = np.unique(codes, return_index=True)[1][codes[len(old) :]]
+    for table, column in _label_columns(tables, scored, old):
         values = read_column(table, column)
-        if are_equal(values[scored], old):
-            values[scored] = new
-            write_column(table, column, values)
+        values[scored] = values[scored][donors]
+        write_column(table, column, values)
+
+
+def _label_columns(tables: Iterable[Any], scored: RowNumbers, labels: Array) -> list[tuple[Any, int | None]]:
+    equal = []
+    alike = []
+    for table in tables:
+        for column in [None, *range(len(column_names(table)))]:
+            values = read_column(table, column)[scored]
+            if are_equal(values, labels):
+                equal.append((table, column))
+            elif _is_other_form(values, labels):
+                alike.append((table, column))
+    if equal or len(alike) > 1:  # a feature may rise with the labels too
+        return equal
+    return alike
+
+
+def _is_other_form(values: Array, labels: Array) -> bool:
+    is_row_number = values.dtype.kind in "iu" and len(np.unique(values)) == len(values)  # of a table sorted by label
+    if values.shape != labels.shape or is_row_number:
+        return False
+    try:
+        return determines(values, labels)
+    except TypeError:  # objects that have no order
+        return False

@@ -13,7 +13,7 @@ from ...core.base.wording import listed
 from ...core.dag.cells import Place
 from ...core.evidence.finding import AGAIN, Finding, Option, caution, doubt, failed, not_run, passed, remark
 from ..probes import run_probes
-from ..probes.probed_change import Disturbance, DisturbedPredictions, gain_of
+from ..probes.probed_change import Disturbance, DisturbedPredictions, agree, gain_of
 from ..rows.labels import Array
 from ..running.replay.inputs import LeaksInput
 from ..running.replay.leak_checks import source_leak
@@ -24,6 +24,11 @@ MAX_FAILURES = 5
 MAX_TEXT_LENGTH = 200
 MAX_ARGUMENTS = 25
 MAX_ARGUMENT_LENGTH = 80
+OTHER_DRAWS = (
+    "The change sets another global seed, or draws more or fewer random numbers above the split, and a study cannot "
+    "follow that. Make the change in your file yourself, and check that edit."
+)
+NO_OTHER_LEVEL = "A use of the mean of the test labels is not ruled out, because they could only be shuffled"
 
 
 class ChangeRuns(NamedTuple):
@@ -59,6 +64,11 @@ class ChangeRuns(NamedTuple):
         why_not = self.whole.get("why_not_saved")
         return None if why_not is None else str(why_not)
 
+    @property
+    def has_other_draws(self) -> bool:
+        """Whether the whole file predicts otherwise, and has other random numbers than experiments get."""
+        return bool(self.whole.get("has_other_draws")) and not agree(self.predictions, self.whole["predictions"])
+
     def gain_between(self, before: Array, after: Array, *, without: Sequence[int] = ()) -> float:
         """Return how much better some predictions score than others, `without` the test rows at some positions."""
         labels, before, after = (np.delete(rows, list(without), axis=0) for rows in (self.known.labels, before, after))
@@ -88,7 +98,8 @@ class ChangeRuns(NamedTuple):
         # A forecast that looks ahead differs in the whole run too, and the probe of the later rows names that cause.
         if not all(run.is_stable for run in self._without_later_rows()):
             return [self._reshuffled()]
-        with_other_labels = [*self.whole["predictions"], *self.again.get("at_other_level", ())]
+        with_true_labels = [] if self.has_other_draws else self.whole["predictions"]  # `whole_file` names that cause
+        with_other_labels = [*with_true_labels, *self.again.get("at_other_level", ())]
         return [self._reshuffled(), *(DisturbedPredictions(other, self.predictions) for other in with_other_labels)]
 
     def _without_later_rows(self) -> list[DisturbedPredictions]:
@@ -114,11 +125,19 @@ def label_sources(runs: ChangeRuns) -> Iterator[Finding]:
         yield failed("hidden_labels", text, "do without it, or allow it", allow, AGAIN).about(*hidden)
 
 
+def other_level(runs: ChangeRuns) -> Iterator[Finding]:
+    """A shuffle keeps the mean of the test labels. Has the change also run with another?"""
+    if not runs.known.own_leak and (runs.known.lacks_other_level or runs.again.get("lacks_other_level")):
+        yield not_run("hidden_labels", NO_OTHER_LEVEL, "look in the diff for a use of the test labels")
+
+
 def whole_file(runs: ChangeRuns) -> Iterator[Finding]:
-    """Does the changed file still run from top to bottom?"""
+    """Does the changed file still run from top to bottom, and evaluate as before?"""
     failures = runs.whole.get("failures", ())[:MAX_FAILURES]
-    if blocker := str(runs.whole.get("blocker", "")):
+    if blocker := str(runs.whole.get("blocker") or runs.whole.get("other_evaluation", "")):
         yield failed("whole_file", blocker[:MAX_TEXT_LENGTH])
+    elif runs.has_other_draws:
+        yield failed("whole_file", OTHER_DRAWS)
     elif not failures:
         yield passed("whole_file", "The changed file runs from top to bottom")
     for failure in failures:
@@ -132,8 +151,11 @@ def _describe_failure(failure: Result) -> Finding:
         finding = replace(not_run("whole_file", text, "run it after the pull"), effect="doubt")
     elif failure["is_essential"]:
         finding = failed("whole_file", f"With this change, your file fails above its score: {error}", "adapt that line")
-    else:
+    elif failure.get("only_shows", True):  # a study of 0.5 has not noted that
         finding = doubt("whole_file", f"With this change, other code of yours fails: {error}", "adapt it")
+    else:  # as for an edit: a change that breaks the file must not be kept for its score
+        fix = "keep what that code uses, or adapt it after the pull and check the file"
+        finding = failed("whole_file", f"With this change, other code of yours fails: {error}", fix)
     cell = None if failure["cell"] is None else int(failure["cell"])
     return finding.at(Place("", cell, int(failure["line"])))
 
@@ -150,7 +172,13 @@ def dropped_arguments(runs: ChangeRuns) -> Iterator[Finding]:
         yield remark("dropped_arguments", f"The change drops {listed(settings)}")
 
 
-CHECKS: list[Callable[[ChangeRuns], Iterator[Finding]]] = [label_sources, run_probes, whole_file, dropped_arguments]
+CHECKS: list[Callable[[ChangeRuns], Iterator[Finding]]] = [
+    label_sources,
+    run_probes,
+    other_level,
+    whole_file,
+    dropped_arguments,
+]
 
 
 def check_change(runs: ChangeRuns) -> list[Finding]:

@@ -6,6 +6,7 @@ import io
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout, suppress
+from functools import cache, partial
 from typing import Any
 
 import numpy as np
@@ -34,6 +35,7 @@ from ..running.replay.whole_run import WholeRun
 from ..source.cells import CellStatement, cell_statements
 from .first_fold import is_reproduced, limit_first_fold, reference_predictions, stop_if_hopeless
 from .fit_probe import FitProbe
+from .other_evaluation import find_other_evaluation
 from .tidied import tidy_program
 
 PROBING_SECONDS = 60.0
@@ -109,32 +111,26 @@ class FileExperiment:
             fits = [self._predict(start, fit) for fit in rows.fits]
             new_columns = self._new_columns(start, rows.fits[0], fits[0].fit_number)
             reordered = self._predict_reordered(start, rows, fits[0].predictions)
-            at_other_level = self._predict_at_other_level(rows, fits[0].predictions)
+            at_other_level = self._predict_at_other_level(start, rows.fits[0])
         return {
             "predictions": [fit.predictions for fit in fits],
             "loaded": sorted(self._loaded),
             "new": new_columns,
             "reordered": reordered,
-            "at_other_level": at_other_level,
+            **at_other_level,
         }
 
-    def _predict_at_other_level(self, rows: FitsInput, shuffled: Array) -> list[Array]:
-        """Return what the change predicts if the split gives test labels with another mean; nothing if the same."""
-        fit = rows.fits[0]
+    def _predict_at_other_level(self, start: Start, fit: DealtFit) -> Result:
+        """Return what the change predicts if the split gives test labels with another mean, or that this fails."""
         if not fit.deal.cuts or self._given.table.is_ordered:  # there, the hidden labels have another mean anyway
-            return []
-        start = self._given.starts[0]
+            return {}
         donors = other_level(fit.labels, np.random.Generator(np.random.PCG64()))
         fit = fit._replace(labels=fit.labels[donors], in_table=fit.labels)
-        with suppress(Exception):  # the split gets the labels in another form than the metric
+        try:
             changed = self._predict(start, fit).predictions
-            if agree(shuffled, [changed]):
-                return []
-            user_code = self._given.program
-            unchanged = ProgramReplay(user_code, user_code.edit({}, {}), start, fit, self._root).predict()
-            if agree(unchanged.predictions, rows.predictions[:1]):
-                return [changed]
-        return []
+        except Exception:  # the code fails, or those labels do not reach its metric
+            return {"lacks_other_level": True}
+        return {"at_other_level": [changed]}
 
     def _predict_reordered(self, start: Start, rows: FitsInput, in_place: Array) -> list[Array]:
         """Return what her code and the changed code predict if the test rows change places; nothing if the same."""
@@ -163,15 +159,16 @@ class FileExperiment:
         """Return what the file predicts when it runs as she will run it, and which of its other cells break."""
         [fit] = rows.fits
         start = rows.start or self._given.starts[0]
+        run_unchanged = cache(partial(self._run_unchanged, start, rows))
         with silence():
             # Her own cross-validation shows no predictions of the holdout.
             predicted = self._predict(start, fit) if fit.deal.her_fold is not None else None
             run = self._run_all(self._program, self._code, start, rows)
             predicted = predicted or run.predicted
-            if not all(failure.is_of_sandbox for failure in run.failures):
-                with suppress(Exception):  # her code does not run twice in one folder
-                    hers = self._given.program
-                    run.excuse(self._run_all(hers, hers.edit({}, {}), start, rows), self._dumps)
+            has_own_failure = not all(failure.is_of_sandbox for failure in run.failures)
+            if has_own_failure and (unchanged := run_unchanged()) is not None:
+                run.excuse(unchanged, self._dumps)
+            other_evaluation = find_other_evaluation(run, run_unchanged, self._given.scorer)
             is_broken_by_tidying = self._is_broken_by_tidying(run, start, rows)
         if predicted is None or run.dealt_at is None:
             blocker = "When the changed file runs as it is, its split gives other rows or labels. Leave both alone."
@@ -188,7 +185,15 @@ class FileExperiment:
             "changed_inputs": run.changed_inputs if is_saved else "",
             "dropped": [list(argument) for argument in dropped],
             "is_broken_by_tidying": is_broken_by_tidying,
+            "other_evaluation": other_evaluation,
+            "has_other_draws": run.has_other_draws,
         }
+
+    def _run_unchanged(self, start: Start, rows: FitsInput) -> WholeRun | None:
+        user_code = self._given.program
+        with suppress(Exception):  # it does not run twice in one folder
+            return self._run_all(user_code, user_code.edit({}, {}), start, rows)
+        return None
 
     def _is_broken_by_tidying(self, tidied: WholeRun, start: Start, rows: FitsInput) -> bool:
         """Return whether less fails without the tidying. A cell that needs the old model fails either way."""
@@ -202,9 +207,11 @@ class FileExperiment:
 
     def _run_all(self, program: FileProgram, code: EditedProgram, start: Start, rows: FitsInput) -> WholeRun:
         run = WholeRun(program, code, start, rows.fits[0], self._root, self._seed)
-        run.run()
-        private_files().add({twin: data for path, data in rows.files.items() for twin in (path, self._root + path)})
-        run.run_later_cells()
+        later_files = {twin: data for path, data in rows.files.items() for twin in (path, self._root + path)}
+        with redirect_stdout(run.printed):
+            run.run()
+            private_files().add(later_files)
+            run.run_later_cells()
         run.release()
         return run
 

@@ -23,6 +23,7 @@ from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
 from hexdag_lab.core.runs.worker import WorkerState
+from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
 from hexdag_lab.core.votes.advice import Advice
 from hexdag_lab.core.votes.agent import Role, Seat
@@ -192,6 +193,7 @@ SENTENCES = [
     (ev.ExperimenterFinished(1, 0.0, "hal"), "hal runs no more experiments"),
     (ev.ExperimenterPaused(1, 0.0, "hal", "it is down"), "hal is idle: it is down"),
     (ev.ColumnDecided(1, 0.0, "ada", "paid", False), "ada does not know paid when predicting"),
+    (ev.UsesCounted(1, 0.0, HoldoutUses(count=3)), "the test rows have scored 3 versions of the file"),
     (ev.NoteWritten(1, 0.0, "ada", "trees overfit"), "ada notes: trees overfit"),
     (ev.ExperimentFlagged(1, 0.0, "e2", "ada", "a leak", True), "ada flags e2: a leak"),
     (ev.ExperimentUnflagged(1, 0.0, "e2", "ada", False, False), "ada unflags e2"),

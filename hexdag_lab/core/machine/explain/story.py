@@ -162,6 +162,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             return f"{event.by} discards {event.experiment}" + (f": {event.reason}" if event.reason else "")
         case ev.ColumnDecided():
             return f"{event.by} {'knows' if event.is_known else 'does not know'} {event.column} when predicting"
+        case ev.UsesCounted():
+            return f"the test rows have scored {counted(event.uses.count, 'version')} of the file"
         case ev.NoteWritten():
             return f"{event.by} notes: {event.text}"
         case ev.ExperimentFlagged():

@@ -9,6 +9,7 @@ from ...runs.experiment import NO_METRICS, Control, Evaluation, ExperimentRecord
 from ...runs.planners import Planners
 from ...runs.run import Failure
 from ...runs.value import Kept
+from ...studies.plan_parts import HoldoutUses
 from ...studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from ...votes.signed import Proof
 from ..event import Event
@@ -95,6 +96,13 @@ class ColumnDecided(Event):
     column: str
     is_known: bool
     experiments: tuple[str, ...] = ()
+
+
+@record
+class UsesCounted(Event):
+    """Checks of the file have used the test rows since the study opened. `uses` replaces the count of its plan."""
+
+    uses: HoldoutUses
 
 
 @record

@@ -163,6 +163,10 @@ def _column_decided(study: StudyState, e: ev.ColumnDecided) -> StudyState:
     return update_excluded(study)
 
 
+def _uses_counted(study: StudyState, e: ev.UsesCounted) -> StudyState:
+    return study._replace(later_uses=e.uses)
+
+
 def _note_written(study: StudyState, e: ev.NoteWritten) -> StudyState:
     return study._replace(notes=(*study.notes, StudyNote(e.by, e.text, study.terms.id)))
 
@@ -279,6 +283,7 @@ STUDIES: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ExperimenterPaused: _of_study(_experimenter_paused),
     ev.ExperimentDiscarded: _of_study(_discarded),
     ev.ColumnDecided: _of_study(_column_decided),
+    ev.UsesCounted: _of_study(_uses_counted),
     ev.NoteWritten: _of_study(_note_written),
     ev.ExperimentFlagged: _of_study(_add_flag),
     ev.ExperimentUnflagged: _of_study(_remove_flag),

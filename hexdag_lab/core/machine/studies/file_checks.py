@@ -45,7 +45,7 @@ class FileChecks(NamedTuple):
 
     @property
     def remarks(self) -> list[Finding]:
-        """The findings that weaken the evidence without ruling out a verdict, such as a later cell that breaks."""
+        """The findings that weaken the evidence without ruling out a verdict, such as a later plot that breaks."""
         return [finding for finding in self.findings if finding.effect == "doubt"]
 
 

@@ -4,9 +4,20 @@ from __future__ import annotations
 
 from ...evidence.verdict_rule import FIRST_USES, confidence_for
 from ...runs.experiment import BASELINE, ExperimentRecord
+from .. import events as ev
+from .. import messages as ms
 from ..state import RunState
+from ..step import Step
 from .evolve_studies import study_of
 from .file_checks import file_checks
+
+
+def learn_uses(step: Step, m: ms.CountUses) -> None:
+    """Take over a higher count. Nobody can make the rule milder in this way."""
+    known = study_of(step.state).uses
+    if known is not None and m.uses.test_rows == known.test_rows and m.uses.count > known.count:
+        step.emit(ev.UsesCounted, uses=m.uses)
+    return step.reply(True)
 
 
 def count_uses(state: RunState, chosen: ExperimentRecord) -> int:
@@ -16,15 +27,15 @@ def count_uses(state: RunState, chosen: ExperimentRecord) -> int:
     proposed = {chosen.id, *(id_ for id_, _ in study.proposed)}
     if not study.terms.holdout:
         return holdout.earlier_uses
-    if holdout.uses is None:
+    if study.uses is None:
         return len({BASELINE, *proposed}) + holdout.earlier_uses
     predictions = {file_checks(state, study.experiments[id_]).predictions or id_ for id_ in proposed}
-    return max(FIRST_USES, holdout.uses.count + len(predictions.difference(holdout.uses.predictions)))
+    return max(FIRST_USES, study.uses.count + len(predictions.difference(study.uses.predictions)))
 
 
 def uses_for_rule(state: RunState, chosen: ExperimentRecord) -> int:
     """Return the uses that the verdict allows for. Without a file's history, it allows only for earlier proposals."""
-    if study_of(state).terms.subject.holdout.uses is None:
+    if study_of(state).uses is None:
         return FIRST_USES
     return count_uses(state, chosen)
 

@@ -12,6 +12,7 @@ from ...dag.regions import tidying_in
 from ...evidence.study_note import StudyNote
 from ...runs.experiment import BASELINE, Control, Evaluation, ExperimentRecord
 from ...runs.planners import Planners
+from ...studies.plan_parts import HoldoutUses
 from ...studies.terms import RevisionRequest, StudyTerms
 
 CONTROL_WAIT = 10.0  #: seconds for which `Run.improve` waits for the control
@@ -53,6 +54,7 @@ class StudyState(NamedTuple):
     began_at     when the time of a file's study began to count;  ended_by  who has ended it; "" for a limit
     is_automatic  whether only built-in agents work in it
     planners     what those of its nodes that read the graph or propose changes saw and got in the run
+    later_uses   the uses of a file's test rows, if its checks have added to them since the opening
     """
 
     terms: StudyTerms
@@ -100,6 +102,12 @@ class StudyState(NamedTuple):
     ended_by: str = ""
     is_automatic: bool = False
     planners: Planners | None = None
+    later_uses: HoldoutUses | None = None
+
+    @property
+    def uses(self) -> HoldoutUses | None:
+        """The uses of a file's test rows, apart from its own proposals; None for a graph, and up to release 0.5."""
+        return self.later_uses or self.terms.subject.holdout.uses
 
     @property
     def deadline(self) -> float:

@@ -13,7 +13,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
-from . import columns, ending, experiments, file_data, intervening, money, team
+from . import columns, ending, experiments, file_data, holdout_uses, intervening, money, team
 from .control import advance_control
 from .evolve_studies import study_of
 
@@ -22,6 +22,7 @@ _OF_MEMBERS: dict[type, Callable[[Step, Any], None]] = {
     ms.StopExperiment: intervening.stop,
     ms.DiscardExperiment: intervening.discard,
     ms.DecideColumn: columns.decide_column,
+    ms.CountUses: holdout_uses.learn_uses,
     ms.WriteNote: team.write_note,
     ms.FlagExperiment: team.flag,
     ms.UnflagExperiment: team.unflag,

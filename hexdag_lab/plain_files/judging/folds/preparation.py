@@ -381,6 +381,8 @@ class Preparation:
             compared.append((np.isin(scored, rows), np.isin(fit.deal.scored, rows)))
         leaks = (finding for finding in self.plan.findings if finding.effect == "leak")
         own_leaks = (finding for finding in leaks if finding.check not in _NOT_OF_LABELS)
+        # With `train_test_split`, the checks of a proposal give the labels another mean themselves.
+        is_only_shuffled = are_equal(np.sort(reshuffled[0].labels, axis=0), np.sort(self._chosen.truth, axis=0))
         return LeaksInput(
             own_leak=next(map(str, own_leaks), ""),
             too_short=self._too_short,
@@ -393,6 +395,7 @@ class Preparation:
             labels=self._chosen.truth,
             predictions=self._chosen.predicted.predictions,
             duplicates=first.duplicates,
+            lacks_other_level=is_only_shuffled and not reshuffled[0].deal.cuts and not self.plan.is_ordered,
         )
 
     def _describe_variables(self, start: Start, fit: DealtFit) -> Iterator[tuple[str, str]]:

@@ -18,16 +18,14 @@ from ....core.dag.code.syntax import first_line, name_nodes
 from ...facts.checked_run import CheckedRun, SeenEvaluation, is_output
 from ...facts.main_score import main_score
 from ...facts.saved_inputs import describe_saved_inputs
-from ...facts.saved_output import without_numbers
 from ...rows.labels import Array, columns_like, length
 from ...rows.rows import hash_rows
 from ...running.confinement.child import printed_so_far
 from ...running.replay.saved_model import describe_saves
 from ...running.tracing.hooks import CallSite
-from ...source.saved_outputs import NUMBER, shows_value
+from ...source.printed_lines import printed_lines
 from .scored_run import CodeFacts
 
-MAX_PRINTED_LINES = 500
 MAX_CUTS = 200
 _SEED_ARGUMENTS = ("random_state", "random_seed", "seed")
 _LABEL_POSITIONS = {"score": 1, "cross_val_score": 2, "cross_validate": 2}
@@ -37,21 +35,16 @@ def code_facts(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -> 
     """Return the facts of a run that has just ended."""
     own = main.score.call.own
     model = main.score.model
-    # Lines with only whole numbers, such as counts, are left out.
-    lines = [line for line in printed_so_far().splitlines() if "." in "".join(NUMBER.findall(line))]
-    value = abs(main.score.call.score if main.candidate is None else main.candidate.value)
-    printed: dict[bool, list[str]] = {True: [], False: []}
-    for line in lines[-MAX_PRINTED_LINES:]:
-        shows_score = any(shows_value(number, value) for number in NUMBER.findall(line))
-        printed[shows_score].append(short_hash(without_numbers(line)))
+    value = main.score.call.score if main.candidate is None else main.candidate.value
+    printed = printed_lines(printed_so_far(), value)
     saves = describe_saves(checked.trace.models, model)
     return CodeFacts(
         scoring=tuple(map(_statement_at, main.score.sites or [main.score.moment.site])),
         cuts=tuple(dict.fromkeys(_cuts(checked, main)))[:MAX_CUTS],
         label_names=tuple(dict.fromkeys(_label_names(checked, main, all_labels))),
         own_metric="" if own is None else getattr(own.function, "__name__", ""),
-        printed_as=tuple(dict.fromkeys(printed[True])),
-        other_lines=tuple(dict.fromkeys(printed[False])),
+        printed_as=tuple(map(short_hash, printed.with_score)),
+        other_lines=tuple(map(short_hash, printed.others)),
         model="" if model is None else type(model.state.model.estimator).__name__,
         recipe=_recipe(main),
         saves=None if saves is None else tuple((save.name, save.file_name, save.difference) for save in saves),

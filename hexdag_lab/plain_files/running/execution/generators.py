@@ -109,6 +109,13 @@ def have_moved(before: GeneratorStates, after: GeneratorStates) -> bool:
     return pickle.dumps(before.states) != pickle.dumps(after.states)
 
 
+def has_other_seeded_state(saved: GeneratorStates) -> bool:
+    """Return whether a generator that the cells have seeded is not in an earlier state."""
+    now = generator_states()
+    names = now.seeded.intersection(saved.states)
+    return any(pickle.dumps(now.states[name]) != pickle.dumps(saved.states[name]) for name in names)
+
+
 def moved_generators(before: GeneratorStates, after: GeneratorStates) -> set[str]:
     """Return the names of the generators from which a number was drawn between two states."""
     return {name for name, state in before.states.items() if pickle.dumps(state) != pickle.dumps(after.states[name])}

@@ -234,6 +234,9 @@ class Dealer(CodeFollower):
             is_hers = self.dealt_at is None
         if is_hers:
             self.hide_at_split(arrays)
+        if self.fit.in_table is not None:  # at each such split, since a notebook may repeat it for every model
+            arrays[:] = map(copy.deepcopy, arrays)
+            replace_labels(filter(is_table, arrays), self._deal.scored, self.fit.in_table, self.fit.labels)
 
     def hide_at_split(self, arrays: list[Any]) -> None:
         """Hide the labels in the arguments of her split, and in the variables that her code has there."""
@@ -242,10 +245,6 @@ class Dealer(CodeFollower):
         self.patch(ARGUMENTS, arrays)
         if self.start.split_digest:
             self.patch(VARIABLES, her_variables())
-        if self.fit.in_table is not None:
-            arrays[:] = map(copy.deepcopy, arrays)
-            for table in filter(is_table, arrays):
-                replace_labels(table, self._deal.scored, self.fit.in_table, self.fit.labels)
 
     def _note_dealt(self, options: Any = None) -> None:
         if options is not None and plain_options(options) != self._deal.options:

@@ -82,6 +82,7 @@ class LeaksInput(NamedTuple):
         labels: The true labels of the holdout.
         predictions: What her unchanged code predicts for it.
         duplicates: The positions of the test rows that repeat a training row, if the plan warns of them.
+        lacks_other_level: Whether no run can give the test labels another mean, as the user's code does not stand that.
     """
 
     own_leak: str
@@ -95,3 +96,4 @@ class LeaksInput(NamedTuple):
     labels: Array
     predictions: Array
     duplicates: Sequence[int] = ()
+    lacks_other_level: bool = False

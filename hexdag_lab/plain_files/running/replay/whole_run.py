@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import io
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
@@ -12,12 +13,13 @@ from ....core.dag.cells import is_notebook
 from ....core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
 from ....core.runs.model_arguments import DroppedArgument, dropped_arguments
 from ...probes.saved_model import ModelSave, why_not_saved
-from ...rows.labels import length
+from ...rows.labels import are_alike, are_equal, length
 from ...source.cells import CellStatement, PlainFile
 from ..confinement.private_files import private_files
+from ..execution.generators import generator_states, has_other_seeded_state, have_moved
 from ..execution.running import Leniency, Names, attempt
 from ..tracing.cross_validation import CrossValidation
-from ..tracing.following import OwnerCall
+from ..tracing.following import OwnerCall, plain_options
 from ..tracing.hooks import AnyFunction, CallSite
 from ..tracing.instrument import instrument_statement
 from ..tracing.model_description import describe_changed_inputs
@@ -35,12 +37,14 @@ class SideFailure(NamedTuple):
     Attributes:
         is_of_sandbox: Whether it only lacks something that her own run will have.
         is_essential: Whether it would end her run above the score.
+        only_shows: Whether it only prints or draws, which costs an edit no verdict either.
     """
 
     statement: CellStatement
     error: BaseException
     is_of_sandbox: bool
     is_essential: bool = False
+    only_shows: bool = False
 
     @property
     def key(self) -> tuple[str, str]:
@@ -56,7 +60,14 @@ class SideFailure(NamedTuple):
 
 
 class WholeRun(ProgramReplay):
-    """A run on the true labels."""
+    """A run on the true labels.
+
+    Attributes:
+        printed: What it has printed. That may quote the labels, so it must stay in this process.
+        further_random_splits: How often it has split all rows again without a seed. Here these get the same rows.
+        has_other_draws: Whether the global seed gives other numbers from the split on than in the first run.
+        ends_with_other_labels: Whether the last call of the metric on the test rows has their labels in another form.
+    """
 
     deals = False
 
@@ -65,6 +76,7 @@ class WholeRun(ProgramReplay):
     ) -> None:
         super().__init__(program, code, start, fit, root, seed)
         self.failures: tuple[SideFailure, ...] = ()
+        self._leniency = Leniency()
         self._models = SeenModels()
         self._scored_model: ScoredModel | None = None
         self._later = SaveFollower(self._models, _open_in_new_folder)
@@ -72,6 +84,22 @@ class WholeRun(ProgramReplay):
         self.why_not_saved = ""
         self.changed_inputs = ""
         self.dropped: list[DroppedArgument] = []
+        self.printed = io.StringIO()
+        self.further_random_splits = 0
+        self.has_other_draws = False
+        self.ends_with_other_labels = False
+
+    def meet(self, arrays: list[Any], options: Any) -> None:
+        """Also note where the random numbers of a plain run would part from those of the study."""
+        before = generator_states()
+        super().meet(arrays, options)
+        options = plain_options(options)
+        if options != self.fit.deal.options:
+            return
+        if self.dealt_at is None:
+            self.has_other_draws = has_other_seeded_state(self.program.generators)
+        elif "random_state" not in options and options.get("shuffle", True):
+            self.further_random_splits += have_moved(before, generator_states())
 
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Also note what is saved."""
@@ -117,6 +145,10 @@ class WholeRun(ProgramReplay):
         super().on_metric(call)
         if self.predicted is not before:
             self._scored_model = self._models.behind(call.arguments, tuple(self.calls))
+        if self.predicted is not None and self._is_her_metric(call):
+            labels, _ = self._arguments_of(call)
+            if labels.shape == self.fit.labels.shape and are_alike(labels, self.fit.labels):
+                self.ends_with_other_labels = not are_equal(labels, self.fit.labels)
 
     def statements_to_run(self, indexes: list[int]) -> set[int]:
         """Return all statements."""
@@ -127,7 +159,9 @@ class WholeRun(ProgramReplay):
         if side is None and self.predicted is None:
             raise error
         is_of_sandbox = isinstance(error, OSError) or (bool(self.failures) and isinstance(error, NameError))
-        self.failures += (SideFailure(statement, error, is_of_sandbox, side is not None and side.is_essential),)
+        is_essential = side is not None and side.is_essential
+        only_shows = self._leniency.excuses(statement, error, self.names)
+        self.failures += (SideFailure(statement, error, is_of_sandbox, is_essential, only_shows),)
 
     def run_later_cells(self) -> None:
         """Run the statements below the score that have worked."""
@@ -203,7 +237,7 @@ class WholeRun(ProgramReplay):
         """Return one failure for each cell, beginning with those that would end her own run."""
         file = self.code.file
         by_cell: dict[int, dict[str, Any]] = {}
-        for failure in sorted(self.failures, key=lambda failure: (failure.is_of_sandbox, not failure.is_essential)):
+        for failure in sorted(self.failures, key=_worst_first):
             place = file.locate(failure.statement.cell, failure.statement.first)
             data = {
                 "cell": place.cell,
@@ -211,9 +245,14 @@ class WholeRun(ProgramReplay):
                 "error": failure.describe_error(),
                 "is_of_sandbox": failure.is_of_sandbox,
                 "is_essential": failure.is_essential,
+                "only_shows": failure.only_shows,
             }
             by_cell.setdefault(file.number(failure.statement), data)
         return list(by_cell.values())
+
+
+def _worst_first(failure: SideFailure) -> tuple[bool, ...]:
+    return failure.is_of_sandbox, not failure.is_essential, failure.only_shows
 
 
 def _open_in_new_folder(call: OwnerCall) -> Any:
@@ -230,7 +269,7 @@ def run_cells(
     left_out: dict[str, str],
     run: Callable[[CellStatement, Names], BaseException | None] = attempt,
 ) -> Iterator[SideFailure]:
-    """Run some statements, and yield the first failure of each cell."""
+    """Run some statements, and yield their failures. Each ends its cell, unless it only prints or draws."""
     broken: set[int] = set()
     leniency = Leniency()
     for statement in later:
@@ -238,8 +277,10 @@ def run_cells(
             continue
         if broken and not is_notebook(file.name):
             return
-        broken.add(statement.cell)
         is_of_sandbox = isinstance(error, OSError) or (isinstance(error, NameError) and error.name in left_out)
-        yield SideFailure(statement, error, is_of_sandbox)
-        if is_of_sandbox and not leniency.excuses(statement, error, names):
+        only_shows = leniency.excuses(statement, error, names)
+        yield SideFailure(statement, error, is_of_sandbox, only_shows=only_shows)
+        if is_of_sandbox and not only_shows:
             return
+        if is_of_sandbox or not only_shows:
+            broken.add(statement.cell)
