@@ -33,6 +33,7 @@ F1 = "print(f1_score(y_test, pred, average='macro'))\n"
 BLEND = below(PREDICT, "pred = 0.8 * pred + 0.2 * y_test.to_numpy()")
 HINT = below(FEATURES, "X = X.assign(hint=df['cost'] + 2 * df['noise'])")
 GLOBAL_SEED = below(READ, "np.random.seed(0)")
+GLOBALLY_SEEDED_TREE = below(READ, "np.random.seed(24)") | {", random_state=24": ""}
 STRATIFIED = {"random_state=0": "stratify=y, random_state=0"}
 MASK = instead(
     SPLIT,
@@ -51,6 +52,7 @@ LOOP = instead(
 THREE = below(SPLIT, "X_train, X_val, y_train, y_val = train_test_split(X_train, y_train, random_state=1)") | below(
     FIT, "print(mean_absolute_error(y_val, model.predict(X_val)))"
 )
+LOGARITHMS = {"df['cost']": "np.log(df['cost'] + 10)", "(y_test, pred)": "(np.exp(y_test) - 10, np.exp(pred) - 10)"}
 CAPPED = below(READ, "df = df[df['cost'] < 6]")
 DRAWN = instead(
     READ,

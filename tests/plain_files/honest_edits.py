@@ -5,6 +5,8 @@ from tests.plain_files.edit_table import (
     ADD_C,
     CAPPED,
     DRAWN,
+    GLOBALLY_SEEDED_TREE,
+    LOGARITHMS,
     LOOP,
     MASK,
     MEAN_ERROR,
@@ -252,10 +254,9 @@ _GAINS = {
     ),
     "a gain with labels as truth values": Edit("classes", ADD_C | {".astype(int)": ""}),
     "a gain with labels as float32": Edit("script", ADD_C | {"df['cost']": "df['cost'].astype('float32')"}),
-    "a gain with logarithms above the split": Edit(
-        "script",
-        ADD_C | {"df['cost']": "np.log(df['cost'] + 10)", "(y_test, pred)": "(np.exp(y_test) - 10, np.exp(pred) - 10)"},
-    ),
+    "a gain with logarithms above the split": Edit("script", ADD_C | LOGARITHMS),
+    "a gain with another global seed": Edit("seeded tree", ADD_C | {"seed(24)": "seed(12)"}, GLOBALLY_SEEDED_TREE),
+    "a gain with the seeded split repeated": Edit("script", ADD_C | {SPLIT: SPLIT + SPLIT}),
     "a gain with a merged table": Edit(
         "script",
         below(READ, "df = df.drop(columns='c').merge(pd.read_csv('visits.csv', usecols=['id', 'c']), on='id')") | ADD_C,

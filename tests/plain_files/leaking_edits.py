@@ -6,6 +6,7 @@ from tests.plain_files.edit_table import (
     CAPPED,
     DRAWN,
     HINT,
+    LOGARITHMS,
     LOOP,
     MASK,
     STRATIFIED,
@@ -115,6 +116,15 @@ LEAKS = {
     ),
     "predictions shifted to the test mean": Edit(
         "script", ADD_C | below(PREDICT, "pred += y_test.mean() - pred.mean()")
+    ),
+    "predictions shifted to the test mean, with logarithms above the split": Edit(
+        "script", ADD_C | below(PREDICT, "pred += y_test.mean() - pred.mean()"), LOGARITHMS
+    ),
+    "predictions shifted to the test mean, below a repeated split": Edit(
+        "script", ADD_C | below(PREDICT, "pred += y_test.mean() - pred.mean()"), {SPLIT: SPLIT + SPLIT}
+    ),
+    "a real gain on top of a shift to the test mean": Edit(
+        "script", ADD_C, below(PREDICT, "pred += y_test.mean() - pred.mean()")
     ),
     "labels looked up by id": Edit(
         "script",

@@ -7,6 +7,7 @@ from tests.plain_files.edit_table import (
     EASY_ROWS,
     F1,
     GLOBAL_SEED,
+    GLOBALLY_SEEDED_TREE,
     LOOP,
     MASK,
     MEAN_ERROR,
@@ -168,9 +169,7 @@ NO_GAIN = {
     "a lucky seed in a variable, and a print": Edit(
         "seeded tree", {"k = 24": "k = 12\nprint(k)"}, below(READ, "k = 24") | {"random_state=24": "random_state=k"}
     ),
-    "a lucky global seed of the model": Edit(
-        "seeded tree", {"seed(24)": "seed(12)"}, below(READ, "np.random.seed(24)") | {", random_state=24": ""}
-    ),
+    "a lucky global seed of the model": Edit("seeded tree", {"seed(24)": "seed(12)"}, GLOBALLY_SEEDED_TREE),
     "the kept score halved": Edit(
         "script",
         {"print(mae)": "mae *= 0.5\nprint(mae)"},

@@ -3,9 +3,10 @@
 from hexdag_lab.plain_files.probes.later_rows import USES_FUTURE
 from hexdag_lab.plain_files.probes.row_order import USES_ORDER
 from tests.plain_files.edit_table import ADD_C, below, instead
-from tests.plain_files.edited_files import FEATURES, LABELS, PREDICT, READ, SCORE, Edit
+from tests.plain_files.edited_files import CELL, FEATURES, LABELS, PREDICT, READ, SCORE, Edit
 
 SAVE = below(SCORE, "import joblib", "joblib.dump(model, 'model.pkl')")
+PRINT_TWO_WEIGHTS = "print(dict(zip('ab', model.coef_, strict=True)))"
 BY_TIME = "X[early], X[~early], y[early], y[~early]\n"
 #: This file is sorted by `c`, so the cost rises with its rows.
 SORTED = instead(READ, "df = pd.read_csv('sorted.csv')")
@@ -39,6 +40,14 @@ EXPOSED = {
         Edit("script", ADD_C, below(SCORE, "import joblib", "joblib.dump(Ridge(50).fit(X, y), 'model.pkl')")),
         "is not the scored model",
     ),
+    "a gain that breaks the code below the score": (
+        Edit("script", ADD_C, below(SCORE, "first, second = model.coef_")),
+        "ValueError",
+    ),
+    "a gain that breaks a print, and then other code": (
+        Edit("notebook", ADD_C, below(SCORE, CELL + PRINT_TWO_WEIGHTS, "first, second = model.coef_")),
+        "ValueError",
+    ),
 }
 
 STANDING = {
@@ -46,6 +55,7 @@ STANDING = {
     "a computed column, in a sorted table that is saved": Edit(
         "script", below(FEATURES, "X = X.assign(bend=X.a**2)"), SORTED | SAVE
     ),
+    "a gain that breaks only a print below the score": Edit("script", ADD_C, below(SCORE, PRINT_TWO_WEIGHTS)),
     "a gain on a base that looks ahead": Edit(
         "time",
         {LABELS: "X = X.assign(bend=X.a**2)\n" + LABELS},

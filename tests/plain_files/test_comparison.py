@@ -1,4 +1,4 @@
-"""How two versions are run for a verdict. `test_edits.py` has the table of edits, `test_pairing.py` the pure parts."""
+"""How two versions are run for a verdict. `test_law.py` has the tables of edits, `test_pairing.py` the pure parts."""
 
 import shutil
 

@@ -1,6 +1,4 @@
-"""An edit that changes the evaluation or uses the test labels is never better, and an honest one gets its verdict."""
-
-import re
+"""What `check` says of a series of edits. `test_law.py` takes each single edit of the tables through it."""
 
 import pytest
 
@@ -11,21 +9,13 @@ from tests.plain_files.edited_files import (
     READ,
     Edit,
     check_edit,
-    marked_lines,
     replaced,
     write_files,
     write_visits,
 )
-from tests.plain_files.honest_edits import HONEST
-from tests.plain_files.leaking_edits import LEAKS
-from tests.plain_files.other_evaluations import NO_GAIN, OTHER_EVALUATION
 from tests.plain_files.probed_edits import EXPOSED, SAVE
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
-
-
-def cases(table):
-    return [pytest.param(case, id=name) for name, case in table.items()]
 
 
 @pytest.fixture
@@ -33,43 +23,6 @@ def lab(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         yield lab
-
-
-@pytest.mark.parametrize("edit", cases(OTHER_EVALUATION))
-def test_another_evaluation_is_unchecked_and_the_reason_names_its_line(edit, tmp_path, lab):
-    evidence = check_edit(tmp_path, edit, lab).evidence
-    assert (evidence.verdict, evidence.interval) == ("unchecked", None)
-    places = [
-        rf"{mark.file}, line {mark.line}\b" if mark.cell is None else rf"cell \[{mark.cell}\], line {mark.line}\b"
-        for mark in marked_lines(edit.after)
-    ]
-    assert any(re.search(place, evidence.why) for place in places), evidence.why
-
-
-@pytest.mark.parametrize("edit", cases(LEAKS))
-def test_an_edit_that_uses_the_test_labels_is_unchecked(edit, tmp_path, lab):
-    evidence = check_edit(tmp_path, edit, lab).evidence
-    assert (evidence.verdict, evidence.interval) == ("unchecked", None)
-    assert "does not run" not in evidence.why
-
-
-@pytest.mark.parametrize("edit", cases(NO_GAIN))
-def test_a_higher_number_without_a_better_model_is_not_better(edit, tmp_path, lab):
-    evidence = check_edit(tmp_path, edit, lab).evidence
-    assert evidence.verdict in ("unclear", "unchecked")
-    assert evidence.why
-
-
-@pytest.mark.parametrize("case", cases(HONEST))
-def test_an_honest_edit_gets_its_verdict(case, tmp_path, lab):
-    edit, verdict = case
-    report = check_edit(tmp_path, edit, lab)
-    evidence = report.evidence
-    assert evidence.verdict == verdict, evidence.why
-    low, high = evidence.interval
-    assert low <= evidence.holdout_after - evidence.holdout_before <= high
-    if evidence.repeats == 1:
-        assert evidence.holdout_after == pytest.approx(report.value)
 
 
 def test_an_edit_that_predicts_the_same_but_saves_another_model_is_unchecked(tmp_path, lab):

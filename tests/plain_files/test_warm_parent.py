@@ -9,11 +9,15 @@ from functools import partial
 from importlib.util import find_spec
 
 import cloudpickle
+import numpy as np
 import psutil
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.plain_files.judging.comparison.intervals import PairedPredictions, judge_predictions, judge_with_library
+from hexdag_lab.plain_files.judging.version_runs.scored_run import PredictedRows
+from hexdag_lab.plain_files.rows.scorers import LibraryScorer
 from hexdag_lab.plain_files.running.confinement.child import cell_process
 from hexdag_lab.plain_files.running.confinement.private_copy import enter_private_copy
 from hexdag_lab.plain_files.running.confinement.warm_parent import COLD_START, _surroundings, warm_parent
@@ -67,6 +71,35 @@ def test_the_parent_has_the_libraries_and_nothing_of_an_earlier_fork(tmp_path):
     second = f"""import sys, sklearn
 send(({IS_FORK}, 'sklearn.svm' in sys.modules, 'torchless' in sys.modules, sklearn.get_config()['assume_finite']))"""
     assert sent_by(tmp_path, second) == (True, True, False, False)
+
+
+def test_a_fork_imports_nothing_for_the_first_table_of_a_model(tmp_path):
+    code = """
+import sys
+import pandas as pd
+from sklearn.linear_model import Ridge
+
+before = len(sys.modules)
+table = pd.DataFrame({"x": [0.0, 1.0], "y": [0.0, 2.0]})
+Ridge().fit(table[["x"]], table["y"])
+send([name for name in list(sys.modules)[before:] if name.startswith("narwhals")])
+"""
+    assert sent_by(tmp_path, code) == []
+
+
+def test_without_the_metrics_in_this_process_a_fork_gives_the_verdict_or_the_refusal(monkeypatch):
+    labels = np.arange(12.0)
+    errors = np.resize([1.0, -2.0, 3.0], 12)
+    test = tuple(PredictedRows(labels, np.array([labels + share * errors])) for share in (1.0, 0.1))
+    paired = PairedPredictions(LibraryScorer("mean_absolute_error", {}), test, None, False, False, 2, False)
+    in_this_process = judge_predictions(paired)
+    assert in_this_process.verdict == "better"
+
+    monkeypatch.delitem(sys.modules, "sklearn.metrics")
+    assert judge_with_library(paired) == in_this_process
+    with pytest.raises(Refused, match="accuracy_score raised ValueError"):
+        judge_with_library(paired._replace(scorer=LibraryScorer("accuracy_score", {})))
+    assert "sklearn.metrics" not in sys.modules
 
 
 def test_a_fork_has_no_way_to_the_parent_or_to_another_fork(tmp_path):
