@@ -32,6 +32,7 @@ READ_TOO = inputs("day", "night", "age", "calls")
 FEWER = inputs("day", "night")
 REORDERED = inputs("age", "day", "night")
 LOGGED = replace(OLD, checksums=(1.0, 1.0, 2.0))
+BESIDE_SCALER = replace(OLD, idle_steps=("StandardScaler",))
 SCALED = replace(OLD, steps=("StandardScaler",), unsaved_steps=("StandardScaler",))
 
 
@@ -72,6 +73,7 @@ def texts(result):
         (WHOLE, READ_TOO, "now needs `calls`, and is loaded by predict.py"),
         (LISTS, LOGGED, "now takes other values in `age`, and is loaded by predict.py"),
         (TYPES, SCALED, "predict.py loads the model, but does not pass its rows through the StandardScaler"),
+        ("model.predict(scaler.transform([[1, 2, 3]]))", BESIDE_SCALER, "has learned from raw values"),
         ("model.predict(StandardScaler().fit_transform([[1, 2, 3]]))", SCALED, "fits the StandardScaler again"),
     ],
 )
@@ -84,6 +86,7 @@ def test_an_edit_that_a_loader_has_not_followed_gets_one_warning(project, loader
     ("loader", "new"),
     [
         (LISTS, OLD),
+        (LISTS, BESIDE_SCALER),
         (LISTS, replace(LOGGED, rows="others")),
         (CHARGES, COMPUTED),
         (TYPES.replace("40", "40, day + night"), COMPUTED),

@@ -20,6 +20,7 @@ class SavedInputs:
         takes_names: Whether it finds its columns by name, and passes over any others.
         steps: The classes of the transformers that its training rows have passed, outside the model.
         unsaved_steps: Those of them that the file does not save.
+        idle_steps: The saved scalers of its columns that its training rows have not passed.
         written: The names of all files that the run writes.
         cell: That of the statement which saves it.
         line: Likewise.
@@ -34,6 +35,7 @@ class SavedInputs:
     takes_names: bool = False
     steps: tuple[str, ...] = ()
     unsaved_steps: tuple[str, ...] = ()
+    idle_steps: tuple[str, ...] = ()
     written: tuple[str, ...] = ()
     cell: int = 1
     line: int = 1

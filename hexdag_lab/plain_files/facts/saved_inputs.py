@@ -13,9 +13,10 @@ from ..rows.labels import as_array
 from ..rows.tables import as_frame
 from ..running.tracing.data_flow import SeenFit
 from ..running.tracing.model_description import InputSample
-from ..running.tracing.models import SeenSave, predictor_of
+from ..running.tracing.models import SeenSave, predictor_of, wrapped_by
 from .checked_run import CheckedRun, SeenEvaluation
 from .training_table import TrainingTable, TrainingTables, is_narrow
+from .transformer_flow import input_columns
 
 MAX_WRITTEN_FILES = 50
 #: Other code can do without these: it may have no gaps, or type the codes.
@@ -64,10 +65,20 @@ def _describe(checked: CheckedRun, fit: SeenFit, saves: list[SeenSave]) -> Saved
         takes_names=bool(taken),
         steps=tuple(dict.fromkeys(step.name for step in steps)),
         unsaved_steps=tuple(step.name for step in steps if not checked.trace.models.has_saved(step.fit.estimator)),
+        idle_steps=() if steps else _idle_scalers(checked, table, saves),
         written=tuple(sorted(written))[:MAX_WRITTEN_FILES],
         cell=statement.cell,
         line=statement.first,
     )
+
+
+def _idle_scalers(checked: CheckedRun, table: TrainingTable, saves: list[SeenSave]) -> tuple[str, ...]:
+    models = checked.trace.models
+    if len(models.saves) > len(saves) or wrapped_by(saves[-1].state.model.estimator) is not None:
+        return ()  # another model may need them, and a pipeline saves its own
+    fits = (fit for fit in checked.trace.flow.fits if models.has_saved(fit.estimator))
+    names = (type(fit.estimator).__name__ for fit in fits if table.names and list(input_columns(fit)) == table.names)
+    return tuple(dict.fromkeys(name for name in names if name.endswith("Scaler")))
 
 
 def _names_of(table: TrainingTable, taken: list[str], texts: list[str]) -> tuple[str, ...]:

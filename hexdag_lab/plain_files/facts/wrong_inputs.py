@@ -201,6 +201,9 @@ class _InputComparison:
         expected = _transformed_by(step.fit, call.features)
         if expected is None or not is_narrow(expected) or values.have_same_values(fit.features, step.fit.features):
             return None
+        scored = (one.use.features for one in self._new.tables.checked.evaluations if one.use is not None)
+        if fit.output is not None and any(values.have_same_values(fit.output, rows) for rows in scored):
+            return None  # `refitted_on_test` reports that fit
         ours = list(step.columns)
         wanted = NumberTable(expected).values[:, list(step.columns.values())]
         if are_close(wanted, self._values[:, ours]):

@@ -74,7 +74,7 @@ def with_saved_model(
 def with_present_loaders(result: FileCheck, request: FileRequest) -> FileCheck:
     """Return a stored result with the findings on the loaders as they are now."""
     use = result.saved_model
-    if use is None or not (use.before or use.inputs.steps):
+    if use is None or not (use.before or use.inputs.steps or use.inputs.idle_steps):
         return result
     return _with_findings(result, request, use, _read_loaders(request, use.inputs))
 
@@ -99,7 +99,7 @@ def _describe_change(old: SavedInputs, new: SavedInputs) -> str:
 def _with_findings(result: FileCheck, request: FileRequest, use: SavedModelUse, loaders: list[LoaderCode]) -> FileCheck:
     findings = []
     for loader in loaders:
-        finding = _proven_mismatch(loader, use) or _skipped_step(loader, use.inputs, request) or _doubt(loader, use)
+        finding = _proven_mismatch(loader, use) or _other_steps(loader, use.inputs, request) or _doubt(loader, use)
         if finding is not None and not is_silenced(finding, request):
             findings.append(replace(finding, is_of_other_score=True, file=finding.file or loader.name))
     return result.with_saved_model(replace(use, findings=tuple(findings)))
@@ -148,7 +148,11 @@ def _is_named(column: str, loader: LoaderCode) -> bool:
     return any(word == column or word.startswith(f"{column}_") for word in loader.words)
 
 
-def _skipped_step(loader: LoaderCode, inputs: SavedInputs, request: FileRequest) -> Finding | None:
+def _other_steps(loader: LoaderCode, inputs: SavedInputs, request: FileRequest) -> Finding | None:
+    place = request.file.locate(inputs.cell, inputs.line)
+    if inputs.idle_steps and loader.scales:
+        text = f"{loader.name} uses the {listed(inputs.idle_steps)}, but the model has learned from raw values"
+        return caution(USED_AS_TRAINED, safe_line(text), "scale the rows in both files, or in neither").at(place)
     if not inputs.steps or not loader.builds_rows or loader.reads_one_of(inputs.written):
         return None
     if loader.calls("transform") or loader.computes:
@@ -160,7 +164,7 @@ def _skipped_step(loader: LoaderCode, inputs: SavedInputs, request: FileRequest)
     advice = "load that too, and call its transform"
     if inputs.unsaved_steps:
         advice = f"save a Pipeline of the {steps} and the model, which takes raw rows"
-    return caution(USED_AS_TRAINED, safe_line(text), advice).at(request.file.locate(inputs.cell, inputs.line))
+    return caution(USED_AS_TRAINED, safe_line(text), advice).at(place)
 
 
 def _doubt(loader: LoaderCode, use: SavedModelUse) -> Finding | None:

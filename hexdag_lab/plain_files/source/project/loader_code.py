@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import cached_property
@@ -16,6 +17,7 @@ from ....lab.pull.changed_cells import read_cells
 from .code_files import CodeFile, texts_behind
 
 MAX_MODULES = 20
+_SCALER = re.compile(r"scal|\bsc\b", re.IGNORECASE)
 _TABLES = ("DataFrame", "array", "asarray")
 #: Code with one of these asks the model for its columns.
 _COLUMNS_OF_MODEL = frozenset({"feature_names_in_", "feature_name_", "feature_names_", "feature_names", "feature_name"})
@@ -83,6 +85,12 @@ class LoaderCode:
     def builds_rows(self) -> bool:
         """Whether the rows begin here. Otherwise its callers may have prepared them."""
         return self.reads_table or bool(self.row_widths) or self.calls(*_TABLES)
+
+    @property
+    def scales(self) -> bool:
+        """Whether it calls the `transform` of something that is named like a scaler."""
+        transforms = (call for call in self._calls if called_name(call) == "transform")
+        return any(_SCALER.search(ast.unparse(call.func)) for call in transforms)
 
     @property
     def computes(self) -> bool:
