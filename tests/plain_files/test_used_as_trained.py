@@ -65,6 +65,12 @@ MISTAKES = {
     "scaling by hand": (BY_HAND, f"model.predict({ROW})", "skip the scaling"),
     "a logarithm": (LOGGED, f"model.predict({FRAME})", "skip the logarithm: `income`"),
     "a logarithm above the scaler": (BOTH, f"model.predict(scaler.transform({FRAME}))", "skip the logarithm: `income`"),
+    "a logarithm below dropna": (
+        "full = df.dropna().reset_index(drop=True)\n"
+        "model = Ridge().fit(full[N].assign(income=np.log(full.income)), full.rent)",
+        f"model.predict({FRAME})",
+        "skip the logarithm",
+    ),
     "two steps": (BOTH, f"model.predict({ROW})", "skip the logarithm and the StandardScaler"),
     "a scaler fitted on the row": (SCALED, f"model.predict(scaler.fit_transform({FRAME}))", "fitted again on them"),
     "a new scaler for a table": (SCALED, f"{NEW}model.predict(StandardScaler().fit_transform(new[N]))", "fitted again"),
@@ -131,6 +137,7 @@ CORRECT = {
         "model.predict(([[2000, 30, 52000]] - scaler.mean_) / scaler.scale_)",
     ),
     "a row in scaled units": (SCALED, "model.predict([[0.5, -1.2, 3]])"),
+    "a probe in scaled units": (SCALED, "model.predict([[5, 5, 5]])"),
     "a test row": (SCALED_FIRST, "model.predict(B[:1])"),
     "a grid for a plot": (SCALED_FIRST, "model.predict(np.mgrid[-1:2:9j, -1:2:9j, -1:2:9j].reshape(3, -1).T)"),
     "a loaded model and scaler": (

@@ -103,7 +103,7 @@ class NewRows:
                 case ast.keyword(arg=name, value=value) if name in columns and not _reads(value, columns):
                     return True
                 case ast.Assign(targets=[ast.Subscript() | ast.Attribute() as target], value=value):
-                    if _reads(target, columns) and not (isinstance(value, ast.Call) and _reads(value, columns)):
+                    if _reads(target, columns) and (isinstance(value, ast.BinOp) or not _reads(value, columns)):
                         return True
                 case ast.Dict(keys=keys) if None in keys:  # as in `{**customer, "plan": "gold"}`
                     return True

@@ -212,7 +212,11 @@ class TrainingTable(NumberTable):
         """Its rows as they were read. Rows that the code generates are first seen where they are split."""
         tables = [table for _, table in self._tables.reads]
         tables = tables or [division.arrays[0] for division in self._tables.checked.trace.divisions[:1]]
-        return [frame for table in tables if is_narrow(table) for frame in self._same_rows_of(table)]
+        tables = list(filter(is_narrow, tables))
+        # Code often drops the rows with gaps, and then numbers the others anew.
+        with_gaps = [table for table in tables if isinstance(table, pd.DataFrame) and table.isna().any(axis=None)]
+        tables += (table.dropna().reset_index(drop=True) for table in with_gaps)
+        return [frame for table in tables for frame in self._same_rows_of(table)]
 
     @cached_property
     def known_names(self) -> list[str]:

@@ -251,7 +251,7 @@ class _InputComparison:
 
     def _which_are_raw(self, steps: tuple[str, ...], positions: list[int]) -> dict[int, bool]:
         """Of the columns with some steps, those whose value suits only the state before them, or only that after."""
-        is_outside = self._training.distance(self._typical) > 0
+        distance = self._training.distance(self._typical)
         is_raw = {}
         for position in positions:
             for earlier in self._training.earlier_values(position):
@@ -259,9 +259,9 @@ class _InputComparison:
                 if earlier.steps != steps or np.isnan(value):
                     continue
                 is_computed = are_round(earlier.values) and not are_round(np.array(value))
-                if is_outside[position] and _suits(value, earlier.values):
+                if distance[position] and _suits(value, earlier.values):
                     is_raw[position] = True
-                elif not is_outside[position] and (is_computed or not _suits(value, earlier.values)):
+                elif distance[position] < FAR_DISTANCE and (is_computed or not _suits(value, earlier.values)):
                     is_raw[position] = False
         return is_raw
 
