@@ -18,7 +18,7 @@ _NO_BLOBS: FrozenDict[str] = FrozenDict()
 
 @record
 class StoredCode:
-    """The blobs with the code of a file and its modules.
+    """The blobs with the code of a file, its modules and its settings.
 
     Attributes:
         masked: The code without its secrets.

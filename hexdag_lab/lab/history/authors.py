@@ -14,7 +14,7 @@ from ...core.dag.regions import changed_regions
 from ...core.evidence.file_history import VersionOrigin
 from ...core.machine.state import RunState, Version
 from ..pull.commit_subject import authors_of
-from .code import FileCode, code_lines, is_prose
+from .code import FileCode, changed_settings, code_lines, is_prose
 from .log import HistoryLog
 from .old_runs import state_of
 from .proposals import approved_change
@@ -51,7 +51,7 @@ def credit_for(log: HistoryLog, old: FileCode, new: FileCode) -> Credit:
         base, *versions = _versions_to_pull(state)
         for start, before in enumerate([base, *versions[:-1]] if versions else []):
             change = _change_between(before, versions[-1])
-            if edit == change and any(change):
+            if edit == change and any(change) and not changed_settings(old, new):
                 approved = approved_change(state, versions[start:])
                 return Credit(approved.by, approved.title, "pull")
             if edit.includes(change):

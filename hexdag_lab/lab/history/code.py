@@ -1,4 +1,4 @@
-"""`FileCode`: the code of a notebook or script with its modules, and when two of them are the same version."""
+"""`FileCode`: the code of a notebook or script with its modules and settings, and when two are one version."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of, tree_bytes
 from ..source_check import begins_with
 from .own_calls import sort_cells
+from .settings import UNKNOWN, Settings, changed_between, read_by_only_one
 
 
 class FileCode(NamedTuple):
@@ -23,6 +24,7 @@ class FileCode(NamedTuple):
         modules: Her modules, by their path from the file's folder.
         prompts: By cell, the number that Jupyter showed beside it.
         is_partial: Whether it ends at the score and lacks its secrets, as a study of release 0.4 has kept it.
+        settings: What else its run has read. Only a run can tell.
     """
 
     path: Path
@@ -30,11 +32,21 @@ class FileCode(NamedTuple):
     modules: Mapping[str, str]
     prompts: Prompts = ()
     is_partial: bool = False
+    settings: Settings = UNKNOWN
 
     def masked(self) -> FileCode:
         """Return it with "<hidden>" for each secret."""
         cells = {number: _mask(text) for number, text in self.cells.items()}
-        return self._replace(cells=cells, modules={name: _mask(text) for name, text in self.modules.items()})
+        modules = {name: _mask(text) for name, text in self.modules.items()}
+        return self._replace(cells=cells, modules=modules, settings=self.settings.masked())
+
+    def with_settings_of(self, earlier: FileCode | None) -> FileCode:
+        """Return code that has not run with the settings files of an earlier version, as they are now."""
+        if self.settings.is_known or earlier is None or not earlier.settings.is_known:
+            return self
+        settings = earlier.settings.on_disk(self.path.parent)
+        is_whole = settings.is_whole and has_same_statements(earlier, self)  # other code may read other files
+        return self._replace(settings=settings._replace(is_whole=is_whole))
 
 
 def _mask(text: str) -> str:
@@ -44,6 +56,30 @@ def _mask(text: str) -> str:
 
 def is_same_version(code: FileCode, other: FileCode) -> bool:
     """Return whether only outputs, prose, comments, layout, the bounds of cells, or our own calls differ."""
+    return has_same_statements(code, other) and not changed_settings(code, other)
+
+
+def changed_settings(old: FileCode, new: FileCode) -> list[str]:
+    """Return the settings that differ. One that comes or goes counts only if no other change explains that."""
+    if changed := changed_between(old.settings, new.settings):
+        return changed
+    one_sided = read_by_only_one(old.settings, new.settings)
+    return one_sided if one_sided and has_same_statements(old, new) else []
+
+
+def settings_texts(old: FileCode | None, new: FileCode) -> dict[str, tuple[str, str]]:
+    """Return both texts of each settings file of the new version, unless the old one is not known."""
+    before = {} if old is None else old.settings.texts
+    texts = {}
+    for name, text in new.settings.texts.items():
+        is_new = old is None or (old.settings.is_known and name not in old.settings.digests)
+        if name in before or is_new:
+            texts[name] = (before.get(name, ""), text)
+    return texts
+
+
+def has_same_statements(code: FileCode, other: FileCode) -> bool:
+    """Return whether two versions differ at most in their settings."""
     if code.is_partial or other.is_partial:
         return _begin_alike(code.masked(), other.masked())
     return statement_keys(code.cells) == statement_keys(other.cells) and not changed_modules(code, other)

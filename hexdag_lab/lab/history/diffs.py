@@ -10,7 +10,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from ...core.base.safe_text import python_lines
 from ...core.dag.cells import is_notebook
 from ...core.dag.code.syntax import lines_of
-from .code import FileCode, keys_by_cell
+from .code import FileCode, keys_by_cell, settings_texts
 from .own_calls import sort_cells
 
 CellPair = tuple[int | None, int | None]
@@ -22,8 +22,9 @@ _WordCounts = Mapping[int, Counter[str]]
 
 
 def unified_diff(old: FileCode | None, new: FileCode) -> str:
-    """Return the diff of a file and its modules, without secrets. With no old version, all code is new."""
+    """Return the diff of a file, its modules and its settings, without secrets. With no old version, all is new."""
     new = new.masked()
+    settings = settings_texts(old and old.masked(), new)
     old = new._replace(cells={}, modules={}) if old is None else old.masked()
     new = head_like(new, old) if old.is_partial else new
     name = new.path.name
@@ -39,6 +40,8 @@ def unified_diff(old: FileCode | None, new: FileCode) -> str:
     for module, text in new.modules.items():
         if module in old.modules or not old.is_partial:  # a study has kept only those that it could change
             parts += _diff(old.modules.get(module, ""), text, module, module)
+    for file, texts in settings.items():
+        parts += _diff(*texts, file, file)
     return "".join(parts)
 
 

@@ -1,4 +1,4 @@
-"""The new bytes of a file and its modules for a restore. Their encodings, line endings and layout stay."""
+"""The new bytes of a file, its modules and its settings for a restore. Their encodings, line endings and layout stay."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ import io
 import json
 import os
 import tokenize
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from pathlib import Path
 
 from ...core.base.errors import Refused
@@ -21,6 +22,7 @@ from ..pull.notebook_json import with_cells, without_outputs
 from .code import FileCode, code_lines, is_same_version, statement_keys
 from .diffs import head_like
 from .old_runs import BELOW
+from .settings import encoding_of, masked_text_of, path_of
 from .splice import RestoredCell, splice_cells, splice_script
 
 _EMPTY_NOTEBOOK = {"cells": [], "metadata": {}, "nbformat": 4, "nbformat_minor": 5}
@@ -28,13 +30,15 @@ _BLANK_CELL = {"cell_type": "code", "source": ""}
 
 
 def edits_to(wanted: FileCode, number: int, *, has_secrets: bool) -> tuple[list[FileEdit], list[FileEdit]]:
-    """Return the edit of a file, if it needs one, and those of its modules. Raises `Refused`."""
+    """Return the edit of a file, if it needs one, and those of its modules and settings. Raises `Refused`."""
     of_modules = []
     for name, text in wanted.modules.items():
         document = _read(Path(os.path.normpath(wanted.path.parent / name)), text)
         present = document.cells[0].text
         exact = text if has_secrets else _with_secrets({1: text}, [present], number)[1]
         of_modules.append(_script_edit(document, splice_script(present, exact) if present else exact))
+    for name, content in wanted.settings.files.items():
+        of_modules.append(_settings_edit(path_of(name, wanted.path.parent), content, number, has_secrets=has_secrets))
     document = _read(wanted.path, wanted.cells.get(1, ""))
     cells = cells_that_run(document) if document.data or not is_notebook(document.name) else {}
     if not has_secrets:
@@ -43,6 +47,20 @@ def edits_to(wanted: FileCode, number: int, *, has_secrets: bool) -> tuple[list[
         wanted = _complete(wanted, FileCode(wanted.path, cells, {}), number)
     of_file = _file_edit(document, cells, wanted.cells, number)
     return _without_unchanged([of_file]), _without_unchanged(of_modules)
+
+
+def _settings_edit(path: Path, content: bytes, number: int, *, has_secrets: bool) -> FileEdit:
+    try:
+        present = path.read_bytes() if path.exists() else b""
+    except OSError as error:
+        text = f"cannot read {path}: {error.strerror}, so nothing was restored"
+        raise Refused(text, rule="pull-file", fix="move it away, or make it readable") from error
+    encoding = encoding_of(content)
+    if not has_secrets:
+        mask = partial(masked_text_of, path.name)
+        texts = _with_secrets({1: content.decode(encoding)}, [present.decode(encoding_of(present))], number, mask)
+        content = texts[1].encode(encoding)
+    return FileEdit(Document(str(path), present, encoding, ()), content, "")
 
 
 def _without_unchanged(edits: Iterable[FileEdit]) -> list[FileEdit]:
@@ -90,11 +108,17 @@ def _notebook_edit(document: Document, present: Mapping[int, str], cells: list[R
     return FileEdit(document, text.encode(document.encoding), "")
 
 
-def _with_secrets(cells: Mapping[int, str], present: Iterable[str], number: int) -> dict[int, str]:
+def _mask_code(text: str) -> str:
+    return masked_code(text, keep_lines=True)
+
+
+def _with_secrets(
+    cells: Mapping[int, str], present: Iterable[str], number: int, mask: Callable[[str], str] = _mask_code
+) -> dict[int, str]:
     """Take each line whose secret was not kept from her present code."""
     originals: dict[str, set[str]] = {}
     for text in present:
-        for masked, line in zip(lines_of(masked_code(text, keep_lines=True)), lines_of(text), strict=False):
+        for masked, line in zip(lines_of(mask(text)), lines_of(text), strict=False):
             originals.setdefault(masked.strip(), set()).add(line.strip())
     restored = {}
     for position, text in cells.items():

@@ -199,10 +199,10 @@ class FileHistory(Sequence[FileVersion]):
     # -- going back
 
     def restore(self, number: int, *, by: str | None = None, open_cells: Sequence[str] | None = None) -> Restored:
-        """Write the code of a version into the file and its modules, as a new version. All are written, or none.
+        """Write the code of a version into the file, its modules and its settings files, as a new version.
 
-        Prose, your calls of hexdag-lab and the outputs of unchanged cells stay. Your present code is recorded first,
-        with the bytes of each file that changes.
+        All are written, or none. Prose, your calls of hexdag-lab and the outputs of unchanged cells stay. Your present
+        code is recorded first, with the bytes of each file that changes.
 
         Args:
             number: The version.

@@ -12,7 +12,7 @@ from ...core.base.wording import listed
 from ...core.dag.cells import Prompts, is_notebook, place
 from ...core.dag.code.syntax import assigned, attribute_chain, bound_by, string_of
 from ..pull.notebook_json import cells_of
-from .code import FileCode, changed_modules, keys_by_cell, statement_keys
+from .code import FileCode, changed_modules, changed_settings, keys_by_cell, statement_keys
 from .own_calls import sort_cells
 
 _SAVES = frozenset({"dump", "log_model", "save", "save_model", "save_pretrained", "to_pickle"})
@@ -32,10 +32,11 @@ def outdated_by(before: FileCode, after: FileCode) -> list[str]:
 
 
 def _outputs(before: FileCode, after: FileCode) -> str:
-    """Any cell below a change may use what it makes, and any cell may use a module."""
+    """Any cell below a change may use what it makes, and any cell may use a module or a setting."""
     if not is_notebook(after.path.name):
         return ""
-    first = 0 if changed_modules(before, after) else _first_changed_cell(before, after)
+    concerns_all = changed_modules(before, after) or changed_settings(before, after)
+    first = 0 if concerns_all else _first_changed_cell(before, after)
     cells = dict(enumerate(cells_of(after.path), 1))
     hers = [number for number, keys in keys_by_cell(after.cells).items() if keys and number >= first]
     shown = [number for number in hers if cells.get(number, {}).get("outputs")]

@@ -113,6 +113,6 @@ class _Step:
         earlier = list(self._log.versions.values())
         version = record_code(self._log, after, title=f"Undo: {undone.title}", origin="undo")
         for other in reversed(earlier):
-            if (code := other.stored_code) is not None and is_same_version(code, after):
+            if (code := other.stored_code) is not None and is_same_version(code, version.code):
                 copy_score(self._log, version, other)
                 break

@@ -15,6 +15,7 @@ from ...core.dag.code.own_code import THIS, is_library_file, package_of
 from ...core.dag.code.syntax import attribute_chain, string_of
 from ..pull.changed_cells import read_cells
 from .code import FileCode
+from .paired import present_cells
 
 MAX_MODULES = 500  #: beyond that, a folder on `sys.path` holds libraries and not her project
 
@@ -22,7 +23,7 @@ MAX_MODULES = 500  #: beyond that, a folder on `sys.path` holds libraries and no
 def read_code(path: Path, prompts: Prompts = ()) -> FileCode:
     """Return the whole saved file, also below a cell that calls us, with its modules. Raises `Refused`."""
     path = path.resolve()
-    cells = read_cells(path)
+    cells = present_cells(path).cells
     return FileCode(path, cells, read_modules(path, cells.values()), prompts)
 
 

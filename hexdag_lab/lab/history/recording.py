@@ -16,6 +16,7 @@ from ...core.evidence.file_history import (
 from .authors import Credit, credit_for
 from .code import FileCode, is_same_version
 from .log import HistoryLog
+from .settings import Settings
 from .titles import FIRST_TITLE, title_of_edit
 from .version import FileVersion
 
@@ -31,14 +32,15 @@ def record_code(
         latest = log.latest
         known = None if latest is None else latest.stored_code
         number = 0 if latest is None else latest.number
-        if known is not None and is_same_version(known, code if log.has_secrets_of(number) else code.masked()):
-            return _update_text(log, number, known, code)
+        present = code.with_settings_of(known)
+        if known is not None and is_same_version(known, present if log.has_secrets_of(number) else present.masked()):
+            return _update_text(log, number, known, present)
         number += 1
         credit = Credit(by or log.owner, title, origin)
         if known is not None and by is None and origin == "edit":
-            credit = credit_for(log, known, code)
-        named = title or credit.title or _title(latest, known, code)
-        stored = log.shelf.put_code(code)
+            credit = credit_for(log, known, present)
+        named = title or credit.title or _title(latest, known, present)
+        stored = log.shelf.put_code(present)
         event = FileVersionRecorded(time.time(), number, credit.by, named, stored, credit.origin)
         return [replace(event, awaits_acceptance=True)]
 
@@ -55,9 +57,20 @@ def _title(latest: FileVersion | None, known: FileCode | None, code: FileCode) -
 def _update_text(log: HistoryLog, number: int, known: FileCode, code: FileCode) -> list[HistoryEvent]:
     """Keep her latest comments, so that the next diff has only the next edit."""
     seen = code._replace(modules={**known.modules, **code.modules})  # only a run finds a computed import
-    if code.is_partial or (seen.cells == known.cells and seen.modules == known.modules and not known.is_partial):
+    seen = seen._replace(settings=_merged(known.settings, code.settings))
+    is_same = (seen.cells, seen.modules, seen.settings) == (known.cells, known.modules, known.settings)
+    if code.is_partial or (is_same and not known.is_partial):
         return []
     return [FileTextUpdated(time.time(), number, log.shelf.put_code(seen))]
+
+
+def _merged(known: Settings, seen: Settings) -> Settings:
+    """A cell that checks only the cells above it does not see the files that those below read."""
+    if not seen.is_known:
+        return known
+    if seen.is_whole or not known.is_known:
+        return seen
+    return seen._replace(files={**known.files, **seen.files}, digests={**known.digests, **seen.digests})
 
 
 def record_score(log: HistoryLog, number: int, score: RecordedScore, run: str = "") -> None:

@@ -19,12 +19,14 @@ from ...core.dag.cells import is_notebook
 from ...core.evidence.file_history import FileBytesSaved
 from ..pull.changed_cells import FileEdit
 from ..pull.interrupted import recover
-from .code import FileCode
+from .code import FileCode, changed_settings
 from .edits import edits_to
 from .log import HistoryLog
 from .outdated import outdated_by
+from .paired import edits_of_pair
 from .reading import read_code
 from .recording import copy_score, record_code
+from .settings import spell_name
 from .unsaved import check_editors, check_kernel, check_open_cells
 from .version import FileVersion
 
@@ -55,11 +57,12 @@ class Restored(NamedTuple):
         """Return it as text. The way back is spelled for Python, or else with the words of a `command`.
 
         :meta private:"""
+        notes = [f"Note: {note}." for note in self.notes]
         if not self.is_changed:
-            return [f"The file has the code of v{self.number} already, so nothing was written."]
+            return [f"The file has the code of v{self.number} already, so nothing was written.", *notes]
         names = safe_line(listed(self.files))
         lines = [f"Restored v{self.number} in {names}, as v{self.version.number}."]
-        lines += [f"Note: {note}." for note in self.notes]
+        lines += notes
         if self.previous is not None:
             back, copies = (_spell(verb, self.previous, command) for verb in ("restore", "recover"))
             if self.previous != self.number:  # a deleted file has no version, even if its modules are overwritten
@@ -77,7 +80,7 @@ def _spell(verb: str, number: int, command: Sequence[str]) -> str:
 
 def restore(log: HistoryLog, version: FileVersion, *, by: str | None, open_cells: Sequence[str] | None) -> Restored:
     """Write the code of a version, as a new one: see `FileHistory.restore`."""
-    from ..pull.pull import with_pair, write_edits  # libcst is slow to load
+    from ..pull.pull import write_edits  # libcst is slow to load
 
     path = log.path
     notes = recover(path.parent)
@@ -90,23 +93,35 @@ def restore(log: HistoryLog, version: FileVersion, *, by: str | None, open_cells
             check_open_cells(path, open_cells)
     has_secrets = log.has_secrets_of(version.number) and not wanted.is_partial
     of_file, of_modules = edits_to(wanted, version.number, has_secrets=has_secrets)
-    edits, pair_notes = with_pair(of_file, path)
+    edits, pair_notes = edits_of_pair(of_file, path)
     edits += of_modules
     check_editors(Path(edit.document.name) for edit in edits)
     previous = version if present is None else record_code(log, present)  # who restores has not made it
     if not edits:
-        return Restored(version.number, previous)
+        return Restored(version.number, previous, notes=tuple(_not_restored(version, previous.code)))
     is_saved = _save_bytes(log, previous.number, edits)
     with _create_missing(Path(edit.document.name) for edit in edits):
         write_edits(edits)
-    after = read_code(path)
+    after = read_code(path).with_settings_of(wanted)
     restored = record_code(log, after, by=by, title=f"Restore v{version.number}", origin="restore")
     copy_score(log, restored, version)
-    notes += [*pair_notes, *outdated_by(present or after, after)]
+    before = after if present is None else present._replace(settings=previous.code.settings)
+    notes += [*pair_notes, *_not_restored(version, previous.code), *outdated_by(before, after)]
     if wanted.is_partial:
         notes.append(f"v{version.number} has only the code down to its score, so the rest stays as it is")
     names = tuple(_name_of(edit, path) for edit in edits)
     return Restored(version.number, restored, names, tuple(notes), previous.number if is_saved else None)
+
+
+def _not_restored(version: FileVersion, present: FileCode) -> Iterator[str]:
+    """Name the settings that stay as they are, although the version had others."""
+    wanted = version.code
+    if not wanted.settings.is_known and present.settings.files:
+        yield f"v{version.number} has not kept its settings, so {listed(list(present.settings.files), most=3)} stayed"
+        return
+    names = [spell_name(name) for name in changed_settings(wanted, present) if name not in wanted.settings.files]
+    if names:
+        yield safe_line(f"a restore does not undo the change of {listed(names, most=3)}, so do that by hand")
 
 
 def _code_of(version: FileVersion) -> FileCode:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import zlib
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.base.serial import dumps, loads
@@ -14,6 +14,7 @@ from ...core.evidence.file_history import StoredCode
 from ...ports import Blobs
 from ...runtime.journal.hmac_key import HmacKey
 from .code import FileCode
+from .settings import UNKNOWN, Settings
 
 _USE = "history"  #: what the lab's key encrypts here
 
@@ -35,7 +36,8 @@ class Shelf(NamedTuple):
         exact = self._private(stored.exact) if stored.exact else None
         data = json.loads(exact or zlib.decompress(self.blobs.get(stored.masked)))
         prompts = tuple((cell, prompt) for cell, prompt in data["prompts"])
-        return FileCode(path, dict(data["cells"]), data["modules"], prompts, data["is_partial"])
+        settings = _unpack_settings(data["settings"]) if "settings" in data else UNKNOWN
+        return FileCode(path, dict(data["cells"]), data["modules"], prompts, data["is_partial"], settings)
 
     def has_secrets_of(self, stored: StoredCode) -> bool:
         """Return whether `code` gives the exact text."""
@@ -76,4 +78,17 @@ def _pack(code: FileCode) -> bytes:
     cells = list(code.cells.items())  # as pairs, since JSON would turn their numbers into texts
     modules = dict(code.modules)
     data = {"cells": cells, "modules": modules, "prompts": code.prompts, "is_partial": code.is_partial}
+    if code.settings.is_known:
+        data["settings"] = _pack_settings(code.settings)
     return json.dumps(data).encode()
+
+
+def _pack_settings(settings: Settings) -> dict[str, Any]:
+    # Latin-1 has a character for each byte, so a restore gives the bytes back, whatever their encoding is.
+    files = {name: content.decode("latin-1") for name, content in settings.files.items()}
+    return settings._asdict() | {"files": files}
+
+
+def _unpack_settings(data: dict[str, Any]) -> Settings:
+    files = {name: text.encode("latin-1") for name, text in data["files"].items()}
+    return Settings(files, data["digests"], data["tables"], data["rows"], data["is_whole"])

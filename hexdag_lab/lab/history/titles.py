@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
@@ -10,14 +11,17 @@ from typing import NamedTuple
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed, shortened
 from ...core.dag.code.syntax import attribute_chain
-from .code import FileCode, changed_modules
+from .code import FileCode, changed_modules, changed_settings, settings_texts
 from .diffs import head_like
 from .own_calls import sort_cells
+from .settings import spell_name
 
 FIRST_TITLE = "First version"
 MAX_LENGTH = 60
 MAX_PART_LENGTH = 28  #: of each side of "… instead of …"
 _DISPLAYS = frozenset({"display", "print", "plt", "sns"})
+#: A key with its value, in YAML, TOML, INI or JSON.
+_SETTING = re.compile(r"""(?<![\w.-])([\w.-]+)["']?[ \t]*[:=][ \t]*(\[[^\]]*\]|"[^"\n]*"|[^\s,{}#][^\r\n,{}#]*)""")
 
 
 class _Change(NamedTuple):
@@ -36,12 +40,33 @@ def title_of_edit(old: FileCode, new: FileCode) -> str:
     for name in changed_modules(before, after):
         sides = (_statements({1: code.modules[name]}) for code in (before, after))
         changes += [change._replace(words=f"{name}: {change.words}") for change in _changes(*sides)]
+    texts = settings_texts(before, after)
+    for name in changed_settings(before, after):
+        edits = [f"{name}: {words}" for words in _edits_of_settings(*texts.get(name, ("", "")))]
+        changes += [_Change(words, is_minor=False) for words in edits or [f"Change {spell_name(name)}"]]
     if not changes:
         return "Edit the code" if old.is_partial else "Change a secret"
     major = [change for change in changes if not change.is_minor] or changes
     words = list(dict.fromkeys(change.words for change in major))
     more = f", and {len(words) - 1} more" if len(words) > 1 else ""
     return shortened(safe_line(words[0]), MAX_LENGTH - len(more)) + more
+
+
+def _edits_of_settings(old: str, new: str) -> Iterator[str]:
+    """Name the values that differ, or else the lines, as in a list of columns."""
+    if not old:
+        return
+    was = [(key, value.strip()) for key, value in _SETTING.findall(old)]
+    now = [(key, value.strip()) for key, value in _SETTING.findall(new)]
+    if was != now and [key for key, _ in was] == [key for key, _ in now]:
+        for (key, before), (_, after) in zip(was, now, strict=True):
+            if before != after:
+                yield _instead(f"{key}=", before, after)
+        return
+    old_lines = dict.fromkeys(filter(None, map(str.strip, old.splitlines())))
+    new_lines = dict.fromkeys(filter(None, map(str.strip, new.splitlines())))
+    yield from (f"Add {line}" for line in new_lines if line not in old_lines)
+    yield from (f"Remove {line}" for line in old_lines if line not in new_lines)
 
 
 def _statements(cells: Mapping[int, str]) -> list[ast.stmt]:

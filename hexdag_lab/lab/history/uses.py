@@ -1,7 +1,7 @@
 """Counts the uses of a file's test rows, by its versions and by the proposals of its studies.
 
-A use is code that the rows have not scored before, unless it predicts the same. So a restore is none, and neither is a
-proposal that is pulled and then checked.
+A use is code, or a setting, that the rows have not scored before, unless it predicts the same. So a restore is none,
+and neither is a proposal that is pulled and then checked.
 """
 
 from __future__ import annotations
@@ -95,7 +95,8 @@ def _marks_of_version(version: FileVersion, test_rows: str) -> Marks:
     marks.add(("version", version.number))
     if (code := version.stored_code) is not None:
         modules = [(path, *statement_keys({1: text})) for path, text in sorted(code.modules.items())]
-        marks.add(("code", (*statement_keys(code.cells), *modules)))
+        settings = sorted(code.settings.digests.items()) if code.settings.is_known else []
+        marks.add(("code", (*statement_keys(code.cells), *modules, *settings)))
     # A pull of random code predicts otherwise than its proposal did.
     pulled = (score.value for score in version.scores if score.is_of_proposal)
     marks.update(("proposal", (run, value)) for value in pulled for run in version.runs)

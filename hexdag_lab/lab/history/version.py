@@ -13,11 +13,12 @@ from ...core.evidence.file_check import BaseComparison, FileCheck
 from ...core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
 from .code import FileCode
 from .diffs import unified_diff
+from .settings import settings_of_release_05
 from .shelf import Shelf
 
 
 class FileVersion:
-    """The code of a notebook or script and its modules at one time, with its test score.
+    """The code of a notebook or script, its modules and its settings at one time, with its test score.
 
     Attributes:
         number: Its number, from 1.
@@ -109,10 +110,14 @@ class FileVersion:
 
     @cached_property
     def code(self) -> FileCode:
-        """Its `cells` and `modules` as they were last seen, with her secrets. Show `diff` instead.
+        """Its `cells`, `modules` and `settings` as they were last seen, with their secrets. Show `diff` instead.
 
         :meta private:"""
-        return self._read_code()
+        code = self._read_code()
+        check = None if code.settings.is_known else self.check
+        if check is None or check.sources is None:
+            return code
+        return code._replace(settings=settings_of_release_05(check.sources, code.path.parent))
 
     @property
     def stored_code(self) -> FileCode | None:
