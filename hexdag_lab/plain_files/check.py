@@ -44,13 +44,13 @@ def check(
     """Report the mistakes that spoil the score of a notebook or script, and whether its last edit has helped.
 
     It needs only a file that runs, which it does once, in a private copy. Our own calls in that file are skipped.
-    Changed code becomes a version in the file's `history`. If nothing has changed, nothing runs again.
+    Changed code or settings become a version in the file's `history`. If nothing has changed, nothing runs again.
     In a notebook, the cell shows the report, with *Fix it* for each finding that has an automatic fix.
 
     Args:
         file: A `.ipynb` or `.py` file. In a notebook, it defaults to the saved cells above this one.
         base: What to compare it with: a git revision, the number of a version, or another file. Defaults to the
-            latest accepted version that splits and scores in the same way.
+            latest accepted version that splits and scores in the same way. A file that a revision lacks has no base.
         score: The score to check: a cell, a line of a script, a metric, or "7:f1_score". Defaults to the first
             metric of the model that the file goes on to use, or else of the best.
         args: A script's arguments, as in `["--data", "sales.csv"]`.
@@ -134,7 +134,7 @@ def check_request(request: FileRequest, lab: Lab | None, options: CheckOptions, 
             screen.on_answer(first_answer(request.file.name, outcome, judge))
 
     has_base = judge.base is not None
-    with _run(request, options, screen, show_first_answer, will_rerun=has_base) as checked:  # it goes on to its folds
+    with _run(request, options, screen, show_first_answer, will_rerun=judge.may_compare) as checked:
         if has_base and checked.obstacle and screen.agrees(checked.obstacle):
             checked.allow_unconfined()
             checked.measure()

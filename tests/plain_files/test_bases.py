@@ -1,10 +1,12 @@
 """What `base=` may name. Nothing runs here."""
 
+import hashlib
 import subprocess
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.runs.files import NO_FILES
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.plain_files.source.bases.choosing import choose_base
@@ -113,10 +115,73 @@ def test_a_base_that_does_not_exist_is_refused_before_the_file_runs(project, nam
         hx.check("train.py", base=name, lab=lab)
 
 
-def test_a_base_that_lacks_the_file_says_to_check_without_one(project):
+def test_a_revision_that_lacks_the_file_is_no_base(project):
     (project / "new.py").write_text(SCRIPT)
-    with pytest.raises(hx.Refused, match=r"has no file new\.py.*without a base"):
-        base_of(project / "new.py", "main")
+    assert choose_base("main", read_code(project / "new.py"), None) is None
+
+
+def commit(folder):
+    git(folder, "add", "-A")
+    git(folder, "commit", "-qm", "Edit")
+
+
+def test_a_revision_follows_its_own_links_and_submodules(project, tmp_path):
+    git(tmp_path, "init", "-q", "upstream")
+    (tmp_path / "upstream/knobs.py").write_text("DEPTH = 1\n")
+    commit(tmp_path / "upstream")
+    git(project, "-c", "protocol.file.allow=always", "submodule", "add", "-q", "../upstream", "shared")
+    (project / "linked.py").symlink_to("helpers.py")
+    (project / "code").symlink_to("src")
+    (project / "train.py").write_text("import linked, code.parts, shared.knobs\n")
+    commit(project)
+    (project / "linked.py").unlink()
+    (project / "linked.py").symlink_to("unused.py")
+    for name in ("src/parts.py", "shared/knobs.py"):
+        (project / name).write_text("changed = True\n")
+    commit(project / "shared")
+    modules = base_of(project / "train.py", "HEAD").modules
+    assert [modules[name] for name in ("linked.py", "code/parts.py", "shared/knobs.py")] == [
+        "LIMIT = 1\n",
+        "depth = 1\n",
+        "DEPTH = 1\n",
+    ]
+    (project / "shared/.git").unlink()
+    assert "of the submodule shared" in base_of(project / "train.py", "HEAD").uncompared
+
+
+def test_a_revision_passes_through_the_filters_of_a_checkout(project):
+    for direction in ("clean", "smudge"):
+        git(project, "config", f"filter.rot.{direction}", "tr a-z n-za-m")
+    (project / ".gitattributes").write_text("*.py filter=rot\n")
+    git(project, "add", "--renormalize", ".")
+    commit(project)
+    (project / "helpers.py").write_text("LIMIT = 2\n")
+    chosen = choose_base("HEAD", read_code(project / "train.py"), None)
+    assert (chosen.code.cells, chosen.code.modules["src/parts.py"]) == ({1: SCRIPT}, "depth = 1\n")
+    assert [chosen.revision.has_other_content(project / name) for name in ("train.py", "helpers.py")] == [False, True]
+
+
+def test_a_pointer_of_lfs_stands_for_its_content_and_says_how_to_fetch_it(project):
+    def pointer(content):
+        digest = hashlib.sha256(content).hexdigest()
+        return f"version https://git-lfs.github.com/spec/v1\noid sha256:{digest}\nsize {len(content)}\n"
+
+    (project / "helpers.py").write_text(pointer(b"LIMIT = 1\n"))
+    commit(project)
+    with pytest.raises(hx.Refused, match="git lfs pull"):
+        hx.check("helpers.py")
+    (project / "helpers.py").write_text("LIMIT = 1\n")
+    assert base_of(project / "train.py", "main").modules["helpers.py"] == "LIMIT = 1\n"
+    (project / "helpers.py").write_text("LIMIT = 2\n")
+    assert "git lfs fetch origin main" in base_of(project / "train.py", "main").uncompared
+
+
+def test_the_variables_of_a_hook_do_not_move_the_top_of_a_worktree(project, tmp_path, monkeypatch):
+    git(project, "worktree", "add", "-q", str(tmp_path / "linked"))
+    (tmp_path / "linked/src/parts.py").write_text("depth = 2\n")
+    monkeypatch.setenv("GIT_DIR", str(project / ".git/worktrees/linked"))
+    monkeypatch.setenv("GIT_INDEX_FILE", str(project / ".git/worktrees/linked/index"))
+    assert base_of(tmp_path / "linked/src/model.py", "HEAD").modules["parts.py"] == "depth = 1\n"
 
 
 def test_without_a_repository_or_without_git_the_other_bases_are_named(project, tmp_path, monkeypatch):
@@ -167,7 +232,7 @@ def test_the_advice_for_a_repository_of_another_user_is_gits_own(project, tmp_pa
 def test_a_branch_is_told_if_it_lacks_commits_of_its_base_that_change_its_code(project):
     def findings(name):
         code = read_code(project / "train.py")
-        return list(choose_base(name, code, None).remarks_on_files(None, code))
+        return list(choose_base(name, code, None).remarks_on_files(NO_FILES, code))
 
     def commit_on(branch, file):
         git(project, "switch", "-q", branch)

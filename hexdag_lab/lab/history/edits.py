@@ -1,4 +1,4 @@
-"""The new bytes of a file, its modules and its settings for a restore. Their encodings, line endings and layout stay."""
+"""The new bytes of a file, its modules and its settings for a restore. Encodings and line endings stay."""
 
 from __future__ import annotations
 

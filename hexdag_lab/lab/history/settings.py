@@ -61,15 +61,18 @@ class Settings(NamedTuple):
 
     def on_disk(self, home: Path) -> Settings:
         """Return the same files as they are now. Only a run can tell whether the code still reads them."""
-        paths = {name: path_of(name, home) for name in self.digests if not name.startswith("$")}
-        disk = Disk(Site())
-        digests = {name: disk.stamp(str(path), "file", name=name).digest for name, path in paths.items()}
+        digests = {name: digest_of_file(path_of(name, home)) for name in self.digests if not name.startswith("$")}
         contents = {name: read_settings(path_of(name, home)) for name in self.files}
         files = {name: content for name, content in contents.items() if content is not None}
         return self._replace(files=files, digests={**self.digests, **digests})
 
 
 UNKNOWN = Settings(is_known=False)
+
+
+def digest_of_file(path: Path) -> str:
+    """Return the digest that the stamp of a file has now; "" if there is no such file."""
+    return Disk(Site()).stamp(str(path), "file", name=path.name).digest
 
 
 def settings_of_release_05(sources: Files, home: Path) -> Settings:

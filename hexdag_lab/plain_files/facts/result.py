@@ -35,6 +35,7 @@ class RunInputs(NamedTuple):
     Attributes:
         modules: The texts of her modules, by their path from her file's folder. They keep their secrets.
         reads: The files and folders that it has read, with her modules.
+        written: The files that it has written or removed.
         is_complete: False if it has also read what cannot be watched, such as a server.
         is_copied: Whether it ran in a private copy, so that it has written none of those files itself.
         has_saved_output: Whether a check has compared the score with what the saved notebook shows.
@@ -45,6 +46,7 @@ class RunInputs(NamedTuple):
     is_complete: bool = False
     is_copied: bool = True
     has_saved_output: bool = False
+    written: frozenset[str] = frozenset()
 
 
 class CheckOutcome(NamedTuple):

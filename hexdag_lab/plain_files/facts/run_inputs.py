@@ -42,7 +42,8 @@ class InputWatch:
         reads += [(run.copy.original(file), "file") for file in hers.values()]
         code = "\n".join([*run.file.texts.values(), *texts.values()])
         is_complete = not (self._has_connected or _READS_UNSEEN.search(code) or _has_remote_read(run))
-        return RunInputs(texts, tuple(dict.fromkeys(reads)), is_complete, run.copy.kind != "none")
+        written = frozenset(path for facts in run.facts for path in facts.files.written)
+        return RunInputs(texts, tuple(dict.fromkeys(reads)), is_complete, run.copy.kind != "none", written=written)
 
 
 def _has_remote_read(run: PlainRun) -> bool:

@@ -31,6 +31,7 @@ from ..running.first_run.late_stops import are_below_all_scores, find_stops
 from ..running.first_run.plain_run import PlainRun, error_text
 from ..running.first_run.planner import Planner
 from ..running.tracing.own_modules import module_finder
+from ..source.packages import imports_own_package, root_of
 from ..source.request import FileRequest
 
 
@@ -49,7 +50,7 @@ def run_first(
     path = copy.twin(request.path)
     names: Names = {} if is_notebook(path) else {"__file__": path}
     sys.argv[:] = [path, *request.args]
-    sys.path.insert(0, str(Path(path).parent))
+    _prepare_imports(request, Path(path), names)
     watch = InputWatch()
     run = PlainRun(request.file, Path(path), names, copy)
     tap.install()
@@ -89,6 +90,17 @@ def run_first(
     draft = Planner(request, run, choice, chosen).draft()
     run.release()  # the draft is about to be in two processes
     send(draft)
+
+
+def _prepare_imports(request: FileRequest, path: Path, names: Names) -> None:
+    """Let the file import as `python train.py` would, or else as `python -m shop.train`."""
+    if package := request.package_of(request.file):
+        names["__package__"] = package
+        sys.path.insert(0, str(root_of(path, package)))
+        return
+    sys.path.insert(0, str(path.parent))
+    if request.package and imports_own_package(path, request.file.texts[1]):
+        sys.path.append(str(root_of(path, request.package)))
 
 
 def _find_errors(checked: CheckedRun) -> ModelErrors | None:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe_line
 from ...core.evidence.finding import Finding, Option, caution, is_only_for_study, not_run, remark
-from ...core.runs.files import Files, Site
+from ...core.runs.files import Files, Site, Stamp
 from ...core.runs.sandbox import Sandbox
 from ...core.studies.file_plan import FilePlan
 from ...worker.files.stamps import Disk, status
@@ -88,11 +88,13 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
         study: The plan of its study, or why it does not fit one.
         reruns: Runs variants of it. None if nothing calls for one, unless `check_file` was told that it `will_rerun`.
         sources: The files that it has read; None if it has read something that cannot be watched.
+        stamps: Those of the files that it was seen to read, also if it has no `sources`.
         first_score: What a comparison, or the count of the uses of its test rows, needs of its run.
     """
 
     study: PlannedFile | Refused
     sources: Files | None = None
+    stamps: tuple[Stamp, ...] = ()
     first_score: FirstScore | None = None
 
     def __init__(self, request: FileRequest, result: CheckOutcome, reruns: Reruns | None) -> None:
@@ -238,8 +240,10 @@ def check_file(
             with start(enter_copy, _run_first, request, will_rerun, finds_errors) as process:
                 checked = _receive_checks(process, request, sandbox, report, on_result, on_cell)
                 inputs = checked.result.inputs
+                sources = _stamp(inputs.reads, request.directory, began, is_copied=inputs.is_copied)
+                checked.stamps = sources.stamps
                 if inputs.is_complete:
-                    checked.sources = _stamp(inputs.reads, request.directory, began, is_copied=inputs.is_copied)
+                    checked.sources = sources
                 if measures:
                     measuring.enter_context(checked.measuring())
                 checked.result = checked.result._replace(errors=process.receive())

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import inspect
+import os
 import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial, wraps
-from pathlib import Path
+from pathlib import Path, PurePath
 from types import MethodType
 from typing import Any
 
@@ -41,7 +42,7 @@ from ..running.tracing.following import OwnerCall
 from ..running.tracing.hooks import AnyFunction, CallSite, RawSite
 from ..running.tracing.loads import SlowLoad, loads_within
 from ..running.tracing.own_modules import OwnModule, module_finder
-from ..running.tracing.readers import ReadKey, read_key
+from ..running.tracing.readers import ReadKey, path_of, read_key, source_of_call
 from ..running.tracing.trace import SeenScore
 from .first_process import run_checks
 
@@ -84,13 +85,17 @@ class VariantRun(PlainRun):
         file = request.file if variant.cells is None else request.file._replace(texts=variant.cells)
         path = root + request.path
         names: Names = {} if is_notebook(path) else {"__file__": path}
+        if package := request.package_of(file):
+            names["__package__"] = package
         super().__init__(file, Path(path), names, PrivateCopy("files", root))
-        self.modules = _with_texts(recorded.modules, variant.modules)
+        self.modules = _with_texts(recorded.modules, variant.modules, package)
         self._recorded = recorded
         self._variant = variant
         self._keys = statement_keys(self.statements)
         self._denied: BaseException | None = None
         self._recorder = self._replayer = self._make_recorder(root)
+        if variant.cells is not None:  # else it repeats the recorded run, which has read these settings
+            self._replayer.other_files = {PurePath(name).name for name in variant.settings}
         self.trace = self._recorder.trace
         self._known_loads = self._loads_to_replay()
 
@@ -216,7 +221,11 @@ class VariantRun(PlainRun):
 
 
 class ReplayingRecorder(Recorder):
-    """Answers her readers with what they have returned in the first run."""
+    """Answers her readers with what they have returned in the first run.
+
+    Attributes:
+        other_files: The names of the files that have another content than in that run, and so are read again.
+    """
 
     def __init__(
         self,
@@ -226,6 +235,7 @@ class ReplayingRecorder(Recorder):
         rows_to_fit: Callable[[CallSite], RowNumbers | None],
     ) -> None:
         super().__init__(root, lambda: None, writer_of)  # no study starts from its split
+        self.other_files: set[str] = set()
         self._reads = recorded.reads
         self._roots = (root, recorded.copy_root)
         self._rows_to_fit = rows_to_fit
@@ -243,7 +253,8 @@ class ReplayingRecorder(Recorder):
     def replay(self, key: ReadKey, call: OwnerCall) -> Any:
         """Return the recorded result of a read. Any other meets the sandbox."""
         reads = self._reads.get(key)
-        if reads is None:
+        source = path_of(source_of_call(call.function, call.args, call.keywords))
+        if reads is None or PurePath(source).name in self.other_files:
             return call.run()
         read = reads[min(self._times_read[key], len(reads) - 1)]
         self._times_read[key] += 1
@@ -299,11 +310,14 @@ def _answered_by(call: OwnerCall, answer: Callable[[], Any]) -> OwnerCall:
     return call._replace(function=stand_in)
 
 
-def _with_texts(modules: Mapping[str, OwnModule], texts: Mapping[str, str]) -> dict[str, OwnModule]:
+def _with_texts(modules: Mapping[str, OwnModule], texts: Mapping[str, str], package: str) -> dict[str, OwnModule]:
     """An earlier version may import modules that she no longer has."""
     names = {module.path: name for name, module in modules.items()}
     changed = dict(modules)
     for path, text in texts.items():
-        by_path = path.removesuffix(".py").removesuffix("/__init__").rpartition("../")[2].replace("/", ".")
+        from_root = os.path.normpath(Path(*package.split("."), path))
+        by_path = from_root.removesuffix(".py").removesuffix("/__init__").rpartition("../")[2].replace("/", ".")
         changed[names.get(path, by_path)] = OwnModule(path, text)
+        if package:  # the recorded run may have imported it as a script does, under a shorter name
+            changed[by_path] = OwnModule(path, text)
     return changed

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from ...lab.history.accepted import count_kept, find_same_code, first_accepted, latest_accepted, versions_before
-from ...lab.history.code import FileCode
+from ...lab.history.code import FileCode, changed_settings, has_same_statements
 from ...lab.history.version import FileVersion
+from ...worker.files.stamps import UNSTEADY
 from ..source.bases.base_code import BaseCode
+from ..source.bases.base_settings import uncompared_names
+from ..source.bases.choosing import base_of_version
 from .comparison.base import Compared, Series, SeriesStart
 
 
@@ -28,8 +31,16 @@ class Standing:
         self._by_number = {version.number: version for version in self._earlier}
         self._code = code
         self._is_base_named = is_base_named
-        self._latest_accepted = latest_accepted(self._earlier)
+        self._latest_accepted = self._without_undone(latest_accepted(self._earlier))
         self.candidates = [] if is_base_named else self._latest_accepted
+
+    def _without_undone(self, accepted: list[FileVersion]) -> list[FileVersion]:
+        """A version that has only changed `.env` or the like is no base once that change is taken back."""
+        if len(accepted) < 2:
+            return accepted
+        latest, before = accepted[:2]
+        is_undone = _uncompared(latest, self._code) and not _uncompared(before, self._code)
+        return accepted[1:] if is_undone and _differ_only_in_uncompared(before, latest.code) else accepted
 
     @property
     def accepted_numbers(self) -> list[int]:
@@ -46,7 +57,8 @@ class Standing:
         """Return what a comparison needs. `named` is the code of a base that is not from the history."""
 
         def starts_for(base_number: int | None) -> list[SeriesStart]:
-            return [self._start(first, to_run(first)) for first in self._firsts_before_base(base_number, named)]
+            starts = [self._start(first, to_run(first)) for first in self._firsts_before_base(base_number, named)]
+            return [start for start in starts if not start.code.uncompared]
 
         same = find_same_code(self._earlier, self._code)
         return Series(list(map(to_run, self.candidates)), starts_for, None if same is None else same.number)
@@ -74,12 +86,14 @@ class Standing:
         comparison = compared.comparison
         if comparison is None:
             return None if self._is_base_named else True
+        base = None if comparison.version is None else self._by_number.get(comparison.version)
         if not self._is_base_named:
-            begins_anew = compared.has_same_evaluation is False and comparison.keep is None
+            # Like another split, such a change could never be kept, so no later edit would get a verdict.
+            is_uncompared = base is not None and base.is_accepted and _differ_only_in_uncompared(base, self._code)
+            begins_anew = (compared.has_same_evaluation is False or is_uncompared) and comparison.keep is None
             return bool(comparison.keep or comparison.removed or begins_anew)
         if any(score.is_accepted is not None for score in version.scores):
             return None
-        base = None if comparison.version is None else self._by_number.get(comparison.version)
         if base is not None and not base.is_accepted:  # it is easy to beat an edit that was rejected
             return None
         return True if comparison.keep or comparison.removed else None
@@ -106,3 +120,14 @@ class Standing:
         if comparison.version in others and not self._is_base_named:
             return comparison.version
         return others[-1] if others else None
+
+
+def _uncompared(base: FileVersion, code: FileCode) -> list[str]:
+    return uncompared_names(base_of_version(base).code, code)
+
+
+def _differ_only_in_uncompared(base: FileVersion, code: FileCode) -> bool:
+    if UNSTEADY in code.settings.digests.values():  # the next check can compare a file that was saved during this one
+        return False
+    names = _uncompared(base, code)
+    return bool(names) and names == changed_settings(base.code, code) and has_same_statements(base.code, code)

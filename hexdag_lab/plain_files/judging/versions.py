@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 import socket
-from collections.abc import Mapping
+from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe_line
 from ...core.evidence.file_check import BaseComparison, FileCheck, MainScore
 from ...core.evidence.finding import Finding, remark
-from ...core.runs.files import Site
+from ...core.evidence.verdict_rule import SAME_PREDICTIONS
+from ...core.runs.files import Files, Site
 from ...core.studies.plan_parts import HoldoutUses
 from ...lab import Lab
 from ...lab.histories import history_lab, open_history, store_of_history
@@ -19,11 +23,13 @@ from ...lab.history.accepted import find_same_code
 from ...lab.history.code import FileCode, is_same_version
 from ...lab.history.diffs import pair_cells
 from ...lab.history.history import FileHistory
+from ...lab.history.paired import present_cells
 from ...lab.history.reading import read_code
 from ...lab.history.version import FileVersion
 from ...lab.lab import DEFAULT_STORE
 from ...worker.files.stamps import Disk
 from ..source.bases.base_code import BaseCode
+from ..source.bases.base_settings import spell_names
 from ..source.bases.choosing import BaseName, ChosenBase, base_of_version, choose_base
 from ..source.request import FileRequest
 from .check_key import check_key
@@ -31,6 +37,7 @@ from .comparison.base import Compared
 from .first_stage import CheckedFile, Reporter
 from .loading_files import with_present_loaders, with_saved_model
 from .renumbering import with_prompts
+from .run_settings import digests_of_call, settings_of_run
 from .standing import Standing
 from .summary import summarize
 
@@ -44,7 +51,7 @@ class JudgedVersion(NamedTuple):
         history: None if the lab cannot keep it.
         version: None likewise.
         base: None if there is nothing to compare it with.
-        remarks: Why it is not kept, if it is not.
+        remarks: What else the user should know, such as why it is not kept.
     """
 
     code: FileCode
@@ -65,6 +72,8 @@ class BaseScore(NamedTuple):
 class VersionJudge:
     """One check of a file against its history. It is made before the file runs, so a wrong base costs no wait.
 
+    Only the run shows which settings the file reads. Until then, they are taken to be those of the latest version.
+
     Args:
         request: The file.
         lab: Keeps its history. A store's address, or None for the default one, is opened without workers.
@@ -80,15 +89,35 @@ class VersionJudge:
     ) -> None:
         self._finds_errors = finds_errors
         self._request = request
-        self._code = read_code(Path(request.path), request.file.prompts)
-        self._remarks: list[Finding] = []
+        self._base_name = base
+        code = read_code(Path(request.path), request.file.prompts)
+        self._imported_modules = code.modules
+        self._remarks = list(_remarks_on_pair(code.path))
         self._history: FileHistory | None = None
         try:
             self._history = _open(lab, request.path)
         except _STORE_ERRORS as error:
             self._do_without_history(error)
-        self._base = choose_base(base, self._code, self._history)
-        self._standing = Standing(self._history or [], self._code, is_base_named=base is not None)
+        code = self._with_likely_settings(code)
+        self._named_base = None if base is None else choose_base(base, code, self._history)
+        if base is not None and self._named_base is None:
+            text = f"{code.path.name} is new: {base} does not have it, so it was checked without a base"
+            self._remarks.append(remark("new_file", text))
+        self._take_as_present(code)
+
+    def _with_likely_settings(self, code: FileCode) -> FileCode:
+        code = code.with_settings_of(self._history[-1].stored_code if self._history else None)
+        if not code.settings.is_known:
+            return code
+        digests = {**code.settings.digests, **digests_of_call(self._request, code)}
+        return code._replace(settings=code.settings._replace(digests=digests))
+
+    def _take_as_present(self, code: FileCode) -> None:
+        """Find the base of some code, and its place among the versions."""
+        is_base_named = self._base_name is not None
+        self._code = code
+        self._base = self._named_base if is_base_named else choose_base(None, code, self._history)
+        self._standing = Standing(self._history or [], code, is_base_named=is_base_named)
         if self._base is not None and self._standing.has_brought_mistake(self._base.version):
             self._base = self._likeliest_base()  # else any edit after it would "remove a mistake"
 
@@ -97,6 +126,11 @@ class VersionJudge:
         """The code that the file is compared with, unless its run shows that this has another evaluation."""
         likeliest = self._likeliest_base()
         return None if likeliest is None else likeliest.code
+
+    @property
+    def may_compare(self) -> bool:
+        """Whether it may have a base once it has run. Its run may show that it differs from the only version."""
+        return self._base is not None or (self._base_name is None and bool(self._history))
 
     def _likeliest_base(self) -> ChosenBase | None:
         if self._base is None or not self._standing.candidates:
@@ -129,7 +163,8 @@ class VersionJudge:
         result = with_present_loaders(result, self._request)
         result = with_prompts(result, self._request.file.name, self._request.file.prompts)
         base = self._base_of(result.comparison)
-        return JudgedVersion(self._code, result, self._history, version, base and base.code)
+        base = base and base.after_run(self._code, result.sources)
+        return JudgedVersion(self._code, result, self._history, version, base and base.code, tuple(self._remarks))
 
     def score_of_base(self, metric: str) -> BaseScore | None:
         """Return the score that the history has of the base; None if it has none by this metric."""
@@ -143,20 +178,26 @@ class VersionJudge:
         base = self._likeliest_base()
         if base is None:
             return None
-        return base.version or find_same_code(self._history or [], self._file_code_of(base))
-
-    def _file_code_of(self, base: ChosenBase) -> FileCode:
-        return FileCode(self._code.path, base.code.cells, base.code.modules)
+        if base.version is None and self._code.settings.files:  # nothing tells yet which settings that had
+            return None
+        return base.version or find_same_code(self._history or [], base.code.as_file(self._code.path))
 
     def judge(self, checked: CheckedFile, *, is_final: bool, report: Reporter | None = None) -> JudgedVersion:
         """Record a file that has run, and compare it. `is_final`: a later check may return this result."""
-        key = self._key(checked.result.score if checked.result.inputs.has_saved_output else None)
         modules = {**self._code.modules, **checked.result.inputs.modules}  # the run knows of computed imports
-        code = self._code._replace(modules=modules)
+        code = self._code._replace(modules=modules, settings=settings_of_run(checked, self._code))
+        read = Files(checked.stamps, self._request.directory, socket.gethostname())
+        self._take_as_present(code)
+        key = self._key(checked.result.score if checked.result.inputs.has_saved_output else None)
         version = self._record(code)
-        compared = self._compare(checked, modules, report)
+        self._base = self._base and self._base.after_run(code, read)
+        compared = self._compare(checked, read, report)
         base = self._base_of(compared.comparison)
-        result = replace(summarize(checked), comparison=self._with_remarks(compared.comparison, checked, code))
+        comparison = None
+        if base is not None and compared.comparison is not None:
+            base = base if base is self._base else base.after_run(code, read)
+            comparison = self._with_remarks(compared.comparison, base, read)
+        result = replace(summarize(checked), comparison=comparison)
         result = replace(result, test_rows=compared.uses.test_rows, predictions=compared.uses.baseline)
         result = replace(result, lacks_errors=not self._finds_errors)
         result = self._with_saved_model(result, checked, base)
@@ -166,22 +207,39 @@ class VersionJudge:
             self._record_check(version, result, compared)
         return JudgedVersion(code, result, self._history, version, base and base.code, tuple(self._remarks))
 
-    def _compare(self, checked: CheckedFile, modules: Mapping[str, str], report: Reporter | None) -> Compared:
+    def _compare(self, checked: CheckedFile, read: Files, report: Reporter | None) -> Compared:
         from .comparison.compare import compare  # pandas is loaded only if something has to run
 
         earlier = _NoHistory() if self._history is None else self._history
+        code = self._code
+        compare_with = partial(compare, checked, modules=code.modules, settings=code.settings, report=report)
         if self._base is None:
-            return compare(checked, None, earlier, modules=modules, report=report)
+            return compare_with(None, earlier)
 
         def to_run(version: FileVersion) -> BaseCode:
-            return self._code_to_run(base_of_version(version), checked)
+            return self._code_to_run(base_of_version(version).after_run(code, read).code)
 
-        series = self._standing.series(to_run, self._file_code_of(self._base))
-        base = self._code_to_run(self._base, checked)
-        compared = compare(checked, base, earlier, series=series, modules=modules, report=report)
+        series = self._standing.series(to_run, self._base.code.as_file(code.path))
+        compared = compare_with(self._code_to_run(self._base.code), earlier, series=series)
         assert compared.comparison is not None
-        go_back_to = self._standing.version_to_go_back_to(compared)
-        return compared._replace(comparison=replace(compared.comparison, go_back_to=go_back_to))
+        comparison = self._doubt_change_of_data(compared.comparison, read)
+        go_back_to = self._standing.version_to_go_back_to(compared._replace(comparison=comparison))
+        return compared._replace(comparison=replace(comparison, go_back_to=go_back_to))
+
+    def _doubt_change_of_data(self, comparison: BaseComparison, read: Files) -> BaseComparison:
+        """A pull request that changes only data is not harmless just because both versions have read today's."""
+        is_same = comparison.keep_reason == "same" or comparison.evidence.why == SAME_PREDICTIONS
+        if not is_same or self._base is None or self._base.revision is None:
+            return comparison
+        if not (changed := self._base.changed_data(read, self._code)):
+            return comparison
+        why = (
+            f"Only the data differs from {comparison.base}: {spell_names(changed)}. "
+            "Both versions read today's data, so its effect is not measured. Review that change by hand."
+        )
+        evidence = replace(comparison.evidence, verdict="unchecked", why=safe_line(why), interval=None)
+        evidence = replace(evidence, holdout_before=None)
+        return replace(comparison, evidence=evidence, keep_reason=None, total=None, folds=None, folds_interval=None)
 
     def _with_saved_model(self, result: FileCheck, checked: CheckedFile, base: ChosenBase | None) -> FileCheck:
         inputs = None if checked.first_score is None else checked.first_score.scored.code.saved_inputs
@@ -189,13 +247,16 @@ class VersionJudge:
         return with_saved_model(result, self._request, inputs, of_base)
 
     def _key(self, saved_score: MainScore | None) -> str:
-        revision = None if self._base is None else self._base.revision
-        commit = "" if revision is None else revision.commit
-        return check_key(self._request, self._code, self.base, commit, self._standing.accepted_numbers, saved_score)
+        chosen = self._likeliest_base()
+        base: list[object] = [self._base_name is None]
+        if chosen is not None:
+            base += [chosen.code, chosen.revision and chosen.revision.commit]
+        # The next check has to find this key before its run, so it has nothing that only a run shows.
+        code = self._code._replace(modules=self._imported_modules)
+        return check_key(self._request, code, base, self._standing.accepted_numbers, saved_score)
 
-    def _code_to_run(self, chosen: ChosenBase, checked: CheckedFile) -> BaseCode:
+    def _code_to_run(self, base: BaseCode) -> BaseCode:
         """A cell checks only the cells above it, so the base must end at the same place."""
-        base = chosen.code._replace(settings=chosen.settings(checked.sources))
         last = max(self._request.file.texts, default=0)
         if last == max(self._code.cells, default=0):
             return base
@@ -207,14 +268,11 @@ class VersionJudge:
                 cells[old] = base.cells[old]
         return base._replace(cells=cells)
 
-    def _with_remarks(
-        self, comparison: BaseComparison | None, checked: CheckedFile, code: FileCode
-    ) -> BaseComparison | None:
-        base = self._base_of(comparison)
-        if comparison is None or base is None:
-            return None
-        findings = (*comparison.evidence.found, *base.remarks_on_files(checked.sources, code))
+    def _with_remarks(self, comparison: BaseComparison, base: ChosenBase, read: Files) -> BaseComparison:
+        findings = (*comparison.evidence.found, *base.remarks_on_files(read, self._code))
         evidence = replace(comparison.evidence, found=findings)
+        if base.code.uncompared:  # the base has run with today's files, so this is not the score that it had
+            evidence = replace(evidence, holdout_before=None)
         return replace(comparison, evidence=evidence)
 
     def _record(self, code: FileCode) -> FileVersion | None:
@@ -248,6 +306,12 @@ class _NoHistory:
 
     def uses_of(self, test_rows: str, predictions: str) -> HoldoutUses:
         return HoldoutUses(test_rows, predictions)
+
+
+def _remarks_on_pair(path: Path) -> Iterator[Finding]:
+    if (newer_half := present_cells(path).source) is not None:
+        text = f"{newer_half.name} is newer than {path.name} and has other code, so its code was checked"
+        yield remark("paired_file", text, f"to update {path.name}, run `jupytext --sync {shlex.quote(path.name)}`")
 
 
 def _open(lab: Lab | str | None, path: str) -> FileHistory:

@@ -254,7 +254,7 @@ class Report:
 
         :meta private:"""
         base = None if self._judged is None else self._judged.base
-        return None if base is None else FileCode(self.code.path, base.cells, base.modules, base.prompts)
+        return None if base is None else base.as_file(self.code.path)
 
     def history(self) -> FileHistory | None:
         """Return the history of the file; None if this report has not opened it.

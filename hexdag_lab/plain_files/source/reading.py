@@ -5,17 +5,20 @@ from __future__ import annotations
 import os
 import re
 import warnings
+from itertools import takewhile
 from os import PathLike
 from pathlib import Path
 
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe
 from ...core.dag.cells import is_notebook
-from ...lab.pull.changed_cells import read_cells
+from ...lab.history.paired import present_cells
 from ...lab.pull.interrupted import recover
 from .cell_names import prompts_of
 from .cells import PlainFile
+from .lfs import explain_pointer
 from .namesakes import find_namesakes
+from .packages import needs_root, package_of_script, root_of
 from .request import FileRequest
 from .running_cell import RunningCell, cells_above, running_notebook
 from .saved_outputs import outdated_outputs
@@ -44,15 +47,25 @@ def file_request(
         warnings.warn(safe(note), stacklevel=3)
     if not path.exists() and (namesakes := find_namesakes([path.name], Path.cwd())):
         raise Refused(f"there is no file {path}", rule="no-file", fix=f"did you mean {namesakes}?")
-    texts = read_cells(path)
+    if pointer := explain_pointer([path]):
+        raise pointer
+    texts, newer_half = present_cells(path)
     if file is None:
-        texts = cells_above(path, texts, running)
+        texts = cells_above(path, texts, running) if newer_half is None else _above(texts, running)
     path = path.resolve()
     cell = int(named[1]) if named[1] else None
     prompts = prompts_of(path, texts, runs_here=file is None)
     source = PlainFile(path.name, texts, prompts, outdated_outputs(path, texts))
-    directory = str(_directory(path, source))
-    return FileRequest(source, str(path), directory, cell, named[2], _cell_range(cells), folds)
+    if newer_half is not None:  # the saved counts and outputs are those of other code
+        source = source._replace(prompts=(), outdated_outputs=tuple(texts))
+    package = "" if is_notebook(path.name) else package_of_script(path, texts[1])
+    directory = str(_directory(path, source, package))
+    return FileRequest(source, str(path), directory, cell, named[2], _cell_range(cells), folds, package=package)
+
+
+def _above(texts: dict[int, str], running: RunningCell) -> dict[int, str]:
+    """The newer half of a pair may have the running cell at another position."""
+    return dict(takewhile(lambda cell: cell[1].strip() != running.text.strip(), texts.items()))
 
 
 def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
@@ -68,10 +81,15 @@ def _cell_range(cells: CellNumbers | None) -> tuple[int, int] | None:
     raise ValueError(f'cells must be a number or a range, as in 7 or "6-7", not {cells!r}')
 
 
-def _directory(path: Path, source: PlainFile) -> Path:
+def _directory(path: Path, source: PlainFile, package: str) -> Path:
     """Cells run in their file's folder. A script runs here instead if it names a path that exists only from here."""
-    if not is_notebook(path.name):
-        for text in re.findall(r"""["']([\w.][\w./ -]{0,200})["']""", source.texts[1]):
-            if os.path.isfile(text) and not (path.parent / text).exists():  # noqa: PTH113
-                return Path.cwd()
-    return path.parent
+    if is_notebook(path.name):
+        return path.parent
+    usual = path.parent
+    if needs_root(path, source.texts[1], package):  # `python -m` runs above the package, or above its src folder
+        root = root_of(path, package)
+        usual = root.parent if root.name == "src" else root
+    for text in re.findall(r"""["']([\w.][\w./ -]{0,200})["']""", source.texts[1]):
+        if os.path.isfile(text) and not (usual / text).exists():  # noqa: PTH113
+            return Path.cwd()
+    return usual

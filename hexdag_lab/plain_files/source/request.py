@@ -10,6 +10,7 @@ from typing import NamedTuple
 from ...core.base.errors import Refused
 from ...core.dag.cells import is_notebook
 from .cells import PlainFile
+from .packages import has_relative_import
 
 
 class FileRequest(NamedTuple):
@@ -22,6 +23,7 @@ class FileRequest(NamedTuple):
         allow_columns: The columns that are not hidden although they tell the label.
         hide_columns: The columns that she will not know when she predicts.
         answers: What she has said earlier of other columns: whether she knows each. It may be gone, or in use, now.
+        package: The dotted name that the folder of a script has as a package; else empty.
     """
 
     file: PlainFile
@@ -36,6 +38,11 @@ class FileRequest(NamedTuple):
     allow_columns: tuple[str, ...] = ()
     hide_columns: tuple[str, ...] = ()
     answers: tuple[tuple[str, bool], ...] = ()
+    package: str = ""
+
+    def package_of(self, file: PlainFile) -> str:
+        """Return the `package` if a version of the script has to run as a module of it; else ""."""
+        return self.package if self.package and has_relative_import(file.text()) else ""
 
     def knows(self, column: str) -> bool | None:
         """Return whether she knows a column when she predicts; None if she has not said."""

@@ -50,7 +50,8 @@ def _runs_of_present_version(lab: Lab, request: FileRequest) -> tuple[str, ...] 
     """Return the runs that have studied or proposed her present code; None if it is the first code, and has none."""
     with suppress(HexdagError, OSError):  # a search needs no history
         history = open_history(lab, request.path)
-        if history and not is_same_version(history[-1].code, read_code(Path(request.path))):
+        latest = history[-1].code if history else None
+        if latest is not None and not is_same_version(latest, read_code(Path(request.path)).with_settings_of(latest)):
             return ()
         if len(history) > 1 or history.runs:
             return history[-1].runs

@@ -18,10 +18,12 @@ from ...lab.histories import open_history
 from ...lab.history.code import FileCode, is_same_version
 from ...lab.history.proposals import score_of_plan
 from ...lab.history.reading import read_code
+from ...lab.history.settings import UNKNOWN, Settings
 from ...lab.lab import connection_of
 from ...lab.study.experimenters import agents_held_back
 from ..judging.first_stage import CheckedFile, PlannedFile, Reporter, check_file, prepare_folds
 from ..judging.folds.prepared_file import PreparedFile
+from ..judging.run_settings import settings_of_run
 from ..source.request import FileRequest
 from .cluster import check_cluster
 from .earlier_studies import free_run_id, take_over_from_last, unfinished_study
@@ -78,6 +80,7 @@ class Driver:
     def __init__(self, options: StudyOptions, screen: DriverScreen | None = None) -> None:
         self.options = options
         self._screen = screen or DriverScreen()
+        self._settings: dict[str, Settings] = {}  # of the files that it has run, by path
 
     def study_to_continue(self, lab: Lab, request: FileRequest) -> Study | None:
         """Return the file's unfinished study, with its agents at work again; None if a new one is due."""
@@ -95,7 +98,7 @@ class Driver:
         uses = None if plan is None else plan.uses
         try:
             history = open_history(lab, request.path)
-            version = history.record(_code_of(request))
+            version = history.record(_code_of(request)._replace(settings=self._settings.pop(request.path, UNKNOWN)))
             if uses is not None:
                 uses = history.uses_of(uses.test_rows, uses.baseline)
             if plan is not None:
@@ -122,6 +125,7 @@ class Driver:
             will_rerun=will_rerun,
         )
         if isinstance(planned := checked.study, PlannedFile):
+            self._settings[request.path] = settings_of_run(checked, _code_of(request))
             plan = replace(planned.plan, project=read_project(request, planned.plan))
             plan = with_wishes(plan, options, () if lab is None else lab.agents)
             planned.plan = plan.with_findings(*self._check_time_limit(plan))

@@ -11,7 +11,7 @@ from ...core.dag.code.display.text_diff import Differ
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.file_check import BaseComparison
 from ...core.evidence.finding import Finding
-from ...lab.history.code import FileCode, is_same_version
+from ...lab.history.code import FileCode, is_same_version, settings_texts
 from ...lab.history.diffs import cells_of_hers, pair_cells
 from ...lab.history.version import FileVersion
 from ...plain_files.reporting.edit_text import EditText
@@ -139,6 +139,8 @@ def code_diff(old: FileCode | None, new: FileCode, labels: tuple[str, str], pres
     for module, text in after.modules.items():
         if module in before.modules or not before.is_partial:  # a study has kept only those that it could change
             differ.section(safe_line(module), before.modules.get(module, "").rstrip(), text.rstrip())
+    for file, (was, now) in settings_texts(old and before, after).items():
+        differ.section(safe_line(file), was.rstrip(), now.rstrip())
     if old is not None and not differ.result().text and not is_same_version(old, new):
         differ.unseen.append(ONLY_SECRETS)
     return shown(differ.result()).as_data()

@@ -64,17 +64,19 @@ class FollowedFile:
         self.history.refresh()
         if self._revision != self.history.revision:
             self._revision = self.history.revision
+            self._stamps = []  # the latest version may have other settings
             self._forget("rows", "_cells")
 
     def _read_file(self) -> FileCode | None:
         """Return the code on the disk; None if it is not there. It is read again only after a change."""
         path = self.history.path
-        modules = () if self._present is None else self._present.modules
-        stamps = [_stamp(file) for file in (path, *(path.parent / module for module in modules))]
+        latest = self.history[-1].stored_code if self.history else None
+        names = [*(() if self._present is None else self._present.modules), *(latest.settings.files if latest else ())]
+        stamps = [_stamp(file) for file in (path, *(path.parent / name for name in names))]
         if stamps != self._stamps:
             self._stamps, self._present = stamps, None
             with suppress(HexdagError, OSError):
-                code = read_code(path)
+                code = read_code(path).with_settings_of(latest)
                 self._present = code._replace(prompts=prompts_of(path, code.cells, runs_here=self._is_here))
             self._forget("_cells")
         return self._present

@@ -103,14 +103,15 @@ def _seedless(value: Any) -> Any:
         return [_seedless(item) for item in value]
     if not isinstance(value, Mapping):
         return value
-    kept = {key: _seedless(item) for key, item in value.items() if not _is_seed(key)}
+    kept = {key: _seedless(item) for key, item in value.items() if not is_seed(key)}
     for key, item in kept.items():
         if _is_seeds(key) and isinstance(item, list):  # more of them make a larger ensemble
             kept[key] = len(item)
     return kept or None
 
 
-def _is_seed(name: object) -> bool:
+def is_seed(name: object) -> bool:
+    """Return whether a name is that of a seed, as `random_state` is."""
     return isinstance(name, str) and _SEED.search(name) is not None
 
 
@@ -172,7 +173,7 @@ def _is_number(node: ast.AST | None) -> bool:
             return _is_number(left) and _is_number(right)
         case ast.UnaryOp(operand=operand) | ast.Call(func=ast.Name(id="int" | "str"), args=[operand]):
             return _is_number(operand)
-    return isinstance(node, ast.Constant) or _is_seed(_name_of(node))
+    return isinstance(node, ast.Constant) or is_seed(_name_of(node))
 
 
 def _is_empty(node: ast.AST) -> bool:
@@ -181,7 +182,7 @@ def _is_empty(node: ast.AST) -> bool:
 
 def _seeds_a_generator(call: ast.Call) -> bool:
     """Whether a call is like `torch.manual_seed(1)` or `default_rng(1)`, and not like `fit_with_seed(rows, 1)`."""
-    named = _is_seed(_name_of(call.func)) or ast.unparse(call.func).endswith("random.key")
+    named = is_seed(_name_of(call.func)) or ast.unparse(call.func).endswith("random.key")
     return named and len(call.args) <= 1
 
 
@@ -196,9 +197,9 @@ class _WithoutSeeds(ast.NodeTransformer):
     def visit_Call(self, node: ast.Call) -> ast.AST:
         if _seeds_a_generator(node):
             node.args = []
-        elif node.args and isinstance(node.args[0], ast.Constant) and _is_seed(node.args[0].value):
+        elif node.args and isinstance(node.args[0], ast.Constant) and is_seed(node.args[0].value):
             node.args = node.args[:1]  # params.get("seed", 1)
-        node.keywords = [keyword for keyword in node.keywords if not _is_seed(keyword.arg)]
+        node.keywords = [keyword for keyword in node.keywords if not is_seed(keyword.arg)]
         self.generic_visit(node)
         node.keywords = [keyword for keyword in node.keywords if keyword.arg or not _is_empty(keyword.value)]
         if not (isinstance(node.func, ast.Name) and node.func.id == "dict") or len(node.args) > 1:
@@ -209,7 +210,7 @@ class _WithoutSeeds(ast.NodeTransformer):
 
     def visit_Dict(self, node: ast.Dict) -> ast.AST:
         pairs = zip(node.keys, node.values, strict=True)
-        kept = [(key, value) for key, value in pairs if not (isinstance(key, ast.Constant) and _is_seed(key.value))]
+        kept = [(key, value) for key, value in pairs if not (isinstance(key, ast.Constant) and is_seed(key.value))]
         node.keys, node.values = [key for key, _ in kept], [self.visit(value) for _, value in kept]
         return node.values[0] if node.keys == [None] else node  # {**params}
 
@@ -234,11 +235,11 @@ class _WithoutSeeds(ast.NodeTransformer):
     visit_comprehension = visit_For
 
     def _holds_a_seed(self, target: ast.expr) -> bool:
-        return _is_seed(_name_of(target)) or (isinstance(target, ast.Name) and target.id in self._variables)
+        return is_seed(_name_of(target)) or (isinstance(target, ast.Name) and target.id in self._variables)
 
     def visit_arguments(self, node: ast.arguments) -> ast.AST:
         pairs = written_defaults(node).items()
-        kept = [(name, default) for name, default in pairs if not (_is_seed(name) or name in self._variables)]
+        kept = [(name, default) for name, default in pairs if not (is_seed(name) or name in self._variables)]
         names = [ast.arg(name) for name, _ in kept]
         return self.generic_visit(ast.arguments([], [], node.vararg, names, [pair[1] for pair in kept], node.kwarg, []))
 
@@ -255,7 +256,7 @@ class _WithoutSeeds(ast.NodeTransformer):
             case ast.Call() as call if _seeds_a_generator(call):
                 return None
             case ast.Call(func=ast.Attribute(attr=method), args=args, keywords=[]) if method in _SETTERS:
-                return None if all(_is_empty(arg) or _is_seed(_name_of(arg)) for arg in args) else node
+                return None if all(_is_empty(arg) or is_seed(_name_of(arg)) for arg in args) else node
         return node
 
 

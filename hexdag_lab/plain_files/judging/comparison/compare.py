@@ -9,6 +9,7 @@ from dataclasses import replace
 from ....core.evidence.file_check import BaseComparison
 from ....core.evidence.finding import Finding
 from ....core.evidence.verdict_rule import FIRST_USES
+from ....lab.history.settings import UNKNOWN, Settings
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
 from ..version_runs.process import DEPENDS_ON_LABELS, FirstScore, VersionJob
@@ -31,6 +32,7 @@ def compare(
     *,
     series: Series = _NO_SERIES,
     modules: Mapping[str, str] | None = None,
+    settings: Settings = UNKNOWN,
     report: Reporter | None = None,
 ) -> Compared:
     """Compare a file that has just run with a base. Whatever keeps it from a verdict makes that "unchecked".
@@ -41,11 +43,12 @@ def compare(
         earlier: The history of the file.
         series: Its accepted versions, which come before `base`.
         modules: The user's modules, as the history has them; by default those that the run has imported.
+        settings: Those that the run has read.
         report: Gets the progress.
     """
     file = checked.request.file
     code = BaseCode(file.name, file.texts, {**(modules or {}), **checked.result.inputs.modules}, file.prompts)
-    kept = KeptResults(checked, earlier)
+    kept = KeptResults(checked, earlier, settings)
     first = _with_earlier_results(checked, code, kept)
     kept.keep(code, first.scored.metric.name, first.scored)
     uses = earlier.uses_of(first.use.test_rows, first.use.baseline)

@@ -68,6 +68,8 @@ class EditComparison:
             self._look_for_exposure_of_base()
         self._require_no_failed_finding()
         self._require_no_new_error()
+        if pair.old.code.uncompared:
+            raise Unchecked(pair.old.code.uncompared)
         pair.pair_test_rows()  # another evaluation ends it here, before the further runs
 
         self._report("Running with false test labels")

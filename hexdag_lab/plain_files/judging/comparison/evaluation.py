@@ -87,7 +87,7 @@ def has_edited_only_seeds(old: RunVersion, new: RunVersion) -> bool:
     if _have_same_code(old, new) or not _have_same_code_but_for_seeds(old, new):
         return False
     old_text, new_text = map(dump_with_seeds, _texts(old, new))
-    return old_text != new_text
+    return old_text != new_text or old[0].has_only_other_seeds
 
 
 def is_same_random_model(old: RunVersion, new: RunVersion) -> bool:
@@ -117,7 +117,7 @@ def _have_same_code(old: RunVersion, new: RunVersion) -> bool:
 
 def _have_same_code_but_for_seeds(old: RunVersion, new: RunVersion) -> bool:
     (old_code, before), (_, after) = old, new
-    if old_code.settings:
+    if old_code.settings and not old_code.has_only_other_seeds:
         return False
     old_text, new_text = map(dump_without_seeds, _texts(old, new))
     return bool(old_text) and old_text == new_text and before.code.model == after.code.model

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from ....core.runs.files import Files, Site, Stamp
 from ....lab.history.code import statement_keys
+from ....lab.history.settings import Settings, name_of, text_of
 from ....worker.files.stamps import Disk
 from ....worker.files.watch import FileRead, stamps_of
 from ...source.bases.base_code import BaseCode
@@ -18,27 +19,36 @@ from ..first_stage import CheckedFile
 from ..version_runs.scored_run import ScoredRun, read_scored_run
 from .base import EarlierChecks
 
-FORMAT = 2  #: of a result. With another, nothing that was kept is used
+FORMAT = 3  #: of a result. With another, nothing that was kept is used
 
 
 class KeptResults:
-    """Finds and collects results. A key has the code and the libraries; the data is compared when one is read.
+    """Finds and collects results. A key has code, settings and libraries; the data is compared when one is read.
 
     Attributes:
         new: The results of this comparison, by key.
     """
 
-    def __init__(self, checked: CheckedFile, earlier: EarlierChecks) -> None:
+    def __init__(self, checked: CheckedFile, earlier: EarlierChecks, settings: Settings) -> None:
         self._request = checked.request
         self._earlier = earlier
-        self._todays_data = _data_of(checked)
+        self._home = Path(checked.request.path).parent
+        self._todays_settings = settings.files
+        self._todays_data = _data_of(checked, settings)
         self.new: dict[str, bytes] = {}
+
+    def _settings_of(self, code: BaseCode) -> dict[str, bytes]:
+        """Return the settings files with which some code runs, by name."""
+        own = {name_of(path, self._home): content for path, content in code.settings.items()}
+        return {**self._todays_settings, **own}
 
     def _key(self, code: BaseCode, metric: str) -> str:
         request = self._request
         modules = [(path, statement_keys({1: text})) for path, text in sorted(code.modules.items())]
-        options = metric, request.cell, request.metric, request.args, sorted(code.settings.values())
-        parts = FORMAT, statement_keys(code.cells), modules, options, conditions_of(code.text)
+        options = metric, request.cell, request.metric, request.args
+        settings = self._settings_of(code)
+        text = "\n".join([*code.cells.values(), *code.modules.values(), *map(text_of, settings.values())])
+        parts = FORMAT, statement_keys(code.cells), modules, options, sorted(settings.items()), conditions_of(text)
         return sha256(repr(parts).encode(errors="replace")).hexdigest()
 
     def get(self, code: BaseCode, metric: str) -> ScoredRun | None:
@@ -59,18 +69,20 @@ class KeptResults:
         if self._todays_data is None or not set(scored.modules) <= code.modules.keys():
             return
         stamps = dict(self._todays_data)
-        opened: dict[FileRead, bool] = {(path, "file"): False for path in scored.files}
+        settings = self._settings_of(code)
+        data = (path for path in scored.files if name_of(path, self._home) not in settings)
+        opened: dict[FileRead, bool] = {(path, "file"): False for path in data}
         for stamp in stamps_of(opened, self._request.directory, Disk(Site())):
             stamps.setdefault(stamp.path, stamp)
         self.new[self._key(code, metric)] = scored._replace(files=()).to_bytes(tuple(stamps.values()))
 
 
-def _data_of(checked: CheckedFile) -> Mapping[str, Stamp] | None:
-    """Return the stamps of the files that her run has read, apart from her modules, which are part of the key."""
+def _data_of(checked: CheckedFile, settings: Settings) -> Mapping[str, Stamp] | None:
+    """Return the stamps of the files that the run has read, apart from those that are part of the key."""
     if checked.sources is None:
         return None
     home = Path(checked.request.path).parent
-    modules = {os.path.normpath(home / path) for path in checked.result.inputs.modules}
+    in_key = {os.path.normpath(home / name) for name in (*checked.result.inputs.modules, *settings.files)}
     folder = checked.sources.folder
     stamps = checked.sources.stamps
-    return {stamp.path: stamp for stamp in stamps if os.path.normpath(Path(folder, stamp.path)) not in modules}
+    return {stamp.path: stamp for stamp in stamps if os.path.normpath(Path(folder, stamp.path)) not in in_key}

@@ -11,6 +11,7 @@ from pathlib import Path
 from queue import SimpleQueue
 
 from ....core.base.errors import Refused
+from ....lab.history.settings import text_of
 from ...facts.variant import Variant
 from ...running.confinement.child import CellProcess
 from ...running.confinement.private_copy import project_folders
@@ -21,6 +22,7 @@ from ..version_runs.scored_run import ScoredRun, Stage, read_scored_run
 
 MAX_SEARCHED_FILES = 20_000
 _STRING = re.compile(r"""["']([^"'\n]+)(?=["'])""")
+_WORD = re.compile(r"""[^\s"',=:\[\]{}]+""")
 _NO_DATA_FOLDERS = ("__pycache__", "node_modules", "site-packages")
 
 
@@ -88,7 +90,7 @@ def named_files(reruns: Reruns, code: BaseCode) -> Iterator[str]:
     request = reruns.recorded.request
     hers = "\n".join([*request.file.texts.values(), *reruns.recorded.module_texts.values()])
     strings = set(_STRING.findall(code.text)) - set(_STRING.findall(hers))
-    strings |= {word for content in code.settings.values() for word in content.decode(errors="replace").split()}
+    strings |= {word for content in code.settings.values() for word in _WORD.findall(text_of(content))}
     names = {Path(string).name for string in strings} - {""}
     if not names:
         return

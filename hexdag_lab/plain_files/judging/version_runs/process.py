@@ -36,6 +36,7 @@ from .code_facts import statement_hash
 from .disturbed_runs import DisturbedRuns, ScorePlaces, find_places
 from .holdout_keys import first_use
 from .label_probe import LabelProbe
+from .read_tables import TableFiles, find_table_files
 from .rerun import Conditions, FalseLabels, RowDraws, VersionRun
 from .row_finder import ProbedRows
 from .scored_run import UNKNOWN, PredictedRows, ScoredRun, Stage
@@ -67,6 +68,7 @@ class FirstScore(NamedTuple):
         late_errors: Why statements below the score fail, by their `statement_hash`.
         use: What the history knows its test rows and its predictions by.
         places: Where a probe finds its rows and its score; None if no study could follow its split.
+        table_files: Which of the files that it has read have its rows.
     """
 
     scored: ScoredRun
@@ -79,6 +81,7 @@ class FirstScore(NamedTuple):
     late_errors: Mapping[str, str] = {}
     use: HoldoutUses = HoldoutUses()
     places: ScorePlaces | None = None
+    table_files: TableFiles = TableFiles()
 
 
 def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScore:
@@ -108,6 +111,7 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
             late_errors=_late_errors(checked.run),
             use=first_use(scored, may_rows_move=bool(draws.pairs)),
             places=find_places(score),
+            table_files=find_table_files(score),
         )
     except Exception as error:  # her values can be anything, and her report does not depend on this
         return FirstScore(ScoredRun(unprobed=f"its rows could not be read ({error_text(error)})"))

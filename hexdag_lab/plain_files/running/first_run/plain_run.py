@@ -27,6 +27,7 @@ from ....worker.failures import message_of
 from ....worker.files.stamps import status
 from ...rows.tables import has_table, is_table
 from ...source.cells import CellStatement, PlainFile
+from ...source.lfs import explain_pointer
 from ...source.namesakes import find_namesakes
 from ..confinement.child import CellProgress, FailedCell
 from ..confinement.copied_files import IN_PLACE
@@ -293,6 +294,8 @@ class PlainRun:
         """Return why a failed statement stops the study, with the fix."""
         error = self.failed[index].error
         where = self.where(index)
+        if pointer := explain_pointer(path for facts in self.facts[: index + 1] for path, _ in facts.files.inputs):
+            return Refused(f"{where} fails, and {pointer.message}", rule=pointer.rule, fix=pointer.fix)
         if isinstance(error, SystemExit) and "argparse" in sys.modules and error.code == 2:
             fix = f"pass them after `--`, as in: {self.file.name} -- --data rows.csv, or in args=[…]"
             return Refused(f"{where} does not get the arguments that it needs", rule="cell-fails", fix=fix)

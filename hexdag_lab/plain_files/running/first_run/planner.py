@@ -198,6 +198,7 @@ class Planner:
             saved_models=self._shipped.saved_models(),
             is_score_direct=self._score.seen.model is not None and self._score.seen.model.is_direct,
             model=self._description,
+            package=self._request.package_of(run.file),
         )
 
     def _may_fail(self) -> Iterator[int]:

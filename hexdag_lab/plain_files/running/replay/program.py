@@ -102,6 +102,7 @@ class FileProgram(NamedTuple):
         is_score_direct: Whether her metric gets the predictions of one model as they are.
         lags: The code of her lags of the label, which must stay.
         unscored: The lines whose scores do not count, because a tidied change repeats them for the new model.
+        package: That of a script which runs as a module; else empty.
     """
 
     file: PlainFile
@@ -128,6 +129,7 @@ class FileProgram(NamedTuple):
     model: ModelDescription | None = None
     lags: Sequence[str] = ()
     unscored: frozenset[tuple[str, int]] = frozenset()
+    package: str = ""
 
     def all_text(self) -> str:
         """Return the text of her file and her modules."""

@@ -168,6 +168,8 @@ class ProgramReplay(Dealer):
         self.names[hooks.NAME] = hooks
         if not is_notebook(path):
             self.names["__file__"] = path
+        if program.package:
+            self.names["__package__"] = program.package
 
     def execute(self, statement: CellStatement, side: SideStatement | None) -> None:
         """Run a statement."""

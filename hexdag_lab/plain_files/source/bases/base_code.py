@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from pathlib import Path
 from typing import NamedTuple
 
 from ....core.dag.cells import Prompts
+from ....lab.history.code import FileCode
+from ....lab.history.settings import UNKNOWN, Settings, text_of
 
 
 class BaseCode(NamedTuple):
-    """The code that her file is compared with.
+    """The code that the user's file is compared with.
 
     Attributes:
-        name: As she would name it: "v2", "main" or "old.ipynb".
+        name: As the user would name it: "v2", "main" or "old.ipynb".
         cells: A notebook's code cells by position, or a script as the cell 1.
-        modules: Her modules as they were, by their path from her file's folder. The others are as today.
+        modules: The user's modules as they were, by their path from the file's folder. The others are as today.
         version: Its number in the file's history; None if it is not there.
-        settings: The configuration files that had another content than today, by their absolute path.
+        settings: Those of its settings files that today's run has not read with that content, by absolute path.
+        all_settings: All that is known of its settings.
+        has_only_other_seeds: Whether its `settings` differ from today's in nothing but seeds.
+        uncompared: Why it can have no verdict: something differs that it cannot run with. Else empty.
     """
 
     name: str
@@ -25,9 +31,15 @@ class BaseCode(NamedTuple):
     prompts: Prompts = ()
     version: int | None = None
     settings: Mapping[str, bytes] = {}
+    all_settings: Settings = UNKNOWN
+    has_only_other_seeds: bool = False
+    uncompared: str = ""
 
     @property
     def text(self) -> str:
         """All of it as one text."""
-        settings = (content.decode(errors="replace") for content in self.settings.values())
-        return "\n".join([*self.cells.values(), *self.modules.values(), *settings])
+        return "\n".join([*self.cells.values(), *self.modules.values(), *map(text_of, self.settings.values())])
+
+    def as_file(self, path: Path) -> FileCode:
+        """Return it as a version of the file at a path."""
+        return FileCode(path, self.cells, self.modules, self.prompts, settings=self.all_settings)

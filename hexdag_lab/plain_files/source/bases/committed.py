@@ -1,9 +1,10 @@
-"""Her file and its modules as a commit has them, also under an earlier name."""
+"""The user's file, its modules and its settings as a commit has them, also under an earlier name."""
 
 from __future__ import annotations
 
 import ast
 import os
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from difflib import SequenceMatcher
@@ -11,26 +12,92 @@ from pathlib import Path
 
 from ....core.base.errors import Refused
 from ....core.dag.cells import statements_of
+from ....lab.history.code import FileCode
+from ....lab.history.paired import cells_as, present_cells
+from ....lab.history.settings import MAX_SETTINGS_BYTES, Settings, is_secret_file, is_small_text, name_of, path_of
 from ....lab.pull.changed_cells import cells_that_run
 from ....lab.pull.documents import Document, document_of
+from .base_code import BaseCode
+from .base_settings import TABLE_SUFFIXES
 from .revision import GitRevision
 
 MIN_SIMILARITY = 0.5  #: of a renamed file's lines, as for git
+_OF_COMMIT = "of the commit"  #: the digest of a file that differs from today's
+_WORD = re.compile(r"[\w.-]+")
 
 
-def committed_file(revision: GitRevision, path: Path, cells: Mapping[int, str]) -> Document:
-    """Return her file in a commit. `cells` is its present code. Raises `Refused` if the commit lacks it."""
+def committed_cells(revision: GitRevision, code: FileCode) -> dict[int, str] | None:
+    """Return the cells that the user's file has in a commit; None if that lacks it. Raises `Refused`."""
+    path = code.path
+    newer_half = present_cells(path).source
+    # A fresh checkout does not tell which half of a pair is newer. If the other one is as committed, this was edited.
+    if newer_half is not None and revision.has_other_content(newer_half):
+        return cells_as(path, f"{revision.name}:{newer_half.name}", revision.read(newer_half) or b"")
     data = revision.read(path)
     if data is not None:
-        return document_of(f"{revision.name}:{path.name}", data)
-    similarities = {old: _similarity(cells, cells_that_run(old)) for old in _deleted_files(revision, path.suffix)}
+        return cells_that_run(document_of(f"{revision.name}:{path.name}", data))
+    similarities = {old: _similarity(code.cells, cells_that_run(old)) for old in _deleted_files(revision, path.suffix)}
     renamed = max(similarities, key=similarities.__getitem__, default=None)
     if renamed is None or similarities[renamed] < MIN_SIMILARITY:
-        text = (
-            f"the base {revision.name} has no file {os.path.relpath(path, revision.root)}, not even under another name"
-        )
-        raise Refused(text, rule="base", fix="a new file has nothing to be compared with, so check it without a base")
-    return renamed
+        return None
+    return cells_that_run(renamed)
+
+
+def explain_edit_of_older_half(revision: GitRevision, path: Path) -> str:
+    """Return why there is no verdict if only that half of a pair was edited which does not count; else ""."""
+    newer_half = present_cells(path).source
+    if newer_half is None or not revision.has(newer_half) or revision.has_other_content(newer_half):
+        return ""
+    return (
+        f"{path.name} and {newer_half.name} are a pair with different code, and {newer_half.name} has not changed "
+        f"since {revision.name}. Give both the same code, as with `jupytext --sync`."
+    )
+
+
+def committed_settings(revision: GitRevision, base: BaseCode, present: FileCode, data: Iterable[Path]) -> Settings:
+    """Return the settings of a commit, as far as today's run shows which files count. Raises `Unreadable`.
+
+    `data` are the files that have today's scored rows."""
+    home = present.path.parent
+    today = present.settings
+    files = dict(today.files)
+    digests = dict(today.digests)
+    for name in today.digests:
+        path = path_of(name, home)
+        if name.startswith("$"):
+            continue
+        if revision.has_other_content(path):
+            digests[name] = _OF_COMMIT
+            files.pop(name, None)
+            files.update(_small_text(revision, path, home))
+        elif not revision.has(path) and revision.is_tracked(path):  # a checkout would remove it
+            del digests[name]
+            files.pop(name, None)
+    tables = {name: _OF_COMMIT for name in today.tables if revision.has_other_content(path_of(name, home))}
+    rows = _OF_COMMIT if list(filter(revision.has_other_content, data)) else today.rows
+    own = dict(_only_named_by(base, revision, present))
+    digests |= dict.fromkeys(own, _OF_COMMIT)
+    return Settings(files | own, digests, {**today.tables, **tables}, rows, today.is_whole)
+
+
+def _only_named_by(base: BaseCode, revision: GitRevision, present: FileCode) -> Iterator[tuple[str, bytes]]:
+    """Yield the settings files that only the code of a commit names. Today they may be gone, or have changed."""
+    home = present.path.parent
+    todays_words = _WORD.findall("\n".join([*present.cells.values(), *present.modules.values()]))
+    words = set(_WORD.findall(base.text)).difference(todays_words)
+    for path in revision.paths:
+        name = name_of(path, home) if path.name in words else ""
+        is_data = path.suffix.lower() in TABLE_SUFFIXES and path.exists()  # both versions read today's
+        if name and not is_data and name not in (*present.settings.digests, *base.modules):
+            yield from _small_text(revision, path, home)
+
+
+def _small_text(revision: GitRevision, path: Path, home: Path) -> Iterator[tuple[str, bytes]]:
+    if is_secret_file(path) or is_secret_file(path.resolve()) or revision.size_of(path) > MAX_SETTINGS_BYTES:
+        return
+    content = revision.read(path)
+    if content is not None and is_small_text(content):
+        yield name_of(path, home), content
 
 
 def _deleted_files(revision: GitRevision, suffix: str) -> Iterator[Document]:
@@ -50,7 +117,7 @@ def _lines(cells: Mapping[int, str]) -> list[str]:
 
 
 def committed_modules(revision: GitRevision, home: Path, cells: Iterable[str], today: Iterable[str]) -> dict[str, str]:
-    """Return the modules that some cells of a commit import, by their path from `home`, the folder of her file.
+    """Return the modules that some cells of a commit import, by their path from `home`. Raises `Refused`.
 
     Args:
         revision: The commit.

@@ -1,0 +1,129 @@
+"""Sorts what a run has read into its settings and its data. The settings are part of its version."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Literal
+
+from ...core.base.secrets import is_secret_name
+from ...core.runs.files import Stamp
+from ...lab.history.code import FileCode, statement_keys
+from ...lab.history.settings import (
+    ARGUMENTS,
+    MAX_SETTINGS_BYTES,
+    Settings,
+    digest_of_file,
+    is_secret_file,
+    name_of,
+    read_settings,
+    text_of,
+)
+from ...worker.files.stamps import UNSTEADY, status
+from ..running.confinement.private_copy import project_folders
+from ..source.bases.base_settings import TABLE_SUFFIXES
+from ..source.other_programs import files_of_programs
+from ..source.request import FileRequest
+from ..source.run_all import digest_of
+from .first_stage import CheckedFile
+from .version_runs.read_tables import TableFiles
+
+MAX_OTHER_FILES = 50  #: more of them are a collection, such as of images or documents
+MIN_WORDS_OF_DATA = 200  #: in a file of a run that scores nothing
+_CONFIGURATION_SUFFIXES = (".cfg", ".conf", ".ini", ".ipynb", ".py", ".sql", ".toml", ".yaml", ".yml")
+_READ_VARIABLE = re.compile(r"""(?:getenv\(|environ\.get\(|environ\[)\s*["'](\w+)["'](?!\]\s*=[^=])""")
+#: These differ between a terminal and a kernel, or from one CI job to the next.
+_OF_THE_SESSION = re.compile(r"HOME|\w*PATH|PWD|TMP\w*|TEMP|USER\w*|LOGNAME|HOSTNAME|CI|(GITHUB|JPY|JUPYTER|SLURM)_\w+")
+
+_Role = Literal["setting", "table", "rows"]
+
+
+def settings_of_run(checked: CheckedFile, code: FileCode) -> Settings:
+    """Return the settings of a file that has run. `code` is the whole file, also below a cell that calls us."""
+    request = checked.request
+    home = code.path.parent
+    stamps = _stamps_by_name(checked, code)
+    roles = _roles(checked, stamps)
+    project = project_folders(code.path, Path(request.directory), request.file.text())
+    # A base starts no program, but gets what today's has made. So their files cannot be compared.
+    started = files_of_programs([*request.file.texts.values(), *code.modules.values()], Path(request.directory))
+    started = [path for path in started if path != code.path and str(path) not in checked.result.inputs.written]
+    of_programs = {name_of(path, home): digest_of_file(path) for path in started}
+    files = {}
+    for name, (path, stamp) in stamps.items():
+        is_in_project = any(path.is_relative_to(folder) for folder in project)
+        # If it was saved during the run, nobody knows which content that has read.
+        may_be_kept = roles[name] == "setting" and is_in_project and stamp.digest != UNSTEADY
+        if may_be_kept and name not in of_programs and (content := read_settings(home / name)) is not None:
+            files[name] = content
+
+    def digests(role: _Role) -> dict[str, str]:
+        return {name: stamp.digest for name, (_, stamp) in stamps.items() if roles[name] == role}
+
+    is_whole = statement_keys(request.file.texts) == statement_keys(code.cells)
+    of_settings = digests("setting") | of_programs | digests_of_call(request, code)
+    return Settings(files, of_settings, digests("table"), digest_of(sorted(digests("rows").items())), is_whole)
+
+
+def digests_of_call(request: FileRequest, code: FileCode) -> dict[str, str]:
+    """Return the digests of a script's arguments, and of the environment variables that some code reads."""
+    digests = {ARGUMENTS: digest_of(*request.args)}
+    text = "\n".join([*code.cells.values(), *code.modules.values()])
+    if "dotenv" in text:  # a kernel that has run the cells has the variables of `.env`, and a terminal has not
+        return digests
+    for variable in _READ_VARIABLE.findall(text):
+        if not (is_secret_name(variable) or _OF_THE_SESSION.fullmatch(variable)):
+            digests[f"${variable}"] = digest_of(os.environ.get(variable))
+    return digests
+
+
+def _stamps_by_name(checked: CheckedFile, code: FileCode) -> dict[str, tuple[Path, Stamp]]:
+    """Return the stamps of what the run has read and not written, apart from its code."""
+    home = code.path.parent
+    written = checked.result.inputs.written
+    modules = {*code.modules, *checked.result.inputs.modules}
+    stamps = {}
+    for stamp in checked.stamps:
+        path = Path(os.path.normpath(Path(checked.request.directory, stamp.path)))
+        name = name_of(path, home)
+        is_code = name in modules or path == code.path
+        if stamp.kind not in ("listing", "matches") and not is_code and str(path) not in written:
+            stamps[name] = (path, stamp)
+    return stamps
+
+
+def _roles(checked: CheckedFile, stamps: dict[str, tuple[Path, Stamp]]) -> dict[str, _Role]:
+    tables = TableFiles() if checked.first_score is None else checked.first_score.table_files
+    is_collection = _count_others(path for path, _ in stamps.values()) > MAX_OTHER_FILES
+    return {
+        name: _role(path, tables, is_collection=is_collection) if stamp.kind == "file" else "rows"
+        for name, (path, stamp) in stamps.items()
+    }
+
+
+def _count_others(paths: Iterable[Path]) -> int:
+    return sum(path.suffix.lower() not in _CONFIGURATION_SUFFIXES for path in paths)
+
+
+def _role(path: Path, tables: TableFiles, *, is_collection: bool) -> _Role:
+    if path.name in tables.with_rows:
+        return "rows"
+    suffix = path.suffix.lower()
+    is_table = path.name in tables.others or suffix in TABLE_SUFFIXES
+    if suffix in _CONFIGURATION_SUFFIXES or (is_secret_file(path) and not is_table):
+        return "setting"
+    if not tables.is_located:  # a restore must never overwrite the rows, so a file that may have them counts as data
+        may_have_rows = is_table or is_collection or _is_long_enough_for(path, tables.rows or MIN_WORDS_OF_DATA)
+        return "rows" if may_have_rows else "setting"
+    on_disk = status(str(path))
+    is_large = on_disk is not None and on_disk.st_size > MAX_SETTINGS_BYTES
+    return "table" if is_collection or (is_table and is_large) else "setting"
+
+
+def _is_long_enough_for(path: Path, rows: int) -> bool:
+    content = read_settings(path)
+    if content is None:
+        return path.exists()
+    return len(re.findall(r"\w+", text_of(content))) >= rows

@@ -1,0 +1,68 @@
+"""Gives a base its own settings, and names those that differ from today's although it cannot run with them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import PurePath
+
+from ....core.base.wording import listed
+from ....core.dag.forms.seeds import is_seed
+from ....lab.history.code import FileCode, changed_settings
+from ....lab.history.settings import path_of, spell_name, text_of
+from .base_code import BaseCode
+
+MAX_NAMED_FILES = 3
+TABLE_SUFFIXES = (".arff", ".csv", ".feather", ".gz", ".jsonl", ".parquet", ".tab", ".tsv", ".xls", ".xlsx", ".zip")
+_NAMED_NUMBER = re.compile(r"""(?<![\w.-])([\w.-]+)["']?[ \t]*[:=][ \t]*["']?(?:-?\d+|null|None)\b""")
+
+
+def with_own_settings(base: BaseCode, present: FileCode) -> BaseCode:
+    """Return a base as it has to run beside the present code, whose run has shown its settings."""
+    own = base.all_settings
+    today = present.settings
+    other = {name: content for name, content in own.files.items() if own.digests[name] != today.digests.get(name)}
+    pairs = [(content, today.files.get(name, b"")) for name, content in other.items()]
+    names = uncompared_names(base, present)
+    return base._replace(
+        settings={str(path_of(name, present.path.parent)): content for name, content in other.items()},
+        has_only_other_seeds=bool(pairs) and all(_differ_only_in_seeds(*pair) for pair in pairs),
+        uncompared=base.uncompared or _explain(names, base),
+    )
+
+
+def uncompared_names(base: BaseCode, present: FileCode) -> list[str]:
+    """Return the settings that differ, and of which the base cannot be given its own."""
+    own = base.all_settings
+    today = present.settings
+
+    def is_compared(name: str) -> bool:
+        # An old table lacks the keys of new rows, which would look like a gain of the new one.
+        is_outdated = PurePath(name).suffix.lower() in TABLE_SUFFIXES and own.rows != today.rows
+        return name in own.files and bool(today.digests.get(name)) and not is_outdated
+
+    return [name for name in changed_settings(base.as_file(present.path), present) if not is_compared(name)]
+
+
+def spell_names(names: Sequence[str]) -> str:
+    """Return some settings or files as a message lists them."""
+    return listed(list(map(spell_name, names)), most=MAX_NAMED_FILES)
+
+
+def _explain(names: Sequence[str], base: BaseCode) -> str:
+    if not names:
+        return ""
+    reason = f"Since {base.name}, {spell_names(names)} changed, and {base.name} cannot run with what it had."
+    if base.version is None:
+        return f"{reason} Review that change by hand, or make it in a commit of its own."
+    return f"{reason} For a verdict, undo that change. If you mean it, check it without another edit."
+
+
+def _differ_only_in_seeds(old: bytes, new: bytes) -> bool:
+    texts = [text_of(content) for content in (old, new)]
+    rests = [_NAMED_NUMBER.sub(_without_seed, text).split() for text in texts]
+    return rests[0] == rests[1] and texts[0].split() != texts[1].split()
+
+
+def _without_seed(setting: re.Match[str]) -> str:
+    return setting[1] if is_seed(setting[1]) else setting[0]
