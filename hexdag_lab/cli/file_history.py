@@ -62,7 +62,7 @@ def _table(history: FileHistory, options: argparse.Namespace) -> list[str]:
     lines = history_lines(options.file, list(history), width=width, most=most)
     lines += answer_lines(history.answers)
     more = ", --all lists all" if 0 < most < len(history) else ""
-    return [*lines, "", f"--diff N shows a change, --restore N goes back to it{more}."]
+    return [*lines, "", f"--diff N shows N, --restore N goes back, --accept N keeps it{more}."]
 
 
 def _diff(history: FileHistory, number: int) -> _LinesAndData:

@@ -39,7 +39,7 @@ def _prepare(read: Callable[[], FileRequest], lab: Lab | None, in_place: bool, s
     lab = Lab() if lab is None else lab
     options = StudyOptions(reviewers=check_reviewers(None), is_short_search=True, in_place=in_place)
     request = read()
-    study = Driver(options).study_to_continue(lab, request)
+    study = Driver(search.with_button(options)).study_to_continue(lab, request)
     if study is None:
         return prepare_study(read, options, lab, search)
     if is_edited_since(study, request):

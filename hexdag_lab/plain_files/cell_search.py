@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Generator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, TypeVar
@@ -25,6 +26,7 @@ from ..lab.tracebacks import short_refusals
 from .reporting.report import Report
 from .reporting.run_progress import RunProgress
 from .source.running_cell import RunningCell, find_notebook
+from .study.options import StudyOptions
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -95,6 +97,7 @@ class Search(RunProgress):
         self._waiting: Opening | None = None
         self._is_report_newer = False
         self._is_stopped = False
+        self._may_add_features = False
         self._starting = threading.Lock()
 
     @classmethod
@@ -274,6 +277,25 @@ class Search(RunProgress):
             if self.study is last:
                 self.findings = []
                 self._open_next(may_wait=may_wait)
+
+    def start_with_new_features(self) -> None:
+        """Open a study whose agents may change the model's inputs. It takes over from the one in the cell."""
+        last = self.study
+        with self._starting:
+            if self.study is not last:
+                return
+            self.findings, self._waiting = [], None
+            self._may_add_features = True
+            try:
+                self._open_next(may_wait=False)
+            finally:
+                self._may_add_features = False
+
+    def with_button(self, options: StudyOptions) -> StudyOptions:
+        """Return the options of the call, with what the button that has just been pressed adds to them."""
+        if not self._may_add_features:
+            return options
+        return replace(options, change_inputs=True, again=True, as_typed=options.as_typed or options)
 
     def _open_next(self, *, may_wait: bool, waits: bool = False) -> None:
         assert self._prepare is not None

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..agents import Agent
-from ..core.evidence.finding import caution
+from ..core.evidence.finding import caution, remark
 from ..core.runs.sandbox import Sandbox
 from ..lab import Lab, Study
 from ..lab.study.reviewers import check_reviewers
@@ -157,7 +157,7 @@ def improve(
 def prepare_study(read: Callable[[], FileRequest], options: StudyOptions, lab: Lab, search: Search) -> Opening:
     """Run a file once, show its report and its plan, and prepare its study. Raises `Refused` if it does not fit."""
     request = read()
-    driver = Driver(options, _SearchScreen(search))
+    driver = Driver(search.with_button(options), _SearchScreen(search))
     report = _check(driver, request, lab, search)
     with report.checked as checked:
         search.show_report(report)
@@ -187,7 +187,7 @@ def _judge_edit(request: FileRequest, options: StudyOptions, lab: Lab, search: S
 def _show(search: Search, lab: Lab, request: FileRequest, options: StudyOptions, rerun: CellRerun) -> Study:
     """Show and return the unfinished study, or else the one that this call repeats, or else a new one."""
     if options.again and rerun.repeats is not None:  # it was left in the cell
-        search.findings.append(caution("outdated", NOT_AGAIN))
+        search.findings.append(remark("outdated", NOT_AGAIN))
         options = replace(options, again=False)
     study = Driver(options).study_to_continue(lab, request)
     if study is not None:

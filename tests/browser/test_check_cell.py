@@ -28,6 +28,7 @@ for name, model in models.items():
 SAVE = 'import joblib\njoblib.dump({"scaler": scaler, "model": models["tree"]}, "model.pkl")'
 #: Only our run of the file has no kernel.
 ENDLESS_IN_CHECK = 'import sys, time\nwhile "ipykernel" not in sys.modules:\n    time.sleep(0.1)'
+MAX_WORDS = 100  #: of a card with its folds, its figures and its code
 CELLS = ["# A circle", LOAD, SCALE, COMPARE, SAVE]
 
 
@@ -89,6 +90,7 @@ def test_she_edits_a_cell_runs_all_reads_the_verdict_and_goes_back(opened: Any, 
     page, view = book.page, book.view
     book.menu("Run", "Run All Cells")
     view.get_by_text("History (1 version)").wait_for()
+    view.get_by_text("Cells", exact=True).click()
     expect(view.locator(".cell-node.is-dimmed")).to_have_text(["[2]df.head()"])
 
     book.editor(4).click()
@@ -96,7 +98,14 @@ def test_she_edits_a_cell_runs_all_reads_the_verdict_and_goes_back(opened: Any, 
     page.keyboard.insert_text(NEIGHBOURS)
     book.menu("Run", "Run All Cells")
     view.get_by_text("v2, against v1").wait_for()
-    expect(view.locator(".headline")).to_contain_text(re.compile(r"Your edit is better: Accuracy 0\.\d+ → 0\.\d+"))
+    expect(view.locator(".headline")).to_contain_text("Keep it: it is better")
+    expect(view.locator(".evidence .change")).to_contain_text(re.compile(r"0\.\d+ → 0\.\d+"))
+    expect(view.get_by_role("img", name="95 % interval of the change")).to_have_count(2)
+    expect(view.get_by_role("list", name="Changed lines")).to_contain_text("KNeighborsClassifier")
+    expect(view.locator("button.leading")).to_have_text(["Let agents improve it"])
+    assert len(view.inner_text().split()) < MAX_WORDS
+    screenshot(page, "edit 1 card")
+    view.get_by_text("Cells", exact=True).click()
     view.get_by_text("Diff", exact=True).click()
     expect(view.locator(".diff-head")).to_contain_text("circle.ipynb, cell [8]")
     assert not JARGON.search(view.inner_text())
@@ -112,14 +121,34 @@ def test_she_edits_a_cell_runs_all_reads_the_verdict_and_goes_back(opened: Any, 
     view.locator(".cell-node.is-changed").press("Enter")
     expect(page.locator(".jp-Cell.jp-mod-active .cm-content")).to_contain_text("KNeighborsClassifier")
 
-    view.get_by_text("History (2 versions)").click()
-    book.button("Restore v1").click()
+    book.editor(4).click()
+    page.keyboard.press("Control+a")
+    page.keyboard.insert_text(MODEL)
+    book.menu("Run", "Run All Cells")
+    view.get_by_text("Take it back: it is worse").wait_for()
+    expect(view).to_contain_text("This is the code of v1 again.")
+    expect(view.locator("button.leading")).to_have_text(["Go back to v2"], timeout=PATIENCE)
+    screenshot(page, "edit 2 loss")
+    book.button("Go back to v2").click()
+    view.get_by_text("Restored v2 in circle.ipynb").wait_for()
+    expect(book.editor(4)).to_contain_text("KNeighborsClassifier()", timeout=PATIENCE)
+    screenshot(page, "edit 3 restored")
+
+    book.editor(4).click()
+    page.keyboard.press("Control+a")
+    page.keyboard.insert_text(MODEL.replace("()", "(C=2)"))
+    book.menu("Run", "Run All Cells")
+    book.button("Keep anyway").click()
+    view.get_by_text("Kept anyway, although it is worse").wait_for()
+    book.save_until(lambda: "Kept anyway" in "".join(book.saved()[-1]["outputs"][0]["data"]["text/html"]))
+    view.get_by_text("History (5 versions)").click()
+    expect(view.locator('[data-version="5"]')).to_contain_text("kept anyway")
+    screenshot(page, "edit 4 history")
+    book.button("Restore v4").click()
     book.button("Yes, restore").click()
     view.get_by_text("Your code has changed since this report").wait_for()
-    expect(book.editor(4)).to_contain_text("LogisticRegression()", timeout=PATIENCE)
-    screenshot(page, "edit 2 restored")
     book.button("Check again").click()
-    view.get_by_text("The restored code is worse").wait_for()
+    view.get_by_text("You are back at v4").wait_for()
     assert pages.errors == []
     book.menu("Kernel", "Shut Down Kernel")
     page.get_by_text("The kernel of this cell has stopped").wait_for()

@@ -181,7 +181,7 @@ def test_after_a_request_for_changes_the_demo_asks_about_the_next_proposal(shell
     shell("vote", "run-1/s1", "request_changes", "--reason", "take the shorter one")
     shell.shows("is open", "runs")
     shell("finish-study", "run-1", "e1")
-    assert "The test rows have been used 3 times so far" in "".join(read_on(terminal, QUESTION))
+    assert "These test rows have scored 3 versions" in "".join(read_on(terminal, QUESTION))
     terminal.type("y\n")
     read_on(terminal, "original.ipynb")
     assert terminal.end() == 0

@@ -6,6 +6,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.lab.history.recording import record_score
 from hexdag_lab.lab.history.shelf import Shelf
+from hexdag_lab.plain_files.reporting.changed_data import describe_new_rows
 from hexdag_lab.plain_files.source.waves.progress import publishing, running_position
 from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned
 from hexdag_lab.views.model.file_history import ONLY_SECRETS, version_rows
@@ -289,3 +291,43 @@ def test_two_studies_are_one_row_and_links_to_their_runs_lead_to_the_file(
     assert (screen.parts["run"]["run"], screen.parts["nav"]["runs"]) == (first.run.id, [])
     assert opened("file_page", only=first.run).parts["file_page"] == page
     assert opened("compare", page="Compare", run=first.run.id).parts["compare"]["is_of_file"]
+
+
+def test_the_history_says_what_was_kept_against_which_base_and_which_scores_are_of_other_rows(
+    lab: hx.Lab, path: Path
+) -> None:
+    def score(value: float, verdict: Any, base: int, keep: bool, rows: str = "rows") -> RecordedScore:
+        return RecordedScore("accuracy_score", value, "max", verdict, base, rows, keep=keep, is_accepted=keep)
+
+    record(lab, path, 1, 0.7)
+    scores = [score(0.6, "worse", 1, False), score(0.69, "unclear", 1, False), score(0.8, "better", 3, True, "new")]
+    for number, recorded in enumerate(scores, 2):
+        history = record(lab, path, number, None)
+        history.record_score(number, recorded, "")
+    request: Any = {"t": "history", "n": 1, "ask": "accept", "file": NAME, "version": 3}
+    assert "owner" in FollowedFile(history, "marie").respond(request)["text"]
+    assert FollowedFile(history, "dana").respond(request)["text"] == ""
+    history.restore(1)
+
+    rows = version_rows(history)
+    assert [row["outcome"] for row in rows] == ["", "not kept", "kept anyway", "kept", ""]
+    assert [row["score"]["is_of_other_rows"] for row in rows] == [True, True, True, False, True]
+    assert rows[2]["score"]["follows"] == 1
+    assert "0.690°  unclear vs v1, kept anyway" in str(history)
+
+
+def test_a_fix_is_no_unchecked_edit(lab: hx.Lab, path: Path) -> None:
+    record(lab, path, 1, 0.9, findings=(LEAK,))
+    history = record(lab, path, 2, 0.8, "unchecked")
+    history.record_score(2, RecordedScore("accuracy_score", 0.8, is_of_proposal=True), "circle")
+    fixed = version_rows(history)[-1]
+    assert (fixed["verdict"], fixed["outcome"]) == ("", "fix")
+
+
+def test_new_rows_get_a_word_but_rows_that_an_edit_has_lost_do_not(lab: hx.Lab, path: Path) -> None:
+    record(lab, path, 1, 0.7)
+    history = record(lab, path, 2, 0.8, "better", rows="new rows")
+    check = history[-1].check
+    assert describe_new_rows(check, history[-1], history) == ""  # the base has scored the same again
+    comparison = replace(check.comparison, evidence=replace(check.comparison.evidence, holdout_before=0.75))
+    assert "since v1 scored 0.700" in describe_new_rows(replace(check, comparison=comparison), history[-1], history)

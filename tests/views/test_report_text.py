@@ -1,6 +1,7 @@
 """A report as text, in Markdown, and on one screen of a terminal."""
 
 import io
+import re
 from dataclasses import replace
 from typing import get_args
 
@@ -15,7 +16,9 @@ from hexdag_lab.core.evidence.keep_rule import KeepReason
 from hexdag_lab.plain_files.reporting.edit_text import EditText
 from hexdag_lab.plain_files.reporting.report_text import ReportText, spell_advice
 from hexdag_lab.views.model.changed_lines import changed_lines
+from hexdag_lab.views.model.verdict_card import card_of_edit
 from hexdag_lab.views.render.terminal_report import ReportCommands, print_report
+from hexdag_lab.views.render.verdict_card import verdict_card_html
 
 SCORE = MainScore("f1_score", 0.912, "max", "final", "Status", 900, (0.89, 0.93))
 HOSTILE = "[red]<img src=x>\x1b[2J\n# Better"
@@ -200,3 +203,17 @@ def test_a_pull_request_gets_the_reason_the_folds_the_looks_and_a_diff_that_stay
     assert "Higher is better. Brackets hold the 95 % interval of the change" in above
     assert "\x1b" not in diff
     assert diff.endswith("\n````\n\n</details>\n")
+
+
+def test_the_card_of_an_edit_has_about_fifty_words_and_a_saved_notebook_keeps_it_as_text():
+    total = replace(edit_of("better").comparison, base="v1")
+    edit = edit_of("unclear", "That may be luck. " * 9, keep_reason="gain", total=total, **FOLDS)
+    diff = ["+++ v3/a.py", "@@ -0,0 +1,6 @@", *["+x = '<script>'"] * 6]
+    card = card_of_edit(text_of()._replace(edit=edit), changed_lines(diff, "churn.ipynb"))
+    folds, test = card["picture"]["rows"]
+    assert folds["start"] < card["picture"]["zero"] < test["start"] < test["point"] < test["end"]
+    assert (len(card["changes"]["lines"]), card["changes"]["more"]) == (4, 2)
+    assert "<script>" not in verdict_card_html(card)
+    words = re.sub("<[^>]*>", " ", verdict_card_html({**card, "changes": None}))
+    assert "Keep it; the gain is not proven" in words
+    assert len(words.split()) <= 50

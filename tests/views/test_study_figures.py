@@ -78,10 +78,18 @@ def test_a_card_says_what_the_verdict_rests_on():
 
 def test_a_setback_is_pointed_out_and_not_listed_again():
     metrics = FrozenDict({"recall": (0.84, 0.375), "f1": (0.5, 0.52)})
-    card = evidence_data(replace(NEW, metrics=metrics, much_worse=("recall",), seconds=(1.0, 20.0)))
+    card = evidence_data(replace(NEW, metrics=metrics, much_worse=("recall",), seconds=(1.0, 90.0)))
     assert [one["check"] for one in card["findings"] if one["state"] == "warned"] == ["other_metrics", "run_time"]
     assert card["side_effects"] == [{"name": "f1", "before": "0.5", "after": "0.52"}]
     assert evidence_data(replace(NEW, seconds=(1.0, 1.234)))["side_effects"][0]["after"] == "1.2 s"
+
+
+def test_only_what_the_owner_must_act_on_is_a_warning():
+    used = replace(NEW, holdout_uses=6, seconds=(5.8, 26.0))
+    states = {finding.check: finding.state for finding in replace(used, predictions="digest").findings}
+    assert (states["fresh_holdout"], states["run_time"]) == ("passed", "passed")
+    # Without the history of a file, the verdict knows nothing of the earlier uses.
+    assert [finding.check for finding in used.findings if finding.is_problem] == ["fresh_holdout"]
 
 
 def test_a_step_shows_the_change_of_the_score_with_its_noise():

@@ -12,10 +12,10 @@ from ..base.wording import listed, span
 from ..runs.sandbox import UNCONFINED
 from .digits import rounded_pair
 from .figures import EvidenceFigures
-from .finding import AGAIN, Finding, Option, caution, doubt, not_run, passed
+from .finding import AGAIN, Finding, Option, caution, doubt, not_run, passed, remark
 from .proposed_parts import proposed_parts
+from .text import MAX_NEW_COLUMNS, uses_line
 
-MAX_NEW_COLUMNS = 8  #: that a line names
 MIN_HONEST_ERROR = 0.5  #: of the baseline's; new columns that leave less may be filled in after the label
 
 
@@ -68,9 +68,12 @@ def fresh_holdout(evidence: EvidenceFigures) -> Iterator[Finding]:
     if not evidence.holdout or evidence.is_of_edit:  # the verdict on an edit allows for the earlier looks
         return
     if not evidence.has_fresh_holdout:
-        text = f"The test rows have been used {evidence.holdout_uses} times so far, counting your own runs"
-        luck = ", so the gain may be partly luck" if evidence.verdict == "better" else ""
-        yield caution("fresh_holdout", f"{text}{luck}.")
+        uses = uses_line(evidence.holdout_uses)
+        if evidence.predictions:  # it shares the count with the checks of its file
+            yield remark("fresh_holdout", f"{uses} The verdict allows for that.")
+        else:
+            luck = " So the gain may be partly luck." if evidence.verdict == "better" else ""
+            yield caution("fresh_holdout", uses + luck)
     elif evidence.verdict != "unchecked":
         yield passed("fresh_holdout", "The test rows played no part in the search")
 
@@ -104,9 +107,11 @@ def other_metrics(evidence: EvidenceFigures) -> Iterator[Finding]:
 
 def run_time(evidence: EvidenceFigures) -> Iterator[Finding]:
     """Does the change take much longer?"""
-    if evidence.is_noticeably_slower:
-        before, after = (span(seconds, digits=2) for seconds in evidence.seconds)
+    before, after = (span(seconds, digits=2) for seconds in evidence.seconds)
+    if evidence.is_costly:
         yield caution("run_time", f"Much slower: the run time went from {before} to {after}.")
+    elif evidence.is_noticeably_slower:  # other experiments on the same cores can explain that much
+        yield remark("run_time", f"The run time went from {before} to {after}, perhaps because the machine was busy.")
 
 
 CHECKS: list[Callable[[EvidenceFigures], Iterator[Finding]]] = [

@@ -57,12 +57,17 @@ def rounded_pair(before: float, after: float, margin: float | None) -> tuple[str
 
 
 def rounded_change(before: float, after: float) -> str:
-    """Return a file's two test scores as people print them, or with the digits that differ: "0.837 → 0.850"."""
+    """Return "0.837 → 0.850"."""
+    return " → ".join(rounded_scores(before, after))
+
+
+def rounded_scores(before: float, after: float) -> tuple[str, str]:
+    """Return a file's two test scores as people print them, or with the digits that differ."""
     old = rounded_as_printed(before)
     new = rounded_as_printed(after)
     if old == new and before != after:
-        old, new = rounded_pair(before, after, None)
-    return f"{old} → {new}"
+        return rounded_pair(before, after, None)
+    return old, new
 
 
 def rounded_interval(low: float, high: float) -> tuple[str, str]:

@@ -19,6 +19,7 @@ HoldoutVerdict = Literal["better", "worse", "unclear", "unchecked"]
 
 JITTER = 0.3  #: seconds by which two runs of the same code may differ
 MIN_NOTICEABLE_DELAY = 5.0  #: seconds
+MIN_COSTLY_DELAY = 60.0  #: seconds; nobody would give up a gain to save less
 MUCH_SLOWER = 3  #: times the run time
 MAX_FRESH_USES = 3  #: of a holdout: by the run, the baseline and the proposed change
 PERFECT_SCORES = (0, 1, 100)  #: of a negated error, a share and a percentage
@@ -147,6 +148,14 @@ class EvidenceFigures:
         :meta private:"""
         before, after = self.seconds
         return self.much_slower and after >= before + MIN_NOTICEABLE_DELAY
+
+    @property
+    def is_costly(self) -> bool:
+        """Whether it is so much slower that its gain may not be worth the time.
+
+        :meta private:"""
+        before, after = self.seconds
+        return self.much_slower and after >= before + MIN_COSTLY_DELAY
 
     @property
     def is_of_file(self) -> bool:

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from ..base.safe_text import safe_line
 from ..base.wording import listed, span
 from ..runs.metrics import better
-from .checks import MAX_NEW_COLUMNS
 from .digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
 from .figures import EvidenceFigures
 from .finding import Finding, Reader, checklist
 
 MAX_IN_HEADLINE = 3  #: columns
+MAX_NEW_COLUMNS = 8  #: that a line names
 ONE_FOLD = "one of your folds, so not the mean that your file prints"
 
 
@@ -91,11 +91,15 @@ def validation_line(evidence: EvidenceFigures) -> str:
     name = evidence.objective
     if evidence.holdout_before is None:  # no other line has the direction
         name += f", {better(evidence.best)} is better"
-    line = f"Validation score ({name}): {before} → {after}"
+    return f"Validation score ({name}): {before} → {after}{how_chosen(evidence)}."
+
+
+def how_chosen(evidence: EvidenceFigures) -> str:
+    """Return the clause that follows a validation score; "" after a single experiment."""
     if evidence.tried == 1:
-        return f"{line}."
+        return ""
     chosen = "the best" if evidence.is_best else "one"
-    return f"{line}, {chosen} of {evidence.tried:,} experiments, so probably too optimistic."
+    return f", {chosen} of {evidence.tried:,} experiments, so probably too optimistic"
 
 
 def uses_line(uses: int) -> str:

@@ -15,7 +15,6 @@ from ..votes.ballot import Ballot, Choice
 
 MAX_NAMED = 3  #: columns or options in one reason
 MIN_ERROR_LEFT = 0.02  #: of the baseline's; new columns that leave less have most likely rebuilt the label
-MIN_DELAY = 60.0  #: seconds; nobody would give up a gain to save less
 MIN_SAVED_LINES = 5  #: below this, a shorter diff is no reason to reject a change
 OF_STATISTICS = ("enough_rows", "test_period")  #: the verdict allows for these, so the auditor need not
 LEAK_CHECKS = ("label_leak", "label_in_features", "overlap", "hidden_labels")
@@ -90,9 +89,8 @@ def _flaw_of_code(evidence: Evidence, change: CodeChange) -> str:
 def engineer(evidence: Evidence, change: CodeChange) -> Ballot:
     """Reject a change that harms another metric, costs real time, or is much longer than it needs to be."""
     before, after = evidence.seconds
-    is_costly = evidence.much_slower and after - before >= MIN_DELAY
     for finding in evidence.findings:
-        if finding.check == "other_metrics" or (finding.check == "run_time" and is_costly):
+        if finding.check == "other_metrics" or (finding.check == "run_time" and evidence.is_costly):
             return Ballot("reject", _without_fix(finding))
     if (simpler := evidence.simpler) is not None:
         fewer, proposed = simpler.lines

@@ -39,6 +39,15 @@ def score_of_plan(plan: FilePlan) -> RecordedScore:
     return replace(score, test_rows=plan.uses.test_rows, predictions=plan.uses.baseline)
 
 
+def score_before_fix(state: RunState, version: Version) -> RecordedScore | None:
+    """Return the score of the code that a version has fixed; None if it is no fix."""
+    proposal = state.proposals.get(version.proposal or "")
+    if proposal is None or proposal.fix is None:
+        return None
+    fix = proposal.fix
+    return RecordedScore(fix.metric, finite(fix.before), mistake=first_mistake([*fix.findings, *fix.remaining]))
+
+
 def _score_of(state: RunState, version: Version) -> RecordedScore:
     proposal = state.proposals.get(version.proposal or "")
     plan = plan_of(state)

@@ -19,7 +19,7 @@ from .authors import versions_missing_in
 from .code import FileCode, is_same_version
 from .log import HistoryLog
 from .outdated import outdated_by
-from .proposals import approved_change
+from .proposals import approved_change, score_before_fix
 from .reading import read_code
 from .recording import copy_score, record_code, record_score
 
@@ -104,7 +104,12 @@ class _Step:
         return outdated_by(self._before, after)
 
     def _record_pull(self, after: FileCode) -> None:
-        by, title, score = approved_change(self._state, versions_missing_in(self._before, self._state))
+        pulled = versions_missing_in(self._before, self._state)
+        before = self._log.latest
+        unfixed = score_before_fix(self._state, pulled[0]) if self._is_measured else None
+        if unfixed is not None and before is not None and before.value is None:  # no check has recorded it
+            record_score(self._log, before.number, unfixed)
+        by, title, score = approved_change(self._state, pulled)
         version = record_code(self._log, after, by=by, title=title, origin="pull")
         record_score(self._log, version.number, score if self._is_measured else RecordedScore(), self._state.run)
 

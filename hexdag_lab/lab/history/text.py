@@ -15,6 +15,8 @@ PLOT_HEIGHT = 5  #: lines
 MAX_STEP = 6  #: columns between two versions in the plot
 MAX_NAME_LENGTH = 14
 MIN_TITLE_LENGTH = 12
+OTHER_METRIC = "*"
+OTHER_ROWS = "°"
 _GAP = "  "
 _AXIS = " │ "
 
@@ -25,7 +27,7 @@ def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WI
     if not versions:
         return [f"{name} has no versions yet. A check records the first."]
     shown = versions[-most:] if most else versions
-    rows = _table(shown, width)
+    rows = _table(shown, scored_on_other_rows(versions), width)
     if earlier := len(versions) - len(shown):
         rows.insert(1, f"… {earlier} earlier")
     plot = plot_lines(versions, width)
@@ -62,27 +64,78 @@ def _on_latest_metric(versions: Sequence[FileVersion]) -> list[FileVersion]:
     return [version for version in scored if version.score.metric == scored[-1].score.metric]
 
 
-def _table(versions: Sequence[FileVersion], width: int) -> list[str]:
+def outcome_of(version: FileVersion) -> str:
+    """Return what has become of a version, in a word or two; "" if no check has had a say."""
+    if is_fix(version):
+        return "fix"
+    if version.keep is False:
+        return "kept anyway" if version.is_accepted else "not kept"
+    if version.keep:
+        return "kept"
+    return "accepted" if version.is_accepted and version.verdict is not None else ""
+
+
+def is_fix(version: FileVersion) -> bool:
+    """Return whether a version mends a mistake. Its score cannot be compared, and need not be."""
+    if version.verdict not in (None, "unchecked"):
+        return False
+    if any(score.is_of_proposal and score.verdict is None for score in version.scores):
+        return True
+    return version.verdict is not None and (comparison := version.comparison) is not None and bool(comparison.removed)
+
+
+def scored_on_other_rows(versions: Sequence[FileVersion]) -> set[int]:
+    """Return the numbers of the versions whose score is not of the test rows that were scored last."""
+    measured = [version.score for version in versions if version.score.test_rows]
+    if not measured:
+        return set()
+    # A restored version has the score of an earlier one, without its rows.
+    rows_of_score = {(score.value, score.predictions): score.test_rows for score in measured}
+    numbers = set()
+    for version in versions:
+        score = version.score
+        rows = score.test_rows or rows_of_score.get((score.value, score.predictions))
+        if rows is not None and rows != measured[-1].test_rows:
+            numbers.add(version.number)
+    return numbers
+
+
+def _table(versions: Sequence[FileVersion], on_other_rows: set[int], width: int) -> list[str]:
     comparable = _on_latest_metric(versions)
+    marks = {version.number: OTHER_ROWS for version in comparable if version.number in on_other_rows}
+    marks |= {version.number: OTHER_METRIC for version in versions if version not in comparable}
     rows = [("", "when", "who", "score", "verdict")]
-    rows += [_columns(version, is_comparable=version in comparable) for version in versions]
+    rows += [_columns(version, marks.get(version.number, "")) for version in versions]
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     room = max(MIN_TITLE_LENGTH, width - sum(widths) - len(_GAP) * len(widths))
     titles = ["change", *(shortened(safe_line(version.title), room) for version in versions)]
     padded = ([cell.ljust(size) for cell, size in zip(row, widths, strict=True)] for row in rows)
     lines = [_GAP.join([*cells, title]) for cells, title in zip(padded, titles, strict=True)]
+    footnotes = [f"{OTHER_ROWS} of other test rows than the latest check"] if OTHER_ROWS in marks.values() else []
     others = dict.fromkeys(version.score.metric for version in versions if version.value is not None)
     if comparable and len(others) > 1:
         del others[comparable[-1].score.metric]
-        lines.append(shortened(safe_line(f"* another metric: {', '.join(others)}"), width))
+        footnotes.append(f"{OTHER_METRIC} another metric: {', '.join(others)}")
+    if footnotes:
+        lines.append(shortened(safe_line("; ".join(footnotes)), width))
     return lines
 
 
-def _columns(version: FileVersion, *, is_comparable: bool) -> tuple[str, str, str, str, str]:
-    score = "" if version.value is None else rounded_as_printed(version.value) + "*" * (not is_comparable)
-    verdict = "not true" if version.score.mistake else version.verdict or ""
+def _columns(version: FileVersion, mark: str) -> tuple[str, str, str, str, str]:
+    score = "" if version.value is None else rounded_as_printed(version.value) + mark
     who = shortened(safe_line(version.by), MAX_NAME_LENGTH)
-    return f"v{version.number}", _when(version.at), who, score, verdict
+    outcome = ", ".join(filter(None, (_verdict(version), outcome_of(version))))
+    return f"v{version.number}", _when(version.at), who, score, outcome
+
+
+def _verdict(version: FileVersion) -> str:
+    if version.score.mistake:
+        return "not true"
+    if version.verdict is None or is_fix(version):
+        return ""
+    if version.base in (None, version.number - 1):
+        return version.verdict
+    return f"{version.verdict} vs v{version.base}"
 
 
 def _when(at: float) -> str:
@@ -110,9 +163,10 @@ def plot_lines(versions: Sequence[FileVersion], width: int = WIDTH) -> list[str]
     height = PLOT_HEIGHT if high > low else 1
     columns = (last - first) * step + 1
     grid = [[" "] * columns for _ in range(height)]
+    on_other_rows = scored_on_other_rows(versions)
     for number, value in points.items():
         share = (high / 2 - value / 2) / (high / 2 - low / 2 or 1)  # halved, since a difference may overflow
-        grid[round(share * (height - 1))][(number - first) * step] = "●"
+        grid[round(share * (height - 1))][(number - first) * step] = OTHER_ROWS if number in on_other_rows else "●"
     labels = {height - 1: rounded_as_printed(low), 0: rounded_as_printed(high)}
     lines = [f"{labels.get(row, ''):>{margin}}{_AXIS}{''.join(cells)}".rstrip() for row, cells in enumerate(grid)]
     start = f"v{first} "

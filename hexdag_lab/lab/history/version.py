@@ -71,6 +71,12 @@ class FileVersion:
         return None if judged is None else judged.score.keep
 
     @property
+    def base(self) -> int | None:
+        """The version that its `verdict` is against; None if there is none, or if that is not known."""
+        judged = self._event_with_verdict()
+        return None if judged is None else judged.score.base
+
+    @property
     def is_accepted(self) -> bool:
         """Whether later edits may be compared with it. An edit that was rejected is easy to beat, so it is not."""
         if self._is_marked_accepted or self._previous is None or self.origin != "edit":

@@ -21,6 +21,7 @@ class StudyOptions:
 
     Attributes:
         is_short_search: Whether somebody waits for the built-in agents, and has set no limit.
+        as_typed: The options in the user's cell, if a button has changed them. *Run all* repeats those.
     """
 
     agents: tuple[Agent | str, ...] | None = None
@@ -37,6 +38,7 @@ class StudyOptions:
     again: bool = False
     keep_model: bool = False
     change_inputs: bool = False
+    as_typed: StudyOptions | None = None
 
     def __post_init__(self) -> None:
         if not isinstance(self.sandbox, Sandbox | bool):
@@ -79,6 +81,8 @@ class StudyOptions:
 
     def digest(self, request: FileRequest) -> str:
         """Return a digest of all that she has asked for, by which a call that repeats the last one is known."""
+        if self.as_typed is not None:
+            return self.as_typed.digest(request)
         of_file = (request.cell, request.metric, request.cells, request.folds, options_digest(request))
         limits = (self.max_experiments, float(self.time_limit()), float(self.timeout), self.repeats)
         agents = None if self.agents is None else list(map(name_of, self.agents))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Literal
 
 from ...core.base.safe_text import safe_line
@@ -15,13 +16,14 @@ from ...core.evidence.digits import (
     rounded_share,
 )
 from ...core.evidence.evidence import Evidence, Gain
-from ...core.evidence.finding import Finding
+from ...core.evidence.finding import Finding, Option
 from ...core.evidence.fix_summary import FixSummary
-from ...core.evidence.text import basis_of, condition_of, other_figures, score_line, validation_line
+from ...core.evidence.text import basis_of, other_figures, validation_line
 from ...core.studies.terms import StudyTerms
 from . import wording
 from .figures import MOST_METRICS, plus_minus
 from .review_data import EvidenceData, FindingData, FixData, ScoreChange, SideEffect, StepData, TermsData
+from .verdict_card import card_of_evidence
 
 MAX_FINDING_LENGTH = 600  #: characters of its text, which may quote an error
 _SPOKEN_METRICS = {"r2": "R²", "roc auc": "ROC AUC", "f1": "F1"}
@@ -29,19 +31,23 @@ _SPOKEN_METRICS = {"r2": "R²", "roc auc": "ROC AUC", "f1": "F1"}
 
 def findings_data(findings: Iterable[Finding]) -> list[FindingData]:
     """Return findings as a browser shows them."""
-    return [
-        {
-            "check": finding.check,
-            "state": finding.state,
-            "text": wording.clean(finding.text, MAX_FINDING_LENGTH),
-            "place": safe_line(finding.spell_place("python")),
-            "fix": safe_line(f"{finding.spell_worth()} {finding.fix}".strip()),
-            "is_routine": finding.is_routine,
-            "cell": finding.cell,
-            "line": finding.line,
-        }
-        for finding in findings
-    ]
+    return list(map(_finding_data, findings))
+
+
+def _finding_data(finding: Finding) -> FindingData:
+    data: FindingData = {
+        "check": finding.check,
+        "state": finding.state,
+        "text": wording.clean(finding.text, MAX_FINDING_LENGTH),
+        "place": safe_line(finding.spell_place("python")),
+        "fix": safe_line(f"{finding.spell_worth()} {finding.fix}".strip()),
+        "is_routine": finding.is_routine,
+        "cell": finding.cell,
+        "line": finding.line,
+    }
+    if finding.options == (Option("change_inputs"),):
+        data["if_inputs_change"] = safe_line(replace(finding, options=()).fix)
+    return data
 
 
 def fix_data(fix: FixSummary) -> FixData:
@@ -67,6 +73,9 @@ def metric_name(metric: str) -> str:
 
 def evidence_data(evidence: Evidence) -> EvidenceData:
     """Return the evidence without its steps."""
+    holdout = _holdout(evidence)
+    # Two versions of a graph are compared without a study, so they have no validation score to show instead.
+    scores = holdout or (_objective(evidence) if evidence.study else None)
     return {
         "study": evidence.study,
         "experiment": evidence.experiment,
@@ -74,12 +83,11 @@ def evidence_data(evidence: Evidence) -> EvidenceData:
         "objective": _objective(evidence),
         "tried": evidence.tried,
         "is_best": evidence.is_best,
-        "holdout": _holdout(evidence),
+        "holdout": holdout,
         "interval": evidence.interval,
         "verdict": evidence.verdict,
-        "condition": condition_of(evidence),
+        "card": card_of_evidence(evidence, scores),
         "findings": findings_data(evidence.findings),
-        "score": f"in this period: {score_line(evidence)}" if evidence.is_ordered else score_line(evidence),
         "confidence": f"{100 * evidence.confidence:.10g} %",
         "interval_text": None if evidence.interval is None else rounded_interval(*evidence.interval),
         "basis": [validation_line(evidence)] if evidence.is_of_edit else list(basis_of(evidence)),

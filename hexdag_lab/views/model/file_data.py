@@ -6,7 +6,7 @@ from typing import Literal
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from .cell_waves_data import CellWavesData
-from .review_data import FindingData
+from .review_data import FindingData, VerdictCardData
 
 VerdictWord = Literal["", "better", "worse", "unclear", "unchecked"]
 
@@ -14,19 +14,21 @@ VerdictWord = Literal["", "better", "worse", "unclear", "unchecked"]
 class PlottedScore(TypedDict):
     """The test score of a version.
 
-    `test_rows` identifies its rows, if they are known. `follows` is the earlier version that a plot joins it with."""
+    `test_rows` identifies its rows, if they are known. `follows` is the earlier version that a plot joins it with.
+    `is_of_other_rows`: the latest check has scored other rows."""
 
     metric: str
     best: Literal["min", "max"] | None
     value: float
     text: str
     is_untrue: bool
+    is_of_other_rows: bool
     test_rows: str
     follows: int | None
 
 
 class FileVersionRow(TypedDict):
-    """A version of a file. `why` has the sentences below its verdict."""
+    """A version of a file. `outcome` says what has become of it, and `why` has the sentences below its verdict."""
 
     number: int
     at: float
@@ -34,6 +36,8 @@ class FileVersionRow(TypedDict):
     title: str
     score: PlottedScore | None
     verdict: VerdictWord
+    outcome: str
+    is_rejected: bool
     why: list[str]
 
 
@@ -65,9 +69,20 @@ class FileWavesData(TypedDict):
     cells: CellWavesData
 
 
-class CheckAnswer(TypedDict):
-    """What the latest check of a file has found. `remark` says so if that was of an earlier version."""
+class EditChoices(TypedDict):
+    """The versions that the buttons of an edit restore and accept; null for a button that it does not have."""
 
+    go_back_to: int | None
+    accept: int | None
+
+
+class CheckAnswer(TypedDict):
+    """What the latest check of a file has found. `remark` says so if that was of an earlier version.
+
+    With a `card`, that takes the place of the `headline`."""
+
+    card: VerdictCardData | None
+    choices: EditChoices | None
     headline: str
     subject: str
     remark: str

@@ -13,6 +13,7 @@ from ...core.evidence.file_check import BaseComparison
 from ...core.evidence.finding import Finding
 from ...lab.history.code import FileCode, is_same_version, settings_texts
 from ...lab.history.diffs import cells_of_hers, pair_cells
+from ...lab.history.text import is_fix, outcome_of, scored_on_other_rows
 from ...lab.history.version import FileVersion
 from ...plain_files.reporting.edit_text import EditText
 from . import wording
@@ -32,23 +33,28 @@ def version_rows(versions: Sequence[FileVersion]) -> list[FileVersionRow]:
     comparisons = {version: version.comparison for version in versions}
     # A version that was never checked itself may have been found out as the base of a later one.
     found_later = {later.version: later.removed[0].text for later in comparisons.values() if later and later.removed}
+    on_other_rows = scored_on_other_rows(versions)
     rows = []
     for version, comparison in comparisons.items():
         mistake = version.score.mistake or found_later.get(version.number, "")
-        rows.append(_row(version, comparison, mistake))
+        rows.append(_row(version, comparison, mistake, is_of_other_rows=version.number in on_other_rows))
     _join_comparable(list(comparisons), rows)
     return rows
 
 
-def _row(version: FileVersion, comparison: BaseComparison | None, mistake: str) -> FileVersionRow:
+def _row(
+    version: FileVersion, comparison: BaseComparison | None, mistake: str, *, is_of_other_rows: bool
+) -> FileVersionRow:
     why = [mistake] if mistake else _explain_verdict(version, comparison)
     return {
         "number": version.number,
         "at": version.at,
         "by": wording.clean(version.by, 80),
         "title": wording.clean(version.title, MAX_TITLE_LENGTH),
-        "score": _score(version, is_untrue=bool(mistake)),
-        "verdict": version.verdict or "",
+        "score": _score(version, is_untrue=bool(mistake), is_of_other_rows=is_of_other_rows),
+        "verdict": "" if is_fix(version) else version.verdict or "",
+        "outcome": outcome_of(version),
+        "is_rejected": version.keep is False and not version.is_accepted,
         "why": [wording.clean(text, MAX_WHY_LENGTH) for text in why if text],
     }
 
@@ -64,10 +70,12 @@ def _explain_verdict(version: FileVersion, comparison: BaseComparison | None) ->
     edit = EditText(comparison)
     if edit.verdict == "unchecked" or not edit.change:  # the two scores may be of other rows
         return [edit.why]
-    return [f"Against {comparison.base}: {edit.change}", edit.why]
+    if comparison.keep_reason is None:
+        return [f"Against {comparison.base}: {edit.change}", edit.why]
+    return [f"Against {comparison.base}: {edit.change}; {edit.reason}"]
 
 
-def _score(version: FileVersion, *, is_untrue: bool) -> PlottedScore | None:
+def _score(version: FileVersion, *, is_untrue: bool, is_of_other_rows: bool) -> PlottedScore | None:
     score = version.score
     if score.value is None:
         return None
@@ -77,13 +85,14 @@ def _score(version: FileVersion, *, is_untrue: bool) -> PlottedScore | None:
         "value": score.value,
         "text": rounded_as_printed(score.value),
         "is_untrue": is_untrue,
+        "is_of_other_rows": is_of_other_rows,
         "test_rows": score.test_rows,
         "follows": None,
     }
 
 
 def _join_comparable(versions: Sequence[FileVersion], rows: Sequence[FileVersionRow]) -> None:
-    """Let each true score follow the true one before, if the two can be compared."""
+    """Let each true score follow the last true one that was not rejected, if the two can be compared."""
     last: FileVersion | None = None
     for version, row in zip(versions, rows, strict=True):
         score = row["score"]
@@ -91,7 +100,8 @@ def _join_comparable(versions: Sequence[FileVersion], rows: Sequence[FileVersion
             continue
         if last is not None and _are_comparable(last, version):
             score["follows"] = last.number
-        last = version
+        if not row["is_rejected"]:
+            last = version
 
 
 def _are_comparable(earlier: FileVersion, later: FileVersion) -> bool:

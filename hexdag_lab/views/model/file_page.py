@@ -24,10 +24,14 @@ from ...plain_files.reporting.report_text import ReportText, spell_advice
 from ...plain_files.source.edits import changed_cells
 from ...plain_files.source.waves.marks import MarkedCells, mark_cells
 from . import wording
+from .changed_lines import changed_lines
 from .decision import heading
 from .evidence import findings_data, metric_name
-from .file_data import CheckAnswer, FileStudy, OpenProposal
-from .file_history import present_prompts, renumber_findings
+from .file_data import CheckAnswer, EditChoices, FileStudy, OpenProposal
+from .file_history import code_diff, present_prompts, renumber_findings
+from .report_cell import counts_with_notes, with_spoken_metrics
+from .review_data import ChangedLines
+from .verdict_card import card_of_edit
 
 _ENDINGS = {ProposalState.APPLIED: "Approved", ProposalState.OPEN: "Waits for a decision"}
 
@@ -56,10 +60,11 @@ def _checked_twins(history: FileHistory) -> list[FileVersion]:
 
 
 def _text_of_check(version: FileVersion, check: FileCheck, name: str) -> ReportText:
-    score = None if check.score is None else replace(check.score, metric=metric_name(check.score.metric))
-    subject = f"v{version.number}"  # its reader need not be its author
-    edit = None if check.comparison is None else EditText(check.comparison, version.number, subject)
-    return ReportText(name, score, check.findings, (), (), check.silenced, edit)
+    edit = None
+    if check.comparison is not None:
+        subject = f"v{version.number}"  # its reader need not be its author
+        edit = EditText(check.comparison, version.number, subject, is_accepted=version.is_accepted)
+    return with_spoken_metrics(ReportText(name, check.score, check.findings, (), (), check.silenced, edit))
 
 
 def _answer_of_plan(
@@ -76,7 +81,7 @@ def _answer_of_plan(
 
 
 def _answer(version: FileVersion, text: ReportText, history: FileHistory, present: FileCode | None) -> CheckAnswer:
-    findings = text.findings
+    findings = [*text.findings, *text.findings_of_edit]
     is_present = version is history[-1]
     if (code := version.stored_code) is not None and present is not None:
         findings = renumber_findings(findings, code, present)
@@ -84,14 +89,30 @@ def _answer(version: FileVersion, text: ReportText, history: FileHistory, presen
     shown = findings_data(findings)
     for finding, data in zip(findings, shown, strict=True):
         data["fix"] = f"{finding.spell_worth()} {spell_advice(finding, 'python')}".strip()
+    choices: EditChoices | None = None
+    if text.edit is not None and is_present and version is history[-1]:
+        choices = {"go_back_to": text.edit.go_back_to, "accept": text.edit.to_accept}
     return {
+        "card": card_of_edit(text, _changes_from_base(text, version, history, present)),
+        "choices": choices,
         "headline": text.headline,
         "subject": text.about,
         "remark": "" if is_present else f"This is about v{version.number}. The code has changed since.",
-        "why": text.edit_lines("python"),
+        "why": text.notes("python"),
         "findings": shown,
-        "counts": text.counts,
+        "counts": counts_with_notes(text),
     }
+
+
+def _changes_from_base(
+    text: ReportText, version: FileVersion, history: FileHistory, present: FileCode | None
+) -> ChangedLines | None:
+    number = None if text.edit is None else text.edit.comparison.version
+    base = None if number is None else history.version(number).stored_code
+    if base is None or version.stored_code is None:
+        return None
+    diff = code_diff(base, version.stored_code, ("before", "after"), present)
+    return changed_lines(diff["source"] or (), safe_line(history.path.name))
 
 
 def present_cells(history: FileHistory, present: FileCode | None) -> tuple[MarkedCells, str] | None:

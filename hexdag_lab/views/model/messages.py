@@ -75,11 +75,13 @@ class CellRequest(TypedDict):
 
     "merge" asks for the approved edits as they apply to `cells`, the code cells in the editor.
     "fix" proposes the fixes of the report's `findings`. "search_again" may wait for her, and "search" does not.
-    "compare" runs the base without a sandbox."""
+    "compare" runs the base without a sandbox. "add_features" opens a search whose agents may change the inputs."""
 
     t: Literal["cell"]
     n: int  # the answer is a `DoneMessage` with this number
-    ask: Literal["stop", "search", "search_again", "check_again", "compare", "fix", "pull", "undo", "merge"]
+    ask: Literal[
+        "stop", "search", "search_again", "add_features", "check_again", "compare", "fix", "pull", "undo", "merge"
+    ]
     proposal: NotRequired[str]  # that of "pull", "undo" and "merge"; by default the study's
     findings: NotRequired[list[int]]
     unconfined: NotRequired[bool]  # she agrees that the fixed file runs without a sandbox
@@ -87,13 +89,13 @@ class CellRequest(TypedDict):
 
 
 class HistoryRequest(TypedDict):
-    """A history shows the diff of a version, or its viewer restores one.
+    """A history shows the diff of a version, or its viewer restores or accepts one.
 
     `base` defaults to the version before. Against 0, all code is new."""
 
     t: Literal["history"]
     n: int  # the answer is a `DoneMessage` with this number
-    ask: Literal["diff", "restore"]
+    ask: Literal["diff", "restore", "accept"]
     file: str
     version: int
     base: NotRequired[int]

@@ -14,19 +14,17 @@ from .evidence import findings_data, metric_name
 from .file_history import code_diff
 from .review_data import ChangedLines, DiffData
 from .study_data import EditData, ReportData
+from .verdict_card import card_of_edit
 
 _DIFFS = WeakKeyDictionary[Report, DiffData]()  # each step of a run shows the report again
 
 
 def report_data(report: Report) -> ReportData:
     """Return a report without its pictures. A finding that can be fixed has its index in `report.findings`."""
-    text = report.text
-    if text.score is not None:  # as the plan and the card call it
-        text = text._replace(score=replace(text.score, metric=metric_name(text.score.metric)))
-    if text.edit is not None and (compared := text.edit.comparison.evidence.objective):
-        text = text._replace(edit=text.edit._replace(metric=metric_name(compared)))
-    findings = findings_data(report.findings)
-    for index, (finding, data) in enumerate(zip(report.findings, findings, strict=True)):
+    text = with_spoken_metrics(report.text)
+    found = (*report.findings, *text.findings_of_edit)
+    findings = findings_data(found)
+    for index, (finding, data) in enumerate(zip(found, findings, strict=True)):
         data["fix"] = f"{finding.spell_worth()} {spell_advice(finding, 'python')}".strip()
         if finding in text.fixable:
             data["fixable"] = index
@@ -34,14 +32,24 @@ def report_data(report: Report) -> ReportData:
             data["source"] = report.request.file.texts.get(finding.cell, "")
     return {
         "headline": text.headline,
+        "notes": text.notes("python"),
         "subject": text.subject,
         "version": None if report.version is None else report.version.number,
         "edit": _edit_data(report, text),
         "findings": findings,
-        "counts": _counts(text),
+        "counts": counts_with_notes(text),
         "obstacle": safe_line(report.obstacle),
         "refusal": "" if report.refusal is None else safe_line(str(report.refusal)),
     }
+
+
+def with_spoken_metrics(text: ReportText) -> ReportText:
+    """Return a report whose metrics have the names that the plan and the review give them."""
+    if text.score is not None:
+        text = text._replace(score=replace(text.score, metric=metric_name(text.score.metric)))
+    if text.edit is not None and (compared := text.edit.comparison.evidence.objective):
+        text = text._replace(edit=text.edit._replace(metric=metric_name(compared)))
+    return text
 
 
 def _edit_data(report: Report, text: ReportText) -> EditData | None:
@@ -52,10 +60,21 @@ def _edit_data(report: Report, text: ReportText) -> EditData | None:
         "verdict": edit.verdict,
         "base": safe_line(edit.comparison.base),
         "against": edit.against,
-        "lines": text.edit_lines("python"),
+        "card": card_of_edit(text, changes_of(report)),
+        "method": _method(text),
+        "go_back_to": edit.go_back_to,
+        "accept": edit.to_accept,
         "diff": diff_from_base(report),
         "obstacle": safe_line(report.obstacle),
     }
+
+
+def _method(text: ReportText) -> list[str]:
+    edit = text.leading_edit
+    if edit is None or text.score is None or not (figures := edit.figures(text.score)):
+        return []
+    lines = (text.subject and f"{text.subject}.", *figures, " ".join(edit.doubts), edit.legend)
+    return [line for line in lines if line]
 
 
 def diff_from_base(report: Report) -> DiffData:
@@ -75,9 +94,10 @@ def changes_of(report: Report) -> ChangedLines | None:
     return changed_lines(diff_from_base(report)["source"] or (), safe_line(report.code.path.name))
 
 
-def _counts(text: ReportText) -> str:
-    """The notes are behind the same fold, so its heading has to tell of them."""
+def counts_with_notes(text: ReportText) -> str:
+    """Return the heading of the checks' fold. The notes are behind it too, so it has to tell of them."""
     notes = sum(not finding.is_routine for finding in text.having("passed"))
+    notes += sum(not finding.is_problem for finding in text.findings_of_edit)
     if not notes:
         return text.counts
     return f"{text.counts} · {counted(notes, 'note')}"

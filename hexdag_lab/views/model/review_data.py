@@ -6,6 +6,8 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
+Tone = Literal["", "ok", "bad", "warn", "dim"]
+
 
 class DiffData(TypedDict):
     """The lines of a unified diff, and a sentence for each part that it cannot show.
@@ -32,17 +34,60 @@ class ChangedLines(TypedDict):
     more: int
 
 
-class ScoreChange(TypedDict):
-    """A score of the baseline and of the proposed experiment, also as text. Only a confirmed gain has the tone "ok"."""
+class ShownScores(TypedDict):
+    """Two scores as text, with their difference in percent. Only a confirmed gain has the tone "ok"."""
+
+    before_text: str
+    after_text: str
+    share: str
+    tone: Tone
+
+
+class IntervalRow(TypedDict):
+    """The interval of a change, and its `point` estimate. Places on the axis run from 0 to 1."""
+
+    label: str
+    start: float
+    point: float
+    end: float
+    text: str
+    level: str
+    tone: Tone
+
+
+class IntervalPicture(TypedDict):
+    """Intervals on one axis. `zero` is the place of no change, and `left` and `right` name its sides."""
+
+    zero: float
+    left: str
+    right: str
+    rows: Sequence[IntervalRow]
+
+
+class VerdictCardData(TypedDict):
+    """The evidence of an edit, a proposal or two versions of a graph. `answer` is empty if the verdict says it all.
+
+    `against` names both versions, `title` the score, and `caption` its rows."""
+
+    answer: str
+    tone: Tone
+    against: str
+    verdict: Literal["", "better", "worse", "unclear", "unchecked"]
+    title: str
+    scores: ShownScores | None
+    caption: str
+    picture: IntervalPicture | None
+    notes: Sequence[str]
+    changes: ChangedLines | None
+
+
+class ScoreChange(ShownScores):
+    """A score of the baseline and of the proposed experiment."""
 
     name: str
     before: float
     after: float
     best: Literal["min", "max"]
-    before_text: str
-    after_text: str
-    share: str
-    tone: Literal["ok", "bad", "dim"]
 
 
 class SideEffect(TypedDict):
@@ -56,7 +101,8 @@ class SideEffect(TypedDict):
 class FindingData(TypedDict):
     """What a check has found. `fix` also says what the mistake is worth. A routine one has simply passed.
 
-    `cell` is the position of its cell, and `source` its checked text. `fixable` names it in a `CellRequest`."""
+    `cell` is the position of its cell, and `source` its checked text. `fixable` names it in a `CellRequest`.
+    `if_inputs_change` is its advice without the option, for a cell that has a button to let agents add features."""
 
     check: str
     state: Literal["passed", "warned", "failed", "not_run"]
@@ -68,6 +114,7 @@ class FindingData(TypedDict):
     line: NotRequired[int | None]
     source: NotRequired[str]
     fixable: NotRequired[int]
+    if_inputs_change: NotRequired[str]
 
 
 class FixData(TypedDict):
@@ -82,9 +129,9 @@ class FixData(TypedDict):
 
 
 class EvidenceData(TypedDict):
-    """What a study has measured. `score` says what the test score is, and `basis` what the verdict rests on.
+    """What a study has measured. Its `card` is in sight, and `basis` says what the verdict rests on.
 
-    `condition` follows the verdict. What got much worse is among the `findings`, and not in `side_effects`."""
+    What got much worse is among the `findings`, and not in `side_effects`."""
 
     study: str
     experiment: str
@@ -95,9 +142,8 @@ class EvidenceData(TypedDict):
     holdout: ScoreChange | None
     interval: tuple[float, float] | None
     verdict: Literal["better", "worse", "unclear", "unchecked"]
-    condition: NotRequired[str]
+    card: VerdictCardData
     findings: Sequence[FindingData]
-    score: str
     confidence: str
     interval_text: tuple[str, str] | None
     basis: Sequence[str]

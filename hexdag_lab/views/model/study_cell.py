@@ -49,6 +49,7 @@ def study_cell(search: Search) -> StudyCellData:
         "findings": findings_data(findings_in_cell(search)),
         "is_over": study is not None and _is_over(study, proposal),
         "may_search": search.can_start and (proposal is None or proposal.terminal),
+        "may_start": search.can_start,
         "is_earlier": search.is_earlier,
         "simpler": "",
         "report": None if report is None else report_data(report),

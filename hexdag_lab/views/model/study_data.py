@@ -6,7 +6,8 @@ from typing import Literal, NotRequired
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from .cell_waves_data import CellWavesData
-from .review_data import DiffData, FindingData, NoteData, TermsData
+from .file_data import EditChoices
+from .review_data import DiffData, FindingData, NoteData, TermsData, VerdictCardData
 
 
 class BestFigures(TypedDict):
@@ -213,15 +214,17 @@ class SavedPicture(TypedDict):
     text: str
 
 
-class EditData(TypedDict):
-    """How her file compares with its `base`. `against` names both versions, and `lines` stand behind the verdict.
+class EditData(EditChoices):
+    """How a file compares with its `base`. `against` names both versions, and `method` says how it was measured.
 
-    `obstacle` says why the base has not run; it may if she agrees."""
+    It has no `card` if the score is untrue, which is then the answer.
+    `obstacle` says why the base has not run; it may if the user agrees."""
 
     verdict: Literal["better", "worse", "unclear", "unchecked"]
     base: str
     against: str
-    lines: Sequence[str]
+    card: VerdictCardData | None
+    method: Sequence[str]
     diff: DiffData
     obstacle: str
 
@@ -229,9 +232,10 @@ class EditData(TypedDict):
 class ReportData(TypedDict):
     """What `hx.check` has found. `subject` names the model and its label. `refusal`: why no study fits the file.
 
-    `edit` is its comparison with a base, if it has one."""
+    `edit` is its comparison with a base, if it has one. Its card replaces `headline`, `subject` and `notes`."""
 
     headline: str
+    notes: Sequence[str]
     subject: str
     version: int | None
     edit: EditData | None
@@ -280,6 +284,7 @@ class StudyCellData(ChangeData):
     findings: Sequence[FindingData]
     is_over: bool
     may_search: bool
+    may_start: bool  # whether a button can open a study that replaces this one
     is_earlier: bool
     simpler: str
     report: ReportData | None

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
-from base64 import b64encode
 from html import escape
 
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import has_regions
 from ...core.dag.changeset import Changeset
 from ...core.dag.diff import diff
+from ...core.evidence.evidence import Evidence
+from ...core.evidence.finding import MARKS, count_passed
+from ...core.evidence.text import method_of, steps_of
 from ...core.machine.state import RunState
+from ...core.machine.studies.opening import evidence_now, handover
 from ...core.proposals.proposal import Proposal
 from ..model import card_model
+from ..model.evidence import evidence_data
 from .pictures import HTML, SVG, change_svg, listing
 from .prose import prose_html
 from .terminal import study_lines
+from .verdict_card import FRAME, findings_html, fold_html, lines_html, svg_image, verdict_card_html
 
 SAVED = "The change is shown as it was when the cell ran."
 FOR_BUTTONS = " Run the cell again for its buttons."
@@ -37,25 +42,35 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     The live card hides the element with `css_class`."""
     card = card_model.card(state, proposal, state.at)
     svg = graph_svg(state, proposal)
-    notes = [line.plain for line in study_lines(state, proposal, "python")]
+    evidence = evidence_now(state, proposal)
+    if evidence is None:
+        notes = [line.plain for line in study_lines(state, proposal, "python")]
+    else:
+        notes = [safe_line(handover(state, proposal))]
     notes += [f"“{card['reason']}”"] if card["reason"] else []
     notes += [card["objective"]["text"]] if card["objective"] else []
     notes += card["standing"]
     notes += [safe_line(proposal.why)] if proposal.terminal and proposal.why else []
     parts = [
         f"<p><b>{escape(card['title'])}</b> · {escape(card['id'])} · {card['state']}</p>",
-        *(f"<div>{prose_html(note)}</div>" for note in notes),
-        _image(svg) if svg else "",
+        "" if evidence is None else _evidence_html(evidence),
+        *(f"<div>{prose_html(note)}</div>" for note in notes if note),
+        svg and svg_image(svg, "The changed nodes in the graph", "max-width:100%;background:#fff"),
         listing(card["source"] or (), card["unseen"]),
         *(f"<div>{escape(vote)}</div>" for vote in card["votes"]),
         f"<p><i>{SAVED}{'' if proposal.terminal else FOR_BUTTONS}</i></p>",
     ]
-    style = "font:13px/1.45 system-ui,sans-serif;border:1px solid #8886;border-radius:8px;padding:8px 14px"
-    html = f'<div class="{css_class}" style="{style}">{"".join(parts)}</div>'
+    html = f'<div class="{css_class}" style="{FRAME}">{"".join(parts)}</div>'
     return {HTML: html, SVG: svg} if svg else {HTML: html}
 
 
-def _image(svg: str) -> str:
-    """Return an SVG as an image, because forges and untrusted notebooks remove the element <svg>."""
-    address = f"data:image/svg+xml;base64,{b64encode(svg.encode()).decode()}"
-    return f'<img src="{address}" alt="The changed nodes in the graph" style="max-width:100%;background:#fff">'
+def _evidence_html(evidence: Evidence) -> str:
+    data = evidence_data(evidence)
+    passed = sum(finding.is_routine for finding in evidence.findings)
+    method = [*method_of(evidence), *([] if evidence.is_of_file else steps_of(evidence))]
+    parts = [
+        verdict_card_html(data["card"]),
+        findings_html(data["findings"], f"{MARKS['passed']} {count_passed(passed)}"),
+        fold_html("How it was measured", lines_html(method)),
+    ]
+    return "".join(parts)

@@ -17,10 +17,12 @@ from ..model import wording
 from ..model.evidence import metric_name
 from ..model.figures import score_column
 from ..model.study_cell import findings_in_cell, latest_proposal, study_cell
-from ..model.study_data import CellEdit, StudyCellData
-from .proposal import card_pictures
+from ..model.study_data import CellEdit, ReportData, StudyCellData
+from .pictures import listing
+from .proposal import FOR_BUTTONS, card_pictures
 from .prose import prose_html
 from .terminal import study_lines
+from .verdict_card import FRAME, findings_html, fold_html, lines_html, verdict_card_html
 
 MAX_ROWS = 8
 PLAIN, HTML = "text/plain", "text/html"
@@ -33,13 +35,10 @@ def study_cell_pictures(search: Search, *, css_class: str) -> dict[str, str]:
     report = search.shown_report
     lines = [] if report is None else report.text.lines("python", "run this cell, and press “Fix it”")
     lines += _cells_line(report)
-    lines += [*_summary(data, study), *checklist(findings_in_cell(search), "python")]
-    parts = [f"<p>{prose_html(line)}</p>" for line in lines]
-    comparison = None if data["report"] is None else data["report"]["edit"]
-    if comparison is not None and (diff := comparison["diff"]["source"]):
-        parts.append(_fold("Diff", "\n".join(diff)))
-    if report is not None and report.errors is not None:
-        parts.append(_fold("Where the model is wrong", "\n".join(report.errors.lines())))
+    about_search = [*_summary(data, study), *checklist(findings_in_cell(search), "python")]
+    lines += about_search
+    parts = [] if report is None or data["report"] is None else [_report_html(report, data["report"])]
+    parts += [f"<p>{prose_html(line)}</p>" for line in about_search]
     if search.fix is not None and data["fix"] is not None:
         run = search.fix.proposal.run_state
         fix = run.proposals[search.fix.proposal.id]
@@ -59,6 +58,26 @@ def study_cell_pictures(search: Search, *, css_class: str) -> dict[str, str]:
         parts.append(_fold(heading, text))
         lines += ["", heading, text]
     return {PLAIN: "\n".join(lines), HTML: f'<div class="{css_class}">{"".join(parts)}</div>'}
+
+
+def _report_html(report: Report, data: ReportData) -> str:
+    edit = data["edit"]
+    if edit is not None and edit["card"] is not None:
+        parts = [verdict_card_html(edit["card"])]
+    else:
+        about = " · ".join(filter(None, (data["subject"], edit and edit["against"])))
+        parts = [f'<b style="font-size:15px">{prose_html(data["headline"])}</b>', lines_html([about, *data["notes"]])]
+    parts.append(findings_html(data["findings"], data["counts"]))
+    if edit is not None:
+        diff = edit["diff"]["source"]
+        parts.append(fold_html("Diff", listing(diff, edit["diff"]["unseen"]) if diff else ""))
+        parts.append(fold_html("How it was measured", lines_html(edit["method"])))
+    parts.append(fold_html("Cells", lines_html(_cells_line(report))))
+    if report.errors is not None:
+        parts.append(_fold("Where the model is wrong", "\n".join(report.errors.lines())))
+    if report.fixable or (edit is not None and (edit["go_back_to"] or edit["accept"])):
+        parts.append(f"<i>{FOR_BUTTONS.strip()}</i>")
+    return f'<div style="{FRAME}">{"".join(parts)}</div>'
 
 
 def _cells_line(report: Report | None) -> list[str]:
@@ -92,7 +111,7 @@ def _summary(data: StudyCellData, study: Study | None) -> Iterator[str]:
 
 
 def _fold(heading: str, text: str) -> str:
-    return f"<details><summary>{escape(heading)}</summary><pre>{escape(text)}</pre></details>"
+    return fold_html(heading, f"<pre>{escape(text)}</pre>")
 
 
 def _table(study: StudyState) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import NamedTuple
 
 from rich.cells import cell_len, chop_cells
@@ -10,13 +9,14 @@ from rich.console import Console
 from rich.text import Text
 
 from ...core.base.safe_text import safe_line
-from ...core.evidence.digits import rounded_as_printed, rounded_interval
+from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.finding import MARKS
-from ...plain_files.reporting.edit_text import OUTCOME_MARKS, MeasuredInterval
+from ...plain_files.reporting.edit_text import OUTCOME_MARKS, EditText
 from ...plain_files.reporting.first_answer import FirstAnswer
 from ...plain_files.reporting.report_text import ReportText, spell_advice, spell_problem
 from ...plain_files.source.waves.marks import MarkedCells
 from ..model.review_data import ChangedLines
+from ..model.verdict_card import interval_picture
 from .terminal import rows_of
 
 MAX_WIDTH = 100
@@ -25,6 +25,7 @@ MAX_ROWS = 4  #: of one sentence, which may quote a long value of hers
 MAX_NOTES = 3  #: so that the findings keep their room
 AXIS_WIDTH = 25  #: columns of the picture of an interval
 _STYLES = {"failed": "red", "warned": "yellow"}
+_TONE_STYLES = {"ok": "green", "bad": "red"}
 _OUTCOME_STYLES = {"proven": "green", "kept": "", "rejected": "red", "open": "yellow"}
 
 
@@ -93,32 +94,31 @@ def _head(text: ReportText, width: int) -> list[Text]:
         rows = _rows(f"{OUTCOME_MARKS[edit.outcome]} {text.headline}", width, f"bold {_OUTCOME_STYLES[edit.outcome]}")
     rows += _rows(text.about, width, "dim")
     if edit is not None:
-        rows += _interval_rows(edit.intervals)
+        rows += _interval_rows(edit)
         rows += _rows(edit.since, width)
     for line in [*text.notes("terminal"), *text.lines_of_edit_findings("terminal")][:MAX_NOTES]:
         rows += _rows(line, width)
     return rows
 
 
-def _interval_rows(intervals: Sequence[MeasuredInterval]) -> list[Text]:
-    """Draw intervals on one axis that has zero, so that one sees which of them includes "no change"."""
-    ends = [0.0, *(end for one in intervals for end in one.interval)]
-    least, most = min(ends), max(ends)
-
-    def column(value: float) -> int:
-        share = (value - least) / (most - least)
-        return 1 + round(min(1.0, max(0.0, share)) * (AXIS_WIDTH - 3))
-
+def _interval_rows(edit: EditText) -> list[Text]:
+    picture = interval_picture(edit.intervals, edit.comparison.evidence.best, edit.verdict)
+    if picture is None:
+        return []
     rows = []
-    for one in intervals:
-        low, high = one.interval
+    for row in picture["rows"]:
         axis = ["─"] * AXIS_WIDTH
-        for index in range(column(low), column(high) + 1):
+        for index in range(_column(row["start"]), _column(row["end"]) + 1):
             axis[index] = "━"
-        axis[column(one.after - one.before)] = "●"
-        axis[column(0)] = "┿" if low <= 0 <= high else "┼"
-        rows.append(Text(f"  {one.rows:<11}{''.join(axis)}  {' to '.join(rounded_interval(low, high))}"))
+        axis[_column(row["point"])] = "●"
+        axis[_column(picture["zero"])] = "┿" if row["start"] <= picture["zero"] <= row["end"] else "┼"
+        drawn = Text("".join(axis), _TONE_STYLES.get(row["tone"], ""))
+        rows.append(Text.assemble(f"  {row['label']:<11}", drawn, f"  {row['text']}"))
     return rows
+
+
+def _column(place: float) -> int:
+    return 1 + round(place * (AXIS_WIDTH - 3))
 
 
 def _change_rows(changes: ChangedLines, width: int) -> list[Text]:

@@ -115,7 +115,7 @@ class HistoryPart(FilePart):
             self._send({"t": "done", "n": request["n"], "text": "This history is no longer shown here."})
             return
         done = self._file.respond(request)
-        if request["ask"] == "restore":
+        if request["ask"] != "diff":
             self._look()
         self._send(done)
 

@@ -143,6 +143,8 @@ class FollowedFile:
                 done["text"] = barred
             elif request["ask"] == "restore":
                 done["answer"] = self._restore(request["version"], request.get("cells"))
+            elif request["ask"] == "accept":  # it chooses the base of the owner's next edit
+                self.history.accept(request["version"])
         except Exception as error:
             if not isinstance(error, HexdagError | OSError | TypeError | KeyError):
                 _log.exception("an action failed: %s", request.get("ask"))

@@ -16,7 +16,7 @@ from ...lab.kernel import current_shell
 from ...lab.lab import connection_of, lab_of
 from ...lab.run import run_holding
 from ...plain_files.cell_search import Search
-from ..model.messages import CellRequest, DoneMessage, ToServer
+from ..model.messages import CellRequest, DoneMessage, ToPage, ToServer
 from ..model.study_cell import find_change, merged_edits, study_cell
 from ..model.study_data import SavedPicture, StudyCellData
 from ..render.model_errors import errors_html
@@ -185,8 +185,12 @@ class StudyCellSession:
             return
         with suppress(HexdagError, OSError):  # the report says if the lab cannot keep a history
             if (history := self._search.find_history()) is not None:
-                self._history = HistoryPart(lambda: history, self._send, is_here=self._search.is_here)
+                self._history = HistoryPart(lambda: history, self._send_for_history, is_here=self._search.is_here)
                 self._history.receive({"t": "hello"})
+
+    def _send_for_history(self, message: ToPage) -> None:
+        self._send(message)
+        self._look_soon()  # an accepted version has another card
 
     def _close_history(self) -> None:
         if self._history is not None:
@@ -237,6 +241,8 @@ class StudyCellSession:
                 search.stop()
             case "search" | "search_again" if study_cell(search)["may_search"]:
                 search.start_next(may_wait=request["ask"] == "search_again")
+            case "add_features" if search.can_start:
+                search.start_with_new_features()
             case "check_again" | "compare" if search.is_check:
                 search.check_again(may_go_unconfined=request["ask"] == "compare")
             case "fix" if search.report is not None:

@@ -272,7 +272,7 @@ class Workbench:
             self._send(done(request.get("n", 0), "This screen does not show that file."))
             return
         answer = file.respond(request)
-        if request["ask"] == "restore":
+        if request["ask"] != "diff":
             self._refresh()
         self._send(answer)
 

@@ -113,26 +113,27 @@ export interface ExperimentRequest {
  *
  * "merge" asks for the approved edits as they apply to `cells`, the code cells in the editor.
  * "fix" proposes the fixes of the report's `findings`. "search_again" may wait for her, and "search" does not.
- * "compare" runs the base without a sandbox.
+ * "compare" runs the base without a sandbox. "add_features" opens a search whose agents may change the inputs.
  */
 export interface CellRequest {
   t: "cell";
   n: number;
-  ask: "stop" | "search" | "search_again" | "check_again" | "compare" | "fix" | "pull" | "undo" | "merge";
+  ask:
+    "stop" | "search" | "search_again" | "add_features" | "check_again" | "compare" | "fix" | "pull" | "undo" | "merge";
   proposal?: string;
   findings?: number[];
   unconfined?: boolean;
   cells?: string[];
 }
 /**
- * A history shows the diff of a version, or its viewer restores one.
+ * A history shows the diff of a version, or its viewer restores or accepts one.
  *
  * `base` defaults to the version before. Against 0, all code is new.
  */
 export interface HistoryRequest {
   t: "history";
   n: number;
-  ask: "diff" | "restore";
+  ask: "diff" | "restore" | "accept";
   file: string;
   version: number;
   base?: number;
@@ -637,7 +638,7 @@ export interface ListedFile {
   waits: RunWaits[];
 }
 /**
- * A version of a file. `why` has the sentences below its verdict.
+ * A version of a file. `outcome` says what has become of it, and `why` has the sentences below its verdict.
  */
 export interface FileVersionRow {
   number: number;
@@ -646,12 +647,15 @@ export interface FileVersionRow {
   title: string;
   score: PlottedScore | null;
   verdict: "" | "better" | "worse" | "unclear" | "unchecked";
+  outcome: string;
+  is_rejected: boolean;
   why: string[];
 }
 /**
  * The test score of a version.
  *
  * `test_rows` identifies its rows, if they are known. `follows` is the earlier version that a plot joins it with.
+ * `is_of_other_rows`: the latest check has scored other rows.
  */
 export interface PlottedScore {
   metric: string;
@@ -659,6 +663,7 @@ export interface PlottedScore {
   value: number;
   text: string;
   is_untrue: boolean;
+  is_of_other_rows: boolean;
   test_rows: string;
   follows: number | null;
 }
@@ -916,9 +921,9 @@ export interface CheckData {
   text: string;
 }
 /**
- * What a study has measured. `score` says what the test score is, and `basis` what the verdict rests on.
+ * What a study has measured. Its `card` is in sight, and `basis` says what the verdict rests on.
  *
- * `condition` follows the verdict. What got much worse is among the `findings`, and not in `side_effects`.
+ * What got much worse is among the `findings`, and not in `side_effects`.
  */
 export interface EvidenceData {
   study: string;
@@ -930,31 +935,93 @@ export interface EvidenceData {
   holdout: ScoreChange | null;
   interval: [number, number] | null;
   verdict: "better" | "worse" | "unclear" | "unchecked";
-  condition?: string;
+  card: VerdictCardData;
   findings: FindingData[];
-  score: string;
   confidence: string;
   interval_text: [string, string] | null;
   basis: string[];
   side_effects: SideEffect[];
 }
 /**
- * A score of the baseline and of the proposed experiment, also as text. Only a confirmed gain has the tone "ok".
+ * A score of the baseline and of the proposed experiment.
  */
 export interface ScoreChange {
+  before_text: string;
+  after_text: string;
+  share: string;
+  tone: "" | "ok" | "bad" | "warn" | "dim";
   name: string;
   before: number;
   after: number;
   best: "min" | "max";
+}
+/**
+ * The evidence of an edit, a proposal or two versions of a graph. `answer` is empty if the verdict says it all.
+ *
+ * `against` names both versions, `title` the score, and `caption` its rows.
+ */
+export interface VerdictCardData {
+  answer: string;
+  tone: "" | "ok" | "bad" | "warn" | "dim";
+  against: string;
+  verdict: "" | "better" | "worse" | "unclear" | "unchecked";
+  title: string;
+  scores: ShownScores | null;
+  caption: string;
+  picture: IntervalPicture | null;
+  notes: string[];
+  changes: ChangedLines | null;
+}
+/**
+ * Two scores as text, with their difference in percent. Only a confirmed gain has the tone "ok".
+ */
+export interface ShownScores {
   before_text: string;
   after_text: string;
   share: string;
-  tone: "ok" | "bad" | "dim";
+  tone: "" | "ok" | "bad" | "warn" | "dim";
+}
+/**
+ * Intervals on one axis. `zero` is the place of no change, and `left` and `right` name its sides.
+ */
+export interface IntervalPicture {
+  zero: number;
+  left: string;
+  right: string;
+  rows: IntervalRow[];
+}
+/**
+ * The interval of a change, and its `point` estimate. Places on the axis run from 0 to 1.
+ */
+export interface IntervalRow {
+  label: string;
+  start: number;
+  point: number;
+  end: number;
+  text: string;
+  level: string;
+  tone: "" | "ok" | "bad" | "warn" | "dim";
+}
+/**
+ * The first lines of a change, and the number of the others.
+ */
+export interface ChangedLines {
+  lines: ChangedLine[];
+  more: number;
+}
+/**
+ * An added or removed line. `place` names its cell or file, unless the line above has the same.
+ */
+export interface ChangedLine {
+  is_added: boolean;
+  text: string;
+  place: string;
 }
 /**
  * What a check has found. `fix` also says what the mistake is worth. A routine one has simply passed.
  *
  * `cell` is the position of its cell, and `source` its checked text. `fixable` names it in a `CellRequest`.
+ * `if_inputs_change` is its advice without the option, for a cell that has a button to let agents add features.
  */
 export interface FindingData {
   check: string;
@@ -967,6 +1034,7 @@ export interface FindingData {
   line?: number | null;
   source?: string;
   fixable?: number;
+  if_inputs_change?: string;
 }
 /**
  * Another number or the run time, of the baseline and of the proposed experiment.
@@ -1138,6 +1206,7 @@ export interface StudyCellData {
   findings: FindingData[];
   is_over: boolean;
   may_search: boolean;
+  may_start: boolean;
   is_earlier: boolean;
   simpler: string;
   report: ReportData | null;
@@ -1173,10 +1242,11 @@ export interface PlanData {
 /**
  * What `hx.check` has found. `subject` names the model and its label. `refusal`: why no study fits the file.
  *
- * `edit` is its comparison with a base, if it has one.
+ * `edit` is its comparison with a base, if it has one. Its card replaces `headline`, `subject` and `notes`.
  */
 export interface ReportData {
   headline: string;
+  notes: string[];
   subject: string;
   version: number | null;
   edit: EditData | null;
@@ -1186,15 +1256,19 @@ export interface ReportData {
   refusal: string;
 }
 /**
- * How her file compares with its `base`. `against` names both versions, and `lines` stand behind the verdict.
+ * How a file compares with its `base`. `against` names both versions, and `method` says how it was measured.
  *
- * `obstacle` says why the base has not run; it may if she agrees.
+ * It has no `card` if the score is untrue, which is then the answer.
+ * `obstacle` says why the base has not run; it may if the user agrees.
  */
 export interface EditData {
+  go_back_to: number | null;
+  accept: number | null;
   verdict: "better" | "worse" | "unclear" | "unchecked";
   base: string;
   against: string;
-  lines: string[];
+  card: VerdictCardData | null;
+  method: string[];
   diff: DiffData;
   obstacle: string;
 }
@@ -1285,14 +1359,25 @@ export interface FilePageData {
 }
 /**
  * What the latest check of a file has found. `remark` says so if that was of an earlier version.
+ *
+ * With a `card`, that takes the place of the `headline`.
  */
 export interface CheckAnswer {
+  card: VerdictCardData | null;
+  choices: EditChoices | null;
   headline: string;
   subject: string;
   remark: string;
   why: string[];
   findings: FindingData[];
   counts: string;
+}
+/**
+ * The versions that the buttons of an edit restore and accept; null for a button that it does not have.
+ */
+export interface EditChoices {
+  go_back_to: number | null;
+  accept: number | null;
 }
 /**
  * A proposal for a file that waits. `outcome` is its verdict, or the scores of a fix.

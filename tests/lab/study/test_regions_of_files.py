@@ -135,7 +135,7 @@ def test_blocks_and_a_module_are_changed_reviewed_and_pulled_together(lab, scrip
     proposal = study.propose()
     assert proposal.evidence.new_columns == ("tax",)
     pages = [proposal.to_markdown(), file_report(study.run.view.state, [], "")]
-    for text in (*pages, str(proposal.evidence), evidence_data(proposal.evidence)["score"]):
+    for text in (*pages, str(proposal.evidence), evidence_data(proposal.evidence)["card"]["caption"]):
         assert all(words in text for words in ("newly used: tax", "in this period", "not the mean"))
     assert all("+bonus = 5" in text and "+rate += 1" in text and "made-up" not in text for text in pages)
 

@@ -13,7 +13,8 @@ type Request<Ask> = Omit<HistoryRequest, "n"> & { ask: Ask };
 export type HistoryBench = {
   box: HTMLElement;
   acts: ((request: Request<"diff">) => Promise<DiffData | string>) &
-    ((request: Request<"restore">) => Promise<RestoredData | string>);
+    ((request: Request<"restore">) => Promise<RestoredData | string>) &
+    ((request: Request<"accept">) => Promise<string>);
 };
 type Props = { of: FileHistoryData; bench: HistoryBench };
 type RowProps = Props & {
@@ -24,7 +25,24 @@ type RowProps = Props & {
 };
 
 const FEW_VERSIONS = 20;
-const TONES = { better: "ok", worse: "bad", unclear: "dim", unchecked: "warn" };
+const TONES = { better: "ok", worse: "bad", unclear: "dim", unchecked: "dim" };
+
+/** Returns why it has failed, if it has. */
+export async function restoreVersion(of: FileHistoryData, bench: HistoryBench, version: number) {
+  const notebook = of.is_here ? findNotebook(bench.box) : undefined;
+  await notebook?.save(); // so that what the user has typed is kept as a version
+  const open = notebook && { cells: notebook.texts() };
+  const answer = await bench.acts({ t: "history", ask: "restore", file: of.file, version, ...open });
+  if (typeof answer !== "string") await notebook?.save(); // a save first takes what has changed in the file
+  return answer;
+}
+
+export const Restored = ({ of }: { of: RestoredData }) => (
+  <div class="restored">
+    <Said text={of.text} failed={false} />
+    <Doubts texts={of.notes} />
+  </div>
+);
 
 /** The history behind a fold. */
 export function HistoryFold({ of, bench }: { of: FileHistoryData | undefined; bench: HistoryBench }) {
@@ -52,12 +70,8 @@ export function FileHistory({ of, bench }: Props) {
     reveal(`[data-version="${number}"]`);
   };
   const restore = async (number: number) => {
-    const notebook = of.is_here ? findNotebook(bench.box) : undefined;
-    await notebook?.save(); // so that what she has typed is kept as a version
-    const open = notebook && { cells: notebook.texts() };
-    const answer = await bench.acts({ t: "history", ask: "restore", file: of.file, version: number, ...open });
+    const answer = await restoreVersion(of, bench, number);
     if (typeof answer === "string") return answer;
-    await notebook?.save(); // a save first takes what has changed in the file
     setRestored(answer);
     reveal(".restored");
     return "";
@@ -69,12 +83,7 @@ export function FileHistory({ of, bench }: Props) {
   return (
     <div class="hx-part file-history" ref={box}>
       <ScoreChart versions={versions} selected={unfolded} select={select} />
-      {restored && (
-        <div class="restored">
-          <Said text={restored.text} failed={false} />
-          <Doubts texts={restored.notes} />
-        </div>
-      )}
+      {restored && <Restored of={restored} />}
       <ol aria-label={`Versions of ${of.name}`}>
         {listed.map((version) => (
           <Row
@@ -105,13 +114,14 @@ export function Score({ of }: { of: FileVersionRow["score"] }) {
         <Figure text={of.text} tone={of.is_untrue ? "bad" : ""} />
       </b>
       {of.is_untrue && <span class="bad"> not true</span>}
+      {of.is_of_other_rows && !of.is_untrue && <span class="dim"> on other rows</span>}
     </span>
   );
 }
 
 function Row({ of, bench, version, isOpen, toggle, restore }: RowProps) {
   const [isAsking, setAsking] = useState(false);
-  const { number, at, by, title, score, verdict, why } = version;
+  const { number, at, by, title, score, verdict, outcome, why } = version;
   return (
     <li data-version={number}>
       <div class="version-row">
@@ -126,7 +136,8 @@ function Row({ of, bench, version, isOpen, toggle, restore }: RowProps) {
           </div>
         </div>
         <div class="outcome">
-          <Score of={score} /> <VerdictBadge verdict={verdict} />
+          <Score of={score} /> <VerdictBadge verdict={verdict} />{" "}
+          <span class={version.is_rejected ? "dim" : ""}>{outcome}</span>
         </div>
         <div class="version-acts">
           <button type="button" aria-label={`Diff of v${number}`} aria-expanded={isOpen} onClick={toggle}>

@@ -2,13 +2,17 @@
 // The server's side is views/session/file_pages.py.
 
 import type { ComponentChildren } from "preact";
-import type { CheckAnswer, FilePageData, FileStudy, FileWavesData, OpenProposal, ShownParts } from "../messages.d.ts";
+import { useState } from "preact/hooks";
+import type { CheckAnswer, FilePageData, FileStudy, FileWavesData, OpenProposal } from "../messages.d.ts";
+import type { RestoredData, ShownParts } from "../messages.d.ts";
 import type { Go } from "../pages/actions.d.ts";
 import { Badge, Link, Prose } from "../review/controls.tsx";
 import { Findings } from "../review/findings.tsx";
+import { VerdictCard } from "../review/verdict_card.tsx";
 import { CellWaves } from "../waves/cell_waves.tsx";
 import { type Nav, Subject } from "../workbench/subject.tsx";
-import { FileHistory, type HistoryBench, When } from "./history.tsx";
+import { EditButtons } from "./edit_buttons.tsx";
+import { FileHistory, type HistoryBench, Restored, When } from "./history.tsx";
 import { Internals } from "./internals.tsx";
 
 /** `ours` shows the run that is chosen among those of the file. */
@@ -18,6 +22,8 @@ type To = (change: Parameters<Go>[0]) => (() => void) | undefined;
 
 export function FilePage({ bench, parts, page, ours }: Props) {
   const { file_waves: waves, file_history: history, place } = parts;
+  const choices = page.answer?.choices;
+  const [restored, onRestored] = useState<RestoredData>();
   const go: Go = (change) => bench.go(change);
   const to: To = (change) => (parts.me?.cell ? undefined : () => go(change));
   return (
@@ -31,6 +37,12 @@ export function FilePage({ bench, parts, page, ours }: Props) {
         ))}
         <section class="panel" aria-label="Latest check">
           <Answer of={page.answer} />
+          {choices && (
+            <div class="next">
+              <EditButtons of={choices} isMain={choices.accept !== null} {...{ history, bench, onRestored }} />
+            </div>
+          )}
+          {restored && !choices && <Restored of={restored} />}
           {waves && <FileWaves of={waves} />}
         </section>
         {history?.file === page.file && (
@@ -55,12 +67,23 @@ export function FilePage({ bench, parts, page, ours }: Props) {
 
 function Answer({ of }: { of: CheckAnswer | null }) {
   if (!of) return <p class="dim">This file has not been checked yet. To learn whether its score is true: hx.check()</p>;
+  const remark = of.remark && <p class="warn">{of.remark}</p>;
+  if (of.card) {
+    return (
+      <>
+        {remark}
+        <VerdictCard of={of.card}>
+          <Findings of={of.findings} counts={of.counts} isBrief />
+        </VerdictCard>
+      </>
+    );
+  }
   return (
     <>
       <h3>
         <Prose text={of.headline} />
       </h3>
-      {of.remark && <p class="warn">{of.remark}</p>}
+      {remark}
       {[of.subject, ...of.why].map((text) => (
         <p class="dim">
           <Prose text={text} />

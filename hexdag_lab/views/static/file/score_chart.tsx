@@ -87,6 +87,7 @@ function Plot({ versions, metric, selected, select }: Props & { metric: string }
             <b class="bad">✕</b> not true
           </span>
         )}
+        {points.some((one) => one.version.is_rejected) && <span>○ not kept</span>}
         {breaks.length > 0 && <span>┆ the test rows change</span>}
       </p>
     </div>
@@ -102,8 +103,13 @@ function Mark({ of: { version, score: own, x, y }, radius }: { of: Point; radius
       </path>
     );
   }
+  const kinds = [
+    `dot is-${version.verdict || "unjudged"}`,
+    version.is_rejected && "is-rejected",
+    own.is_of_other_rows && "is-of-other-rows",
+  ];
   return (
-    <circle class={`dot is-${version.verdict || "unjudged"}`} cx={x} cy={y} r={radius}>
+    <circle class={kinds.filter(Boolean).join(" ")} cx={x} cy={y} r={radius}>
       {title}
     </circle>
   );

@@ -69,7 +69,7 @@ function Whole({ card, deciding, open }: FormProps) {
         <Since card={card} />
         {card.reason && <blockquote>{card.reason}</blockquote>}
         <Objective card={card} />
-        <Notes texts={card.standing} tone="warn" />
+        <Notes texts={card.standing} tone={card.evidence ? "" : "warn"} />
         <Facts card={card} />
         {card.added?.rows.length ? (
           <Parameters card={card} deciding={deciding} table={card.added} />
@@ -121,7 +121,7 @@ function Compact({ card, deciding, open }: FormProps) {
             </div>
           )}
           <Notes texts={card.thread} tone="dim" />
-          <Notes texts={card.standing} tone="warn" />
+          <Notes texts={card.standing} tone={card.evidence ? "" : "warn"} />
           {!leadsOn && [<Since card={card} />, <Diff of={card} />]}
         </div>
         <div class="deciding">

@@ -30,20 +30,39 @@ const PASSED = { Icon: Check, label: "passed" };
 
 export const isProblem = ({ state }: FindingData) => state === "failed" || state === "warned";
 
-export function Findings({ of = [], action, counts, isBrief = false }: Props) {
-  const others = of.filter((finding) => !isProblem(finding));
-  const folded = others.filter((finding) => isBrief || finding.is_routine);
+export const Findings = (props: Props) => (
+  <>
+    <FindingsInSight {...props} />
+    <FoldedFindings {...props} />
+  </>
+);
+
+/** A note that has a button stays in sight. */
+function useFolded({ of = [], isBrief = false }: Props): FindingData[] {
+  const { addFeatures } = useContext(Host);
+  const others = of.filter((finding) => !isProblem(finding) && !(addFeatures && finding.if_inputs_change));
+  return others.filter((finding) => isBrief || finding.is_routine);
+}
+
+export function FindingsInSight(props: Props) {
+  const { of = [], action } = props;
+  const folded = useFolded(props);
   return (
     <>
       <List of={of.filter(isProblem)} kind="doubts" action={action} />
-      <List of={others.filter((finding) => !folded.includes(finding))} kind="remarks" />
-      {(folded.length > 0 || counts) && (
-        <details class="passed">
-          <summary>{counts ?? <Counts of={folded} />}</summary>
-          <List of={folded} kind="remarks" />
-        </details>
-      )}
+      <List of={of.filter((finding) => !isProblem(finding) && !folded.includes(finding))} kind="remarks" />
     </>
+  );
+}
+
+export function FoldedFindings(props: Props) {
+  const folded = useFolded(props);
+  if (!folded.length && !props.counts) return null;
+  return (
+    <details class="passed">
+      <summary>{props.counts ?? <Counts of={folded} />}</summary>
+      <List of={folded} kind="remarks" />
+    </details>
   );
 }
 
@@ -75,9 +94,11 @@ function List({ of, kind, action }: { of: readonly FindingData[]; kind: string; 
 }
 
 function Line({ of, button }: { of: FindingData; button: ComponentChildren }) {
-  const { check, state, text, place, fix } = of;
+  const { check, state, text, place } = of;
   const { Icon, label } = of.is_routine ? PASSED : MARKS[state];
-  const { reveal } = useContext(Host);
+  const { reveal, addFeatures } = useContext(Host);
+  const offer = addFeatures && of.if_inputs_change;
+  const fix = offer ?? of.fix;
   return (
     <li data-state={state} data-check={check}>
       <Icon size={15} role="img" aria-label={label} />
@@ -97,6 +118,11 @@ function Line({ of, button }: { of: FindingData; button: ComponentChildren }) {
         )}
       </span>
       {button}
+      {offer && (
+        <button type="button" onClick={addFeatures}>
+          Let them add features
+        </button>
+      )}
     </li>
   );
 }

@@ -14,6 +14,8 @@ type Overrides = {
   alternative?: ComponentChildren;
   /** Leads to a cell, such as that of a finding. */
   reveal?: ((place: CellPlace) => void) | undefined;
+  /** Starts a search whose agents may add features. */
+  addFeatures?: (() => unknown) | undefined;
 };
 
 export const Host = createContext<Overrides>({});

@@ -10,7 +10,7 @@ import { Badge, Doubts, Figure, Link, Said } from "./controls.tsx";
 import { Buttons, isDecided, Limit, mayProposeAgain, Parameters, ProposeAgain, useDeciding } from "./deciding.tsx";
 import { Diff } from "./diff.tsx";
 import { Terms } from "./evidence.tsx";
-import { Advice, Changes, Checks, Facts, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
+import { Advice, Changes, Checks, Facts, Notes, Objective, outcomeOf, Scores, Since, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
 import { Host } from "./host.ts";
 import { counted } from "./numbers.ts";
@@ -69,7 +69,7 @@ function Proposal({ card, data, acts, to, graph }: ProposalProps) {
           <Doubts texts={objections.map(({ by, text }) => `${by} ${text}`)} />
           {alternative}
           {card.terms && <Terms of={card.terms} title="What an approval allows" />}
-          <Doubts texts={card.standing} />
+          {card.evidence ? <Notes texts={card.standing} tone="" /> : <Doubts texts={card.standing} />}
           <div class="columns">
             <div class="stack">
               {graph}

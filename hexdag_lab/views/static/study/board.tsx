@@ -13,7 +13,8 @@ import type {
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { Badge, Doubts, Figure, Link, Said } from "../review/controls.tsx";
 import { Findings } from "../review/findings.tsx";
-import { Terms, Verdict } from "../review/evidence.tsx";
+import { Terms } from "../review/evidence.tsx";
+import { Verdict } from "../review/verdict_card.tsx";
 import { useAction } from "../review/hooks.ts";
 import { counted, whichIsBetter } from "../review/numbers.ts";
 import { ago, duration, now } from "../workbench/format.js";

@@ -3,21 +3,30 @@
 
 import type { ComponentChildren } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
-import { HistoryFold } from "../file/history.tsx";
-import type { PlanData, ReviewData, ShownParts, StudyCellData } from "../messages.d.ts";
+import { EditButtons } from "../file/edit_buttons.tsx";
+import { HistoryFold, Restored } from "../file/history.tsx";
+import type { PlanData, RestoredData, ReviewData, ShownParts, StudyCellData } from "../messages.d.ts";
 import { Link, Prose, Said } from "../review/controls.tsx";
 import { Findings } from "../review/findings.tsx";
 import { Host } from "../review/host.ts";
 import { Review } from "../review/review.tsx";
 import { Board } from "./board.tsx";
 import type { CellBench } from "./cell_bench.d.ts";
-import { Answer, AskToCompare, DiffFold, HerCells, ModelErrors, ReportFindings } from "./report.tsx";
+import {
+  Answer,
+  AskToCompare,
+  hasFixForFailure,
+  HerCells,
+  ModelErrors,
+  ReportFindings,
+  ReportFolds,
+} from "./report.tsx";
 import { Story } from "./story.tsx";
 import { NewText, type Update, UpdateOutcome, useUpdate } from "./update.tsx";
 
 type Props = { bench: CellBench; parts: ShownParts };
 type StudyProps = Props & { data: StudyCellData };
-type Start = (ask: "search" | "search_again" | "check_again" | "compare") => Promise<void>;
+type Start = (ask: "search" | "search_again" | "add_features" | "check_again" | "compare") => Promise<void>;
 type PhaseProps = StudyProps & { update: Update; start: Start };
 type ReviewProps = Omit<PhaseProps, "parts" | "start"> & { review: ReviewData; alternative?: ComponentChildren };
 
@@ -71,8 +80,9 @@ function OfFile({ bench, parts, data }: StudyProps) {
     if (ask === "undo" && data.study && !data.is_over) void bench.acts({ act: "stop_study", study: data.study });
   });
   const reveal = data.is_here ? update.notebook()?.revealFinding : undefined;
+  const addFeatures = data.study && data.may_start ? () => start("add_features") : undefined;
   return (
-    <Host.Provider value={{ reveal }}>
+    <Host.Provider value={{ reveal, addFeatures }}>
       {data.study ? (
         <OfStudy {...{ bench, parts, data, update, start, say }}>
           {data.fix && <ApprovedFix update={fixUpdate} data={fixData} />}
@@ -96,12 +106,7 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
   const mayFix = !step && !isRestored && !(fix?.is_of_report && fix.is_applied);
   const proposeFix = (findings: number[], unconfined: boolean) =>
     bench.acts({ t: "cell", ask: "fix", findings, unconfined });
-  const button = (label: string, ask: Parameters<Start>[0]) => (
-    <button type="button" onClick={() => start(ask)}>
-      {label}
-    </button>
-  );
-  const maySearch = data.may_search && (isOutdated || !report?.refusal);
+  const [restored, setRestored] = useState<RestoredData>();
   return (
     <>
       {report && (
@@ -118,20 +123,48 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
       {review && <CellReview {...{ bench, data, update, review }} />}
       {review ? <NewText update={update} data={data} /> : fix && <ApprovedFix update={update} data={data} />}
       {step && <Starting step={step} stop={data.is_check ? undefined : () => bench.acts({ t: "cell", ask: "stop" })} />}
-      {!review && <HerCells of={data.waves} />}
+      {isRestored && restored && <Restored of={restored} />}
+      {!review && (step || !report) && <HerCells of={data.waves} />}
       <div class="folds">
-        {report && <DiffFold of={report.edit} />}
+        {report && <ReportFolds of={report} waves={step ? undefined : data.waves} />}
         {report && <ModelErrors html={data.errors_html} />}
         {!step && <HistoryFold of={parts.file_history} bench={bench} />}
-        {!step && (
-          <div class="next">
-            {data.is_check && (isOutdated || !report) && button("Check again", "check_again")}
-            {maySearch && button(searchLabel(data, isOutdated), "search")}
-          </div>
-        )}
+        {!step && <NextSteps {...{ bench, parts, data, start, isOutdated }} onRestored={setRestored} />}
       </div>
       {!step && !isOutdated && <WhyNoSearch of={data} />}
     </>
+  );
+}
+
+type NextProps = StudyProps & { start: Start; isOutdated: boolean; onRestored: (restored: RestoredData) => void };
+
+/** The card has one main button: to check again, to fix, to go back, or else to search. */
+function NextSteps({ bench, parts, data, start, isOutdated, onRestored }: NextProps) {
+  const { report } = data;
+  const edit = isOutdated ? null : report?.edit;
+  const mustCheck = data.is_check && (isOutdated || !report);
+  const mustFix = Boolean(report && !isOutdated && hasFixForFailure(report));
+  const mustDecide = Boolean(edit?.accept);
+  const maySearch = data.may_search && (isOutdated || !report?.refusal) && !(data.is_check && mustDecide);
+  const isSearchMain = !mustCheck && !mustFix && !mustDecide && !(data.is_in_doubt && !isOutdated);
+  const button = (label: string, ask: Parameters<Start>[0], isMain: boolean) => (
+    <button type="button" class={isMain ? "leading" : ""} onClick={() => start(ask)}>
+      {label}
+    </button>
+  );
+  return (
+    <div class="next">
+      {edit && (
+        <EditButtons
+          of={edit}
+          history={parts.file_history}
+          isMain={mustDecide && !mustFix}
+          {...{ bench, onRestored }}
+        />
+      )}
+      {maySearch && button(searchLabel(data, isOutdated), "search", isSearchMain)}
+      {mustCheck && button("Check again", "check_again", true)}
+    </div>
   );
 }
 
@@ -193,14 +226,7 @@ function OfStudy(props: PhaseProps & { say: (text: string) => void; children: Co
   );
   return (
     <>
-      {data.report && (
-        <div class="report of-later-edit">
-          <Answer of={data.report} />
-          <ReportFindings of={data.report} />
-          <HerCells of={data.waves} />
-          <DiffFold of={data.report.edit} />
-        </div>
-      )}
+      <LaterEdit {...{ bench, parts, data }} />
       {!review && <PlanLine plan={data.plan} />}
       <Findings of={data.findings} isBrief />
       {!review && <ModelErrors html={data.errors_html} />}
@@ -219,6 +245,28 @@ function OfStudy(props: PhaseProps & { say: (text: string) => void; children: Co
         )}
       </div>
     </>
+  );
+}
+
+/** The report of an edit that was made while the search below it was unfinished. */
+function LaterEdit({ bench, parts, data: { report, waves } }: StudyProps) {
+  const [restored, onRestored] = useState<RestoredData>();
+  if (!report) return null;
+  const isOutdated = hasLaterVersion(parts, report);
+  if (isOutdated && restored) return <Restored of={restored} />;
+  return (
+    <div class="report of-later-edit">
+      <Answer of={report} />
+      <ReportFindings of={report} />
+      <div class="folds">
+        <ReportFolds of={report} waves={waves} />
+        {report.edit && !isOutdated && (
+          <div class="next">
+            <EditButtons of={report.edit} history={parts.file_history} isMain={false} {...{ bench, onRestored }} />
+          </div>
+        )}
+      </div>
+    </div>
   );
 }
 

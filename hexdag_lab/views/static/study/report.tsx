@@ -1,25 +1,26 @@
 // The report of `hx.check` in a cell: the answer, the findings with their buttons, her cells, and the folds.
 
+import type { ComponentChildren } from "preact";
 import { useContext, useState } from "preact/hooks";
 import type { CellNodeData, CellWavesData, EditData, FindingData, ReportData } from "../messages.d.ts";
 import { Prose, Said } from "../review/controls.tsx";
 import { Diff } from "../review/diff.tsx";
-import { Findings } from "../review/findings.tsx";
+import { FindingsInSight, FoldedFindings } from "../review/findings.tsx";
 import { Host } from "../review/host.ts";
+import { VerdictCard } from "../review/verdict_card.tsx";
 import { CellWaves } from "../waves/cell_waves.tsx";
 
 /** `fix` proposes the fixes of some findings, and returns why that has failed. Without it, there are no buttons. */
 type Props = { of: ReportData; fix?: ((findings: number[], unconfined: boolean) => Promise<string>) | undefined };
 
-const TONES = { better: "ok", worse: "bad", unclear: "", unchecked: "warn" };
-
+/** After an edit, the card of its verdict. Else, and if the score is untrue, one line about the score. */
 export function Answer({ of }: { of: ReportData }) {
   const { edit } = of;
-  const hasFailed = of.findings.some(({ state }) => state === "failed"); // the headline is about that
+  if (edit?.card) return <VerdictCard of={edit.card} />;
   return (
-    <header class="answer" data-verdict={edit?.verdict}>
+    <header class="answer">
       <p class="headline">
-        <b class={edit && !hasFailed ? TONES[edit.verdict] : ""}>
+        <b>
           <Prose text={of.headline} />
         </b>
       </p>
@@ -29,14 +30,43 @@ export function Answer({ of }: { of: ReportData }) {
         </span>
         {edit && <span>{edit.against}</span>}
       </p>
-      {edit?.lines.map((line) => (
-        <p key={line}>
-          <Prose text={line} />
-        </p>
-      ))}
+      <Sentences of={of.notes} />
     </header>
   );
 }
+
+const Sentences = ({ of }: { of: readonly string[] }) => (
+  <>
+    {of.map((text) => (
+      <p key={text}>
+        <Prose text={text} />
+      </p>
+    ))}
+  </>
+);
+
+/** All that a report has besides its answer and its problems. */
+export const ReportFolds = ({ of, waves }: { of: ReportData; waves: CellWavesData | undefined }) => (
+  <>
+    <FoldedFindings of={of.findings} counts={of.counts} isBrief />
+    {Boolean(of.edit?.diff.source?.length) && of.edit && (
+      <LazyFold title="Diff" kind="edit-diff">
+        <Diff of={of.edit.diff} />
+      </LazyFold>
+    )}
+    {waves && (
+      <LazyFold title="Cells" kind="cells-fold">
+        <HerCells of={waves} />
+      </LazyFold>
+    )}
+    {Boolean(of.edit?.method.length) && (
+      <details class="method">
+        <summary>How it was measured</summary>
+        <Sentences of={of.edit?.method ?? []} />
+      </details>
+    )}
+  </>
+);
 
 /** Without a sandbox, the base runs only if she agrees. */
 export function AskToCompare({ of, compare }: { of: EditData | null; compare: () => unknown }) {
@@ -60,22 +90,26 @@ export function HerCells({ of }: { of: CellWavesData | undefined }) {
   return of ? <CellWaves of={of} reveal={reveal && revealNode} /> : null;
 }
 
-/** A diff measures its width, so it is drawn once its fold is open. */
-export function DiffFold({ of }: { of: EditData | null | undefined }) {
+/** A diff and the waves measure their width, so they are drawn once their fold is open. */
+function LazyFold({ title, kind, children }: { title: string; kind: string; children: ComponentChildren }) {
   const [isOpen, setOpen] = useState(false);
-  if (!of?.diff.source?.length) return null;
   return (
-    <details class="edit-diff" onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>Diff</summary>
-      {isOpen && <Diff of={of.diff} />}
+    <details class={kind} onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>{title}</summary>
+      {isOpen && children}
     </details>
   );
 }
+
+/** Then its fix is the card's main button. */
+export const hasFixForFailure = (of: ReportData) =>
+  of.findings.some(({ state, fixable }) => state === "failed" && fixable !== undefined);
 
 export function ReportFindings({ of, fix }: Props) {
   const [busy, setBusy] = useState("");
   const [said, say] = useState("");
   const [asked, ask] = useState<number[]>();
+  const fixable = fix ? of.findings.flatMap((finding) => finding.fixable ?? []) : [];
   const button = (label: string, findings: number[], isAgreed = false) => {
     const onClick = async () => {
       say("");
@@ -86,17 +120,17 @@ export function ReportFindings({ of, fix }: Props) {
       say((await fix?.(findings, isAgreed)) ?? "");
       setBusy("");
     };
+    const isMain = hasFixForFailure(of) && findings.length === fixable.length && (isAgreed || !asked);
     return (
-      <button type="button" disabled={Boolean(busy)} onClick={onClick}>
+      <button type="button" class={isMain ? "leading" : ""} disabled={Boolean(busy)} onClick={onClick}>
         {busy === findings.join() ? "Trying the fix …" : label}
       </button>
     );
   };
-  const fixable = fix ? of.findings.flatMap((finding) => finding.fixable ?? []) : [];
   const action = ({ fixable: index }: FindingData) => fix && index !== undefined && button("Fix it", [index]);
   return (
     <>
-      <Findings of={of.findings} action={action} counts={of.counts} isBrief />
+      <FindingsInSight of={of.findings} action={action} isBrief />
       {fixable.length > 1 && <p class="fix-all">{button(`Fix all ${fixable.length}`, fixable)}</p>}
       {asked && (
         <div class="progress-row">

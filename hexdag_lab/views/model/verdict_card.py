@@ -1,0 +1,114 @@
+"""The one card that shows the evidence of an edit, of a proposal, and of two versions of a graph."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...core.base.safe_text import safe_line
+from ...core.evidence.digits import rounded_as_printed, rounded_interval, rounded_scores, rounded_share
+from ...core.evidence.evidence import Evidence
+from ...core.evidence.figures import HoldoutVerdict
+from ...core.evidence.file_check import MainScore
+from ...core.evidence.text import condition_of, how_chosen, score_line
+from ...core.evidence.verdict_rule import verdict_of
+from ...core.runs.metrics import Direction, better
+from ...plain_files.reporting.edit_text import OUTCOME_MARKS, EditOutcome, EditText, MeasuredInterval
+from ...plain_files.reporting.report_text import ReportText
+from .review_data import ChangedLines, IntervalPicture, IntervalRow, ShownScores, Tone, VerdictCardData
+
+MIN_SIDE = 0.45  #: of the intervals' span, on each side of zero, so that there is room for its label
+_VERDICT_TONES: dict[HoldoutVerdict, Tone] = {"better": "ok", "worse": "bad", "unclear": "dim", "unchecked": "warn"}
+_OUTCOME_TONES: dict[EditOutcome, Tone] = {"proven": "ok", "kept": "", "rejected": "bad", "open": "warn"}
+
+
+def card_of_evidence(evidence: Evidence, scores: ShownScores | None) -> VerdictCardData:
+    """Return the card of a proposal or of two versions of a graph. Its verdict is its answer."""
+    before, after = evidence.holdout_before, evidence.holdout_after
+    title, caption = "Test score", score_line(evidence)
+    intervals = []
+    if before is None or after is None:
+        title = "Validation score"
+        caption = safe_line(f"{evidence.objective}; {better(evidence.best)} is better{how_chosen(evidence)}")
+    elif evidence.interval is not None:
+        intervals.append(MeasuredInterval("test rows", before, after, evidence.interval, evidence.confidence))
+    condition = condition_of(evidence)
+    return {
+        "answer": condition and f"Better, {condition}",
+        "tone": "",
+        "against": "",
+        "verdict": evidence.verdict,
+        "title": "" if scores is None else title,
+        "scores": scores,
+        "caption": "" if scores is None else _in_period(evidence, caption),
+        "picture": interval_picture(intervals, evidence.holdout_best or evidence.best, evidence.verdict),
+        "notes": [],
+        "changes": None,
+    }
+
+
+def card_of_edit(text: ReportText, changes: ChangedLines | None) -> VerdictCardData | None:
+    """Return the card of a report, which answers whether to keep the edit; None if its answer is another."""
+    edit, score = text.leading_edit, text.score
+    if edit is None or score is None:
+        return None
+    comparison = edit.comparison
+    evidence = comparison.evidence
+    is_beside_the_point = bool(comparison.removed) or comparison.keep_reason == "same"
+    caption = [] if edit.verdict == "unchecked" else [f"on {score.rows:,} test rows"]  # else they may be other rows
+    if evidence.holdout_best is not None:
+        caption.append(f"{better(evidence.holdout_best)} is better")
+    return {
+        "answer": f"{OUTCOME_MARKS[edit.outcome]} {edit.answer}",
+        "tone": _OUTCOME_TONES[edit.outcome],
+        "against": edit.against,
+        "verdict": "" if is_beside_the_point else edit.verdict,
+        "title": edit.metric_of(score),
+        "scores": _scores_of_edit(edit, score),
+        "caption": "; ".join(caption),
+        "picture": interval_picture(edit.intervals, evidence.best, edit.verdict),
+        "notes": [line for line in (*text.notes("python"), edit.since) if line],
+        "changes": changes if changes is not None and changes["lines"] else None,
+    }
+
+
+def _in_period(evidence: Evidence, caption: str) -> str:
+    return f"in this period: {caption}" if evidence.is_ordered else caption
+
+
+def _scores_of_edit(edit: EditText, score: MainScore) -> ShownScores:
+    evidence = edit.comparison.evidence
+    before, after = evidence.holdout_before, evidence.holdout_after
+    if before is None or after is None or (before == after and edit.comparison.keep_reason == "same"):
+        return {"before_text": "", "after_text": rounded_as_printed(score.value), "share": "", "tone": "dim"}
+    before_text, after_text = rounded_scores(before, after)
+    share = "" if edit.verdict == "unchecked" else rounded_share(before, after, evidence.margin)
+    return {"before_text": before_text, "after_text": after_text, "share": share, "tone": _VERDICT_TONES[edit.verdict]}
+
+
+def interval_picture(
+    intervals: Sequence[MeasuredInterval], best: Direction, verdict: HoldoutVerdict
+) -> IntervalPicture | None:
+    """Place intervals on one axis that has zero, so that one sees which of them includes "no change"."""
+    if not intervals:
+        return None
+    ends = [0.0, *(end for one in intervals for end in one.interval)]
+    side = MIN_SIDE * (max(ends) - min(ends)) or 1.0
+    least, most = min(*ends, -side), max(*ends, side)
+
+    def place(value: float) -> float:
+        return min(1.0, max(0.0, (value - least) / (most - least)))
+
+    rows: list[IntervalRow] = [
+        {
+            "label": one.rows,
+            "start": place(one.interval[0]),
+            "point": place(one.after - one.before),
+            "end": place(one.interval[1]),
+            "text": " to ".join(rounded_interval(*one.interval)),
+            "level": f"{100 * one.confidence:.10g} %",
+            "tone": _VERDICT_TONES[verdict if one.rows == "test rows" else verdict_of(best, one.interval)],
+        }
+        for one in intervals
+    ]
+    left, right = ("better", "worse") if best == "min" else ("worse", "better")
+    return {"zero": place(0.0), "left": left, "right": right, "rows": rows}
