@@ -188,8 +188,8 @@ def test_the_terminal_draws_both_intervals_on_one_axis_and_shows_the_total_and_t
     edit = edit_of("unclear", keep_reason="gain", total=total, **FOLDS)
     diff = ["--- v2/churn.ipynb, cell [7]", "+++ v3/churn.ipynb, cell [7]", "@@ -1,2 +1,2 @@", " a", "--- sql", "+b"]
     assert on_screen(text_of()._replace(edit=edit), changes=changed_lines(diff, "churn.ipynb"))[2:7] == [
-        "  folds      ─━━━━━━━┿●━━━━━━━────────  -0.01 to +0.01",
-        "  test rows  ────────┼──━━━━━━●━━━━━━─  +0.004 to +0.022",
+        "  folds      ────━━━━━━┿━━━━━━━───────  -0.01 to +0.01",
+        "  test rows  ──────────┼─━━━━━━●━━━━━─  +0.004 to +0.022",
         "Since v1: better, 0.837 → 0.850",
         "  - -- sql  cell [7]",
         "  + b",
