@@ -145,3 +145,20 @@ def test_a_failed_finding_waits_for_its_fix_and_the_search_starts_on_the_fixed_f
         assert "scaler.transform(X_test)" in study.plan.above + "".join(study.cells.values())
         assert not [one for one in study.findings if one.state == "failed"]
         assert study_cell(search)["fix"]["is_applied"]
+
+
+def test_the_button_that_allows_features_counts_once_and_run_all_does_not_take_it_for_another_call(tmp_path) -> None:
+    (tmp_path / "job.py").write_text("a = 1\n")
+    request = file_request(tmp_path / "job.py", None, None)
+    typed = StudyOptions()
+    used = []
+
+    def prepare(search: Search) -> Opening:
+        used.append(search.with_button(typed))
+        return Opening(object)
+
+    search = Search(tmp_path / "job.py", prepare)
+    search.start_with_new_features()
+    search.start_next()
+    assert [(options.change_inputs, options.again) for options in used] == [(True, True), (False, False)]
+    assert used[0].digest(request) == typed.digest(request)

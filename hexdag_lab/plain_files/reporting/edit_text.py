@@ -166,7 +166,7 @@ class EditText(NamedTuple):
     @property
     def since(self) -> str:
         """What all kept edits have gained: "Since v1: better, 0.837 → 0.873"; empty if that is not known."""
-        if self.comparison.total is None:
+        if self.comparison.total is None or self.outcome == "rejected":  # its score will not stay
             return ""
         total = EditText(self.comparison.total)
         return safe_line(f"Since {total.comparison.base}: {total.comparison.evidence.verdict_text}, {total.scores}")

@@ -14,9 +14,11 @@ _HUNK = re.compile(r"@@ -\d+(?:,(\d+))? \+\d+(?:,(\d+))? @@")
 def changed_lines(diff: Sequence[str], file: str) -> ChangedLines:
     """Return the first added and removed lines of a unified diff. Only the first of each cell or module has a place."""
     lines = [line for line in _all_changes(diff, file) if line["text"]]
+    added = [line for line in lines if line["is_added"]]
+    chosen = added if added and len(lines) > MAX_LINES else lines  # the new code says more than the old
     shown: list[ChangedLine] = []
     place = ""
-    for line in lines[:MAX_LINES]:
+    for line in chosen[:MAX_LINES]:
         shown.append({**line, "place": "" if line["place"] == place else line["place"]})
         place = line["place"]
     return {"lines": shown, "more": len(lines) - len(shown)}

@@ -107,9 +107,13 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
   const proposeFix = (findings: number[], unconfined: boolean) =>
     bench.acts({ t: "cell", ask: "fix", findings, unconfined });
   const [restored, setRestored] = useState<RestoredData>();
+  useEffect(() => setRestored(undefined), [report?.version]);
+  const wentBack = isRestored ? restored : undefined; // by the card's own button, so the card has done its job
+  const shownReport = wentBack ? null : report;
   return (
     <>
-      {report && (
+      {wentBack && <Restored of={wentBack} />}
+      {report && !wentBack && (
         <div class={isOutdated ? "report is-outdated" : "report"}>
           {isFixed && <p>Before the fix:</p>}
           {isRestored && <p>Your code has changed since this report:</p>}
@@ -123,11 +127,10 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
       {review && <CellReview {...{ bench, data, update, review }} />}
       {review ? <NewText update={update} data={data} /> : fix && <ApprovedFix update={update} data={data} />}
       {step && <Starting step={step} stop={data.is_check ? undefined : () => bench.acts({ t: "cell", ask: "stop" })} />}
-      {isRestored && restored && <Restored of={restored} />}
       {!review && (step || !report) && <HerCells of={data.waves} />}
       <div class="folds">
-        {report && <ReportFolds of={report} waves={step ? undefined : data.waves} />}
-        {report && <ModelErrors html={data.errors_html} />}
+        {shownReport && <ReportFolds of={shownReport} waves={step ? undefined : data.waves} />}
+        {shownReport && <ModelErrors html={data.errors_html} />}
         {!step && <HistoryFold of={parts.file_history} bench={bench} />}
         {!step && <NextSteps {...{ bench, parts, data, start, isOutdated }} onRestored={setRestored} />}
       </div>
