@@ -14,6 +14,8 @@ from hexdag_lab.core.dag.changeset import Changeset
 from hexdag_lab.core.runs.experiment import ExperimentRecord
 from hexdag_lab.plain_files import cell_search
 from hexdag_lab.plain_files.cell_search import Opening, Search
+from hexdag_lab.plain_files.source.reading import file_request
+from hexdag_lab.plain_files.study.options import StudyOptions
 from hexdag_lab.views.model.study_cell import study_cell
 from hexdag_lab.views.model.without_gain import describe_tried, describe_visible_gain
 from hexdag_lab.views.render.study_cell import study_cell_pictures
