@@ -7,9 +7,10 @@ from dataclasses import replace
 
 from ...core.evidence.finding import USED_AS_TRAINED, Finding, caution, failed, passed
 from ..facts.checked_run import CheckedRun
+from ..facts.input_mistake import WrongInput
 from ..facts.merging import distinct
 from ..facts.new_rows import NewRows, find_new_rows
-from ..facts.wrong_inputs import WrongInput, find_wrong_inputs
+from ..facts.wrong_inputs import find_wrong_inputs
 
 
 def check(checked: CheckedRun) -> Iterator[Finding]:

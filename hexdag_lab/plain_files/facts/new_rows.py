@@ -127,8 +127,8 @@ def find_new_rows(checked: CheckedRun) -> Iterator[NewRows]:
         if fit is None or not width_of(use.features):
             continue
         # A mistake in scored rows is a matter of `refitted_on_test`.
-        alike = [other for its_fit, other in scored if values.have_same_values(its_fit.features, fit.features)]
-        are_known = any(values.have_same_values(other.features, use.features) for other in (fit, *alike))
+        alike = [other.features for its_fit, other in scored if values.have_same_values(its_fit.features, fit.features)]
+        are_known = any(values.have_same_values(rows, use.features) for rows in (fit.features, *alike))
         new = NewRows(tables, use, fit, is_refused=False)
         if new.bypasses_pipeline or not are_known:
             yield new
@@ -182,7 +182,8 @@ def _is_copy(model: Any, fit: SeenFit) -> bool:
     with suppress(Exception):  # the user's model
         rows = take(fit.features, np.arange(min(length(fit.features), MAX_COMPARED_ROWS)))
         method = next(name for name in ("decision_function", "predict_proba", "predict") if hasattr(model, name))
-        return are_equal(*(as_array(getattr(one, method)(rows)) for one in (model, fit.estimator)))
+        of_copy, of_original = (as_array(getattr(one, method)(rows)) for one in (model, fit.estimator))
+        return are_equal(of_copy, of_original)
     return False
 
 

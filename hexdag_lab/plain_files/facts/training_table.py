@@ -44,14 +44,14 @@ class NumberTable:
         self.rows = spread_rows(length(table), MAX_ROWS)
         self.frame = frame_of(table, self.rows)
         self.values = as_numbers(self.frame)
-        self.width = self.values.shape[1]
+        self.width: int = self.values.shape[1]
         has_names = all(isinstance(name, str) for name in self.frame.columns)
         self.names: list[str] = list(self.frame.columns) if has_names else []
 
     @cached_property
     def spread(self) -> Array:
         """The standard deviation of each column; 0 for a text."""
-        return np.nan_to_num(pd.DataFrame(self.values).std().to_numpy())
+        return np.asarray(pd.DataFrame(self.values).std().fillna(0))
 
     @cached_property
     def _range(self) -> tuple[Array, Array]:
@@ -62,7 +62,8 @@ class NumberTable:
         """Return how far outside each column's range a row is, in standard deviations."""
         low, high = self._range
         outside = np.maximum(np.maximum(low - values, values - high), 0)
-        return np.nan_to_num(outside / np.where(self.spread > 0, self.spread, np.inf))
+        deviations = outside / np.where(self.spread > 0, self.spread, np.inf)
+        return np.where(np.isnan(deviations), 0, deviations)
 
 
 class TrainingStep(NamedTuple):
@@ -340,7 +341,8 @@ def equal_columns(ours: Array, theirs: Array) -> dict[int, int]:
     """Return the position of each column that another matrix of the same rows has too."""
     columns = {}
     heads = [matrix[: 2 * MIN_VALUES] for matrix in (ours, theirs)]
-    may_be_equal = np.isclose(heads[0][:, :, None], heads[1][:, None, :], TOLERANCE, equal_nan=True).all(axis=0)
+    is_close = np.isclose(heads[0][:, :, None], heads[1][:, None, :], TOLERANCE, equal_nan=True)
+    may_be_equal = np.asarray(is_close.all(axis=0))
     for position in np.flatnonzero(~np.isnan(ours).all(axis=0)).tolist():
         candidates = np.flatnonzero(may_be_equal[position]).tolist()
         candidates.sort(key=lambda other: other != position)  # of twins, the one in the same place

@@ -3,21 +3,39 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 import pandas as pd
 
-from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, listed, shortened
+from ...core.base.wording import counted, listed
 from ..rows.labels import Array, are_equal, as_array, length, take
 from ..rows.rows import frame_of
 from ..running.tracing.data_flow import SeenFit
 from ..running.tracing.models import wrapped_by
+from .input_mistake import (
+    MAX_NAMED_COLUMNS,
+    WrongInput,
+    fitted_again,
+    quote_columns,
+    quote_text,
+    spell_number,
+    spell_range,
+)
 from .new_rows import MAX_COMPARED_ROWS, NewRows
+from .plausible_values import (
+    FAR_DISTANCE,
+    MIN_SHIFT,
+    MIN_TABLE_ROWS,
+    SUSPECT_DISTANCE,
+    TYPED_DISTANCE,
+    are_alike,
+    suits,
+    typical_row,
+)
 from .training_table import (
     CategoryCodes,
     NumberTable,
@@ -31,32 +49,15 @@ from .training_table import (
     width_of,
 )
 from .transformer_flow import Transform, TransformerFlow, fitted_afresh
-
-MAX_NAMED_COLUMNS = 3
-MAX_NAME_LENGTH = 40
-MIN_TABLE_ROWS = 15  #: fewer rows are examples, whose columns may agree by chance
-# How far a value is outside the range of the training rows, in their standard deviations:
-SUSPECT_DISTANCE = 1.0
-TYPED_DISTANCE = 2.0  #: proves a round number to be raw, if it also suits the raw values
-FAR_DISTANCE = 10.0  #: proves that of any number
-MIN_SHIFT = 0.25  #: in standard deviations; a scaler that has seen a few more rows moves them less
-
-
-class WrongInput(NamedTuple):
-    """How new rows differ from the training rows. The text follows "These rows"."""
-
-    text: str
-    advice: str
-    columns: tuple[str, ...] = ()
-    is_proven: bool = True
+from .whole_inputs import find_refit_of_wide_rows, find_skipped_pipeline
 
 
 def find_wrong_inputs(new: NewRows) -> WrongInput | None:
     """Return the first difference that is proven, or else the first that is suspected."""
     if new.bypasses_pipeline:
-        return _skipped_pipeline(new)
+        return find_skipped_pipeline(new)
     if not is_narrow(new.fit.features) or not is_narrow(new.use.features):
-        return _refit_of_wide_rows(new)
+        return find_refit_of_wide_rows(new)
     comparison = _InputComparison(new, new.tables.of(new.fit), new.use)
     found = list(comparison.refusal() if new.is_refused else comparison.differences())
     return min(found, key=lambda wrong: not wrong.is_proven, default=None)
@@ -81,7 +82,7 @@ class _InputComparison:
 
     @cached_property
     def _typical(self) -> Array:
-        return _typical_row(self._values)
+        return typical_row(self._values)
 
     @cached_property
     def _takes_by_name(self) -> bool:
@@ -101,7 +102,7 @@ class _InputComparison:
 
     def _spell(self, position: int) -> str:
         earlier = [one.name for one in self._training.earlier_values(position) if one.name]
-        return _quoted(self._named([position]) or earlier) or f"column {position}"
+        return quote_columns(self._named([position]) or earlier) or f"column {position}"
 
     # -- a call that has raised an error
 
@@ -133,9 +134,9 @@ class _InputComparison:
             advice = "make each column as for the training rows"
             if self._new.calls("get_dummies"):
                 advice = "get_dummies knows only the categories that it sees, so use a fitted OneHotEncoder"
-            return WrongInput(f"lack {_quoted(missing)}", advice, tuple(missing))
+            return WrongInput(f"lack {quote_columns(missing)}", advice, tuple(missing))
         if extra := [name for name in given if name not in names]:
-            text = f"have {_quoted(extra)}, which the training rows do not"
+            text = f"have {quote_columns(extra)}, which the training rows do not"
             return WrongInput(text, "select the columns of the training rows", tuple(extra))
         return self._other_order(given)
 
@@ -212,7 +213,7 @@ class _InputComparison:
         is_shifted = (np.abs(wanted - self._values[:, ours]) > MIN_SHIFT * self._training.spread[ours]).any()
         if not is_on_new_rows and not is_shifted:
             return None
-        wrong = _refit(step.fit, is_on_new_rows=is_on_new_rows)
+        wrong = fitted_again(step.fit, is_on_new_rows=is_on_new_rows)
         # Another mean in a few gaps seldom matters.
         return wrong._replace(columns=self._named(ours), is_proven=not step.name.endswith("Imputer"))
 
@@ -222,7 +223,7 @@ class _InputComparison:
         for position in sorted(far, key=lambda position: -distance[position]):
             value = self._typical[position]
             earlier = self._training.earlier_values(position)
-            raw = next((one for one in earlier if _suits(value, one.values)), None)
+            raw = next((one for one in earlier if suits(value, one.values)), None)
             if raw is None or self._is_output(value):
                 continue
             is_typed = are_round(np.array(value))
@@ -233,8 +234,8 @@ class _InputComparison:
                 continue
             column = self._training.values[:, position]
             text = (
-                f"skip {listed(raw.steps)}: {self._spell(position)} is {_number(value)}, "
-                f"and {_span(column)} in the training rows"
+                f"skip {listed(raw.steps)}: {self._spell(position)} is {spell_number(value)}, "
+                f"and {spell_range(column)} in the training rows"
             )
             is_copied = len(self._values) >= MIN_TABLE_ROWS  # a median is no outlier
             is_proven = distance[position] >= (TYPED_DISTANCE if is_typed or is_copied else FAR_DISTANCE)
@@ -259,9 +260,9 @@ class _InputComparison:
                 if earlier.steps != steps or np.isnan(value):
                     continue
                 is_computed = are_round(earlier.values) and not are_round(np.array(value))
-                if distance[position] and _suits(value, earlier.values):
+                if distance[position] and suits(value, earlier.values):
                     is_raw[position] = True
-                elif distance[position] < FAR_DISTANCE and (is_computed or not _suits(value, earlier.values)):
+                elif distance[position] < FAR_DISTANCE and (is_computed or not suits(value, earlier.values)):
                     is_raw[position] = False
         return is_raw
 
@@ -277,7 +278,7 @@ class _InputComparison:
                 if ours not in positions or (output.shape[1] == training.width and ours != theirs):
                     continue
                 shift = np.median(np.abs(output[:, theirs] - before[:, theirs]))
-                has_same_units = _are_alike(learned.values[:, theirs], training.values[:, ours])
+                has_same_units = are_alike(learned.values[:, theirs], training.values[:, ours])
                 if has_same_units and shift > training.spread[ours] / 2:
                     name = type(call.estimator).__name__
                     text = f"pass the {name}, which the training rows did not"
@@ -343,10 +344,8 @@ class _InputComparison:
     def _other_order(self, order: list[str]) -> WrongInput:
         names = self._training.known_names
         moved = [place for place, name in enumerate(order) if name and name in names and name != names[place]]
-        first = moved[0]
-        text = (
-            f"have their columns in another order: {_quoted([order[first]])} stands where {self._spell(first)} belongs"
-        )
+        misplaced = quote_columns([order[moved[0]]])
+        text = f"have their columns in another order: {misplaced} stands where {self._spell(moved[0])} belongs"
         return WrongInput(text, "select the columns in the order of the training rows", self._named(moved))
 
     def _order_by_values(self, positions: list[int]) -> Iterator[WrongInput]:
@@ -366,10 +365,10 @@ class _InputComparison:
             return
         worst = max(places, key=lambda position: distance[position])
         text = (
-            f"have their values in another order: {self._spell(worst)} is {_number(self._typical[worst])}, "
+            f"have their values in another order: {self._spell(worst)} is {spell_number(self._typical[worst])}, "
             f"which suits {self._spell(places[columns[places.index(worst)]])}"
         )
-        order = _quoted(self._named(range(training.width)), most=2 * MAX_NAMED_COLUMNS)
+        order = quote_columns(self._named(range(training.width)), most=2 * MAX_NAMED_COLUMNS)
         advice = f"keep the order of the training rows: {order}".removesuffix(": ")
         yield WrongInput(text, advice, self._named(outside), distance[worst] >= FAR_DISTANCE)
 
@@ -395,7 +394,7 @@ class _InputComparison:
         number = numbers[wrong[0]]
         is_dummy = self._new.calls("get_dummies") and set(codes.numbers.values()) == {0, 1} and number == 0
         if is_dummy and self._named([position]) != (codes.column,):
-            text = f"lose a category in get_dummies: {self._spell(position)} is 0 for {_text(wrong[0])}"
+            text = f"lose a category in get_dummies: {self._spell(position)} is 0 for {quote_text(wrong[0])}"
             return WrongInput(text, "use a OneHotEncoder that is fitted on the training rows", (codes.column,))
         if len(set(numbers.values())) < len(numbers) or not float(number).is_integer():
             return None
@@ -416,69 +415,11 @@ class _InputComparison:
 
 def _other_code(codes: CategoryCodes, text: str, number: float) -> WrongInput:
     return WrongInput(
-        f"have other codes in {_quoted([codes.column])}: {_text(text)} is {_number(number)}, "
-        f"and {_number(codes.numbers[text])} in the training rows",
+        f"have other codes in {quote_columns([codes.column])}: {quote_text(text)} is {spell_number(number)}, "
+        f"and {spell_number(codes.numbers[text])} in the training rows",
         "encode them with the encoder or the dict of the training rows",
         (codes.column,),
     )
-
-
-def _refit(first: SeenFit, *, is_on_new_rows: bool) -> WrongInput:
-    name = type(first.estimator).__name__
-    rows = "them" if is_on_new_rows else "other rows"
-    text = f"get other units or codes than the training rows, because the {name} is fitted again on {rows}"
-    return WrongInput(text, f"use transform, with the {name} that was fitted on the training rows")
-
-
-def _skipped_pipeline(new: NewRows) -> WrongInput | None:
-    """The last step of a pipeline may be given rows that have passed the others, but not raw ones."""
-    if not is_narrow(new.fit.features) or not is_narrow(new.use.features):
-        return None
-    raw = new.tables.of(new.fit)
-    given = NumberTable(new.use.features)
-    prepared = None
-    with suppress(Exception):  # the user's steps; a sampler cannot transform
-        prepared = new.fit.estimator[:-1].transform(take(raw.table, raw.rows))
-    if not is_narrow(prepared) or not raw.width == given.width == width_of(prepared):
-        return None
-    typical = _typical_row(given.values)
-    suits_raw = all(_suits(value, column) for value, column in zip(typical, raw.values.T, strict=True))
-    if not suits_raw or NumberTable(prepared).distance(typical).max() < TYPED_DISTANCE:
-        return None
-    steps = listed([type(step).__name__ for _, step in new.fit.estimator.steps[:-1]])
-    return WrongInput(f"skip the {steps}, because they go to the last step of a pipeline", "pass them to the pipeline")
-
-
-def _typical_row(values: Array) -> Array:
-    """The median of each column. A grid for a plot reaches beyond the training rows, but its middle does not."""
-    return np.asarray(pd.DataFrame(values).quantile(0.5, interpolation="lower"))
-
-
-def _refit_of_wide_rows(new: NewRows) -> WrongInput | None:
-    """Words and pixels have too many columns to follow, but the model gets a transformer's whole output."""
-    values = TransformerFlow(new.tables.checked.trace.flow)
-    for call in new.tables.transforms_before(new.use.clock):
-        refit = new.tables.fit_of(call)
-        if refit is None or not values.have_same_values(call.output, new.use.features):
-            continue
-        if not values.have_same_values(refit.features, call.features):
-            return None
-        for first in reversed(values.fits):
-            if first.clock > new.fit.clock or type(first.estimator) is not type(refit.estimator) or first is refit:
-                continue
-            outputs = (other.output for other in values.transforms_after(first))
-            is_of_training = values.feeds(first, new.fit.features) or (
-                _is_split_after(new, first) and any(width_of(one) == width_of(new.fit.features) for one in outputs)
-            )
-            if is_of_training and not values.have_same_values(first.features, refit.features):
-                return _refit(first, is_on_new_rows=True)
-        return None
-    return None
-
-
-def _is_split_after(new: NewRows, fit: SeenFit) -> bool:
-    divisions = new.tables.checked.trace.divisions
-    return any(fit.clock < one.moment.clock < new.fit.clock and one.rows == length(fit.features) for one in divisions)
 
 
 def _transformed_by(fit: SeenFit, rows: Any) -> Any:
@@ -487,41 +428,7 @@ def _transformed_by(fit: SeenFit, rows: Any) -> Any:
     return None
 
 
-def _suits(value: float, column: Array) -> bool:
-    """Whether a value could be in a column. A typed example is often somewhat beyond the data."""
-    column = column[np.isfinite(column)]
-    if not len(column):
-        return False
-    if column.min() < 0:
-        return bool(column.min() - 3 * column.std() <= value <= column.max() + 3 * column.std())
-    # Amounts often begin at 0, and would then suit every small number.
-    low = np.quantile(column[column > 0], 0.02) / 3 if column.any() else 0
-    return bool(low <= value <= 3 * column.max() or value == column.min())
-
-
-def _are_alike(one: Array, other: Array) -> bool:
-    one, other = (values[np.isfinite(values)] for values in (one, other))
-    if min(len(one), len(other)) < MIN_TABLE_ROWS:
-        return False
-    has_same_spread = other.std() / 2 < one.std() < 2 * other.std()
-    return bool(has_same_spread and abs(one.mean() - other.mean()) < MIN_SHIFT * other.std())
-
-
 def _has_text(column: pd.Series[Any]) -> bool:
-    return column.dtype.kind == "O" and pd.to_numeric(column.dropna().astype(str), errors="coerce").isna().any()
-
-
-def _quoted(names: Sequence[str], most: int = MAX_NAMED_COLUMNS) -> str:
-    return listed([f"`{shortened(safe_line(name), MAX_NAME_LENGTH)}`" for name in names], most=most)
-
-
-def _text(category: str) -> str:
-    return f'"{shortened(safe_line(category), MAX_NAME_LENGTH)}"'
-
-
-def _number(value: float) -> str:
-    return f"{value:,.0f}" if abs(value) >= 100 else f"{round(value, 6) + 0:.3g}"
-
-
-def _span(column: Array) -> str:
-    return f"{_number(np.nanmin(column))} to {_number(np.nanmax(column))}"
+    if column.dtype.kind != "O":
+        return False
+    return bool(pd.to_numeric(column.dropna().astype(str), errors="coerce").isna().any())
