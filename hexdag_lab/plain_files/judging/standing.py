@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from ...lab.history.accepted import count_kept, find_same_code, first_accepted, latest_accepted, versions_before
-from ...lab.history.code import FileCode, changed_settings, has_same_statements
+from ...lab.history.code import FileCode
 from ...lab.history.version import FileVersion
-from ...worker.files.stamps import UNSTEADY
 from ..source.bases.base_code import BaseCode
-from ..source.bases.base_settings import uncompared_names
+from ..source.bases.base_settings import is_only_uncompared, uncompared_names
 from ..source.bases.choosing import base_of_version
 from .comparison.base import Compared, Series, SeriesStart
 
@@ -127,7 +126,4 @@ def _uncompared(base: FileVersion, code: FileCode) -> list[str]:
 
 
 def _differ_only_in_uncompared(base: FileVersion, code: FileCode) -> bool:
-    if UNSTEADY in code.settings.digests.values():  # the next check can compare a file that was saved during this one
-        return False
-    names = _uncompared(base, code)
-    return bool(names) and names == changed_settings(base.code, code) and has_same_statements(base.code, code)
+    return is_only_uncompared(base_of_version(base).code, code)

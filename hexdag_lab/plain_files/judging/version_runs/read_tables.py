@@ -35,8 +35,8 @@ def find_table_files(score: RunScore) -> TableFiles:
     label_names = {column.name for column in score.layout.columns if not column.name.isdigit()}
     keys = {name for table in labelled for name in _named_columns(table)} - label_names
     lengths = set(map(length, labelled))
-    with_rows = set()
-    others = set()
+    with_rows: set[str] = set()
+    others: set[str] = set()
     for path, table in tables.items():
         columns = _named_columns(table)
         # Without a key to join it by, a table of that length is the other half of the rows, as X.csv is of y.csv.

@@ -8,8 +8,9 @@ from pathlib import PurePath
 
 from ....core.base.wording import listed
 from ....core.dag.forms.seeds import is_seed
-from ....lab.history.code import FileCode, changed_settings
+from ....lab.history.code import FileCode, changed_settings, has_same_statements
 from ....lab.history.settings import path_of, spell_name, text_of
+from ....worker.files.stamps import UNSTEADY
 from .base_code import BaseCode
 
 MAX_NAMED_FILES = 3
@@ -27,7 +28,7 @@ def with_own_settings(base: BaseCode, present: FileCode) -> BaseCode:
     return base._replace(
         settings={str(path_of(name, present.path.parent)): content for name, content in other.items()},
         has_only_other_seeds=bool(pairs) and all(_differ_only_in_seeds(*pair) for pair in pairs),
-        uncompared=base.uncompared or _explain(names, base),
+        uncompared=base.uncompared or _explain(names, base, present),
     )
 
 
@@ -44,18 +45,29 @@ def uncompared_names(base: BaseCode, present: FileCode) -> list[str]:
     return [name for name in changed_settings(base.as_file(present.path), present) if not is_compared(name)]
 
 
+def is_only_uncompared(base: BaseCode, present: FileCode) -> bool:
+    """Return whether two versions differ, and only in what cannot be compared."""
+    if UNSTEADY in present.settings.digests.values():  # saved during the run, so the next check can compare it
+        return False
+    old = base.as_file(present.path)
+    names = uncompared_names(base, present)
+    return bool(names) and names == changed_settings(old, present) and has_same_statements(old, present)
+
+
 def spell_names(names: Sequence[str]) -> str:
     """Return some settings or files as a message lists them."""
     return listed(list(map(spell_name, names)), most=MAX_NAMED_FILES)
 
 
-def _explain(names: Sequence[str], base: BaseCode) -> str:
+def _explain(names: Sequence[str], base: BaseCode, present: FileCode) -> str:
     if not names:
         return ""
-    reason = f"Since {base.name}, {spell_names(names)} changed, and {base.name} cannot run with what it had."
+    reason = f"The change of {spell_names(names)} cannot be compared, since {base.name} runs with today's."
     if base.version is None:
-        return f"{reason} Review that change by hand, or make it in a commit of its own."
-    return f"{reason} For a verdict, undo that change. If you mean it, check it without another edit."
+        return f"{reason} Review it by hand, and merge it apart from other edits."
+    if is_only_uncompared(base, present):
+        return f"{reason} Undo it unless you mean it. Your next edit gets a verdict either way."
+    return f"{reason} For a verdict, undo it, or check it without any other edit first."
 
 
 def _differ_only_in_seeds(old: bytes, new: bytes) -> bool:
