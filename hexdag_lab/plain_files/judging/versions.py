@@ -201,7 +201,9 @@ class VersionJudge:
         result = replace(result, test_rows=compared.uses.test_rows, predictions=compared.uses.baseline)
         result = replace(result, lacks_errors=not self._finds_errors)
         result = self._with_saved_model(result, checked, base)
-        if is_final and not checked.obstacle:
+        # A fetch may bring what this clone lacks of a commit, and nothing in the key would show that.
+        may_lack_files = base is not None and base.revision is not None and bool(base.code.uncompared)
+        if is_final and not checked.obstacle and not may_lack_files:
             result = replace(result, key=key)
         if version is not None:
             self._record_check(version, result, compared)
