@@ -12,7 +12,7 @@ from ..runs.files import Files
 from ..runs.metrics import Direction
 from ..runs.model_errors import ModelErrors
 from .evidence import Evidence
-from .finding import Finding, worst_first
+from .finding import Finding, first_mistake, worst_first
 from .keep_rule import REASONS_TO_KEEP, KeepReason
 from .saved_inputs import SavedInputs, SavedModelUse
 
@@ -55,7 +55,7 @@ class BaseComparison:
         version: The number of the base in the file's history; None if it is not there.
         folds: The mean scores of the base and of the file on folds of the training rows; None without folds.
         folds_interval: The interval of their difference.
-        removed: The failed findings of the base that the file no longer has. They made its score untrue.
+        removed: The failed findings of the base that the file no longer has. They concerned its score.
         base_inputs: What the model that the base saves has to be given; None if it saves none.
         keep_reason: Why the edit should be kept, or why not; None if that cannot be told, and up to release 0.5.
         total: The comparison with the first accepted version that has this evaluation, if that is not the base.
@@ -81,6 +81,11 @@ class BaseComparison:
         if self.keep_reason is None:
             return None
         return self.keep_reason in REASONS_TO_KEEP
+
+    @property
+    def mistake_of_base(self) -> str:
+        """The text of the first removed finding that made the base's score untrue; empty if none did."""
+        return first_mistake(self.removed, self.evidence.holdout_before)
 
     def to_dict(self) -> dict[str, Any]:
         """Return it as plain data, for JSON. The `total` is not part of it."""

@@ -22,6 +22,7 @@ Reader = Literal["python", "terminal", "agent"]
 
 MARKS: dict[FindingState, str] = {"failed": "✕", "warned": "⚠", "not_run": "–", "passed": "✓"}  #: the worst first
 USED_AS_TRAINED = "used_as_trained"  #: the check of predictions that no score gets
+OTHER_TEST_ROWS = "That changes the test rows, so `check` ends with 3, once."
 _FLAGS = {"allow_columns": "--allow-column", "hide_columns": "--hide-column"}
 
 
@@ -81,6 +82,7 @@ class Finding:
         honest_value: The score without the mistake; None if that was not measured.
         is_of_other_score: Whether it is about another score of the file than the one that is checked, or about
             predictions that are not scored.
+        changes_evaluation: Whether its fix changes the test rows, so that the edit which makes it gets no verdict.
 
     Example:
         >>> [(f.check, f.cell, f.line) for f in study.findings if f.state == "failed"]
@@ -100,6 +102,7 @@ class Finding:
     columns: tuple[str, ...] = ()
     honest_value: float | None = None
     is_of_other_score: bool = False
+    changes_evaluation: bool = False
 
     @property
     def fix(self) -> str:
@@ -110,6 +113,13 @@ class Finding:
     def is_problem(self) -> bool:
         """Whether it has failed or warned."""
         return self.state in ("failed", "warned")
+
+    @property
+    def spoils_score(self) -> bool:
+        """Whether it is a proven mistake in the score that is checked.
+
+        :meta private:"""
+        return self.state == "failed" and not self.is_of_other_score and not is_only_for_study(self)
 
     @property
     def is_routine(self) -> bool:
@@ -144,6 +154,12 @@ class Finding:
         :meta private:"""
         return replace(self, columns=columns)
 
+    def changing_evaluation(self) -> Finding:
+        """Return it with the warning that its fix gets no verdict.
+
+        :meta private:"""
+        return replace(self, changes_evaluation=True)
+
     def spell_place(self, reader: Reader) -> str:
         """Return "cell [9], line 3"; "" if it has no place. Agents name cells by position, as their tools take them.
 
@@ -160,7 +176,10 @@ class Finding:
         fix = self.advice[0].upper() + self.advice[1:].removesuffix(".")
         if self.options:
             return f"{fix}: {spell_options(self.options, reader)}"
-        return fix if fix.endswith("?") else f"{fix}."
+        fix = fix if fix.endswith("?") else f"{fix}."
+        if self.changes_evaluation and reader != "agent":  # an agent of a study may not change it
+            return f"{fix} {OTHER_TEST_ROWS}"
+        return fix
 
     def spell_worth(self) -> str:
         """Return what the mistake is worth as a sentence; "" if that was not measured.
@@ -280,9 +299,15 @@ def is_only_for_study(finding: Finding) -> bool:
     return finding.check in ("exposed_labels", "test_period")
 
 
-def first_mistake(findings: Iterable[Finding]) -> str:
-    """Return the text of the first finding that makes the checked score untrue; "" if there is none."""
+def first_mistake(findings: Iterable[Finding], score: float | None = None) -> str:
+    """Return the text of the first finding that makes the checked score untrue; "" if there is none.
+
+    A mistake does not if the `score` would have the same digits without it."""
     for finding in findings:
-        if finding.state == "failed" and not finding.is_of_other_score and not is_only_for_study(finding):
+        if finding.spoils_score and not _look_alike(finding.honest_value, score):
             return finding.text
     return ""
+
+
+def _look_alike(one: float | None, other: float | None) -> bool:
+    return one is not None and other is not None and rounded_as_printed(one) == rounded_as_printed(other)

@@ -293,7 +293,7 @@ def _score_of(check: FileCheck, is_accepted: bool | None) -> RecordedScore:
         verdict=None if comparison is None else comparison.evidence.verdict,
         base=None if comparison is None else comparison.version,
         test_rows=check.test_rows,
-        mistake=first_mistake(check.findings),
+        mistake=first_mistake(check.findings, None if score is None else score.value),
         predictions=check.predictions,
         keep=None if comparison is None else comparison.keep,
         is_accepted=is_accepted,

@@ -33,7 +33,8 @@ def approved_change(state: RunState, versions: Sequence[Version]) -> ApprovedCha
 
 def score_of_plan(plan: FilePlan) -> RecordedScore:
     """Return the score that a file has computed itself."""
-    score = RecordedScore(plan.metric, finite(plan.value), plan.best, mistake=first_mistake(plan.findings))
+    mistake = first_mistake(plan.findings, plan.value)
+    score = RecordedScore(plan.metric, finite(plan.value), plan.best, mistake=mistake)
     if plan.uses is None:
         return score
     return replace(score, test_rows=plan.uses.test_rows, predictions=plan.uses.baseline)
@@ -45,7 +46,8 @@ def score_before_fix(state: RunState, version: Version) -> RecordedScore | None:
     if proposal is None or proposal.fix is None:
         return None
     fix = proposal.fix
-    return RecordedScore(fix.metric, finite(fix.before), mistake=first_mistake([*fix.findings, *fix.remaining]))
+    mistake = first_mistake([*fix.findings, *fix.remaining], fix.before)
+    return RecordedScore(fix.metric, finite(fix.before), mistake=mistake)
 
 
 def _score_of(state: RunState, version: Version) -> RecordedScore:
@@ -53,7 +55,8 @@ def _score_of(state: RunState, version: Version) -> RecordedScore:
     plan = plan_of(state)
     if proposal is not None and proposal.fix is not None:
         fix = proposal.fix
-        return RecordedScore(fix.metric, finite(fix.after), is_of_proposal=True, mistake=first_mistake(fix.remaining))
+        mistake = first_mistake(fix.remaining, fix.before)  # they were measured before the fix
+        return RecordedScore(fix.metric, finite(fix.after), is_of_proposal=True, mistake=mistake)
     if proposal is None or proposal.evidence is None or plan is None:
         return RecordedScore()
     evidence = proposal.evidence

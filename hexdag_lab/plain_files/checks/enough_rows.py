@@ -54,14 +54,18 @@ def _judge(measured: MeasuredScore) -> Finding:
     if measured.perfect is not None and abs(measured.perfect - measured.value) < uncertainty.visible_gain:
         cause = "near to perfect" if _is_near_to_perfect(measured) else "uncertain"
         text = f"The score is so {cause} that {rows} can hardly show a gain: it would take about {gain}"
-        return caution(CHECK, text, MORE_ROWS) if are_few else remark(CHECK, text, MORE_ROWS)
+        return _too_few(text) if are_few else remark(CHECK, text, MORE_ROWS).changing_evaluation()
     if are_few:
-        return caution(CHECK, f"On {rows}, only a gain of about {gain} or more could show", MORE_ROWS)
+        return _too_few(f"On {rows}, only a gain of about {gain} or more could show")
     text = f"The {rows} can show a gain of about {gain}"
     if uncertainty.sampled_rows:
         text += f". This and the interval are estimated from a sample of {uncertainty.sampled_rows:,}"
         return remark(CHECK, text)
     return passed(CHECK, text)
+
+
+def _too_few(text: str) -> Finding:
+    return caution(CHECK, text, MORE_ROWS).changing_evaluation()
 
 
 def _is_near_to_perfect(measured: MeasuredScore) -> bool:
@@ -76,13 +80,13 @@ def _is_near_to_perfect(measured: MeasuredScore) -> bool:
 
 def _without_interval(measured: MeasuredScore, count: int) -> Finding:
     if count <= FEW_ROWS:
-        return caution(CHECK, f"On {count:,} scored rows, only a large gain could show", MORE_ROWS)
+        return _too_few(f"On {count:,} scored rows, only a large gain could show")
     if measured.scoring is not None and measured.scoring.has_classes:
         codes = codes_of(measured.scoring.labels)
         rarer = min(int((codes != 0).sum()), int((codes == 0).sum()))
         if codes.max() <= 1 and rarer < FEWEST_OF_A_CLASS:
             text = f"Only {rarer} of the {count:,} scored rows have the rarer label, so only a large gain could show"
-            return caution(CHECK, text, MORE_ROWS)
+            return _too_few(text)
     return passed(CHECK, f"The score is of {count:,} rows. It has no interval, which would tell how large a gain shows")
 
 

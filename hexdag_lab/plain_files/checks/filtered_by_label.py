@@ -148,7 +148,7 @@ def _warning(count: int | None, name: str, cause: str) -> Finding:
         "New rows cannot be filtered so, and may score worse"
     )
     finding = caution("filtered_by_label", text, "split first, and drop such rows from the training rows only")
-    return finding.about(*filter(None, [name]))
+    return finding.about(*filter(None, [name])).changing_evaluation()
 
 
 def _outliers_of_classes(before: pd.DataFrame, after: pd.DataFrame, sides: Sides) -> Iterator[Finding]:

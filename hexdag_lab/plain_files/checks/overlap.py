@@ -65,6 +65,23 @@ def check(checked: CheckedRun) -> Iterator[Finding | FixHint]:
         yield rows.missing("overlap", "for rows on both sides")
 
 
+def find_copied_rows(checked: CheckedRun) -> Array:
+    """Return for each test row of the main score whether the training rows have a copy of it.
+
+    The result is empty if none has, and after a resampling, which also changes the other test rows."""
+    rows = rows_of(checked)
+    for sides in rows.held_out:
+        if not sides.is_main:
+            continue
+        copies = RowComparison(sides, are_recoded=_are_recoded(checked, sides)).copies(rows.sources)
+        if copies is None or any(_resampled_test_rows(checked, [sides])):
+            break
+        split = split_moment(checked.trace, sides)
+        if split is None or _find_resampling(checked, sides, split, copies) is None:
+            return copies.is_copy
+    return np.zeros(0, bool)
+
+
 def _resampled_test_rows(checked: CheckedRun, scores: list[Sides]) -> Iterator[tuple[Resampling, Finding]]:
     """Find a sampler that balances the test rows too. A bootstrap of them keeps the shares of the classes."""
     for sides in scores:

@@ -57,13 +57,18 @@ def _of_splitter(checked: CheckedRun) -> Iterator[Finding]:
     groups = splitter.arrangement.groups(splitter.holdout.scored)
     if groups is not None and not splitter.arrangement.is_ordered and len(set(groups)) == len(groups):
         text = "Each group has only one row, so the split keeps nothing together. Do some rows belong together?"
-        yield caution("related_rows", text, "if so, group them by the column that says it").at(place)
+        yield (
+            caution("related_rows", text, "if so, group them by the column that says it")
+            .at(place)
+            .changing_evaluation()
+        )
     names = [division.name for division in checked.trace.divisions]
     stricter = [name for name in names if "Group" in name or "Time" in name]
     if stricter and not splitter.arrangement.qualifier:
         new = "new groups" if "Group" in stricter[0] else "a later period"
         text = f"The file also uses {stricter[0]}, but not for this score. Do you predict for {new}?"
-        yield caution("related_rows", text, f"if so, take the test rows with {stricter[0]} too").at(place)
+        advice = f"if so, take the test rows with {stricter[0]} too"
+        yield caution("related_rows", text, advice).at(place).changing_evaluation()
 
 
 # -- sorted tables
@@ -89,7 +94,9 @@ def _sorted_rows(checked: CheckedRun, sides: Sides) -> Finding:
         "training rows. Does their order mean anything?"
     )
     split = split_moment(checked.trace, sides)
-    finding = caution("related_rows", text, "if not, split with shuffle=True, and stratify by the label")
+    finding = caution(
+        "related_rows", text, "if not, split with shuffle=True, and stratify by the label"
+    ).changing_evaluation()
     return finding.at(checked.locate(sides.fit_site if split is None else split.site))
 
 
@@ -113,7 +120,8 @@ def _telling_ids(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
                 f"The column `{shown}` tells the label, and has the same values on both sides of the split, so the "
                 "score may hold only for known ones. Do you predict for new ones?"
             )
-            yield caution("related_rows", text, f"if so, split by {shown} with GroupShuffleSplit").about(name)
+            advice = f"if so, split by {shown} with GroupShuffleSplit"
+            yield caution("related_rows", text, advice).about(name).changing_evaluation()
             return
 
 
@@ -158,7 +166,7 @@ def _shuffled_series(sides: Sides) -> Iterator[Finding]:
         if is_series:
             series = f"a series by `{safe_line(name)}`" if name else "a series with lags"
             text = f"The rows are {series}, and the test rows lie between training rows. Do you predict the future?"
-            yield caution("related_rows", text, _IN_ORDER).about(*filter(None, [name]))
+            yield caution("related_rows", text, _IN_ORDER).about(*filter(None, [name])).changing_evaluation()
             return
 
 

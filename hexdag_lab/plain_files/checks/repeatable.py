@@ -106,7 +106,7 @@ def _warn_of_splits(checked: CheckedRun, splits: list[Division], leading: set[in
     sites = tuple(dict.fromkeys(site for split in splits for site in _calls_that_make(checked, split, leading)))
     text = "The split has no random_state, so your own runs will have other test rows and other scores"
     place = checked.locate(sites[0] if sites else splits[0].moment.site)
-    finding = caution(CHECK, text, _advise_seed(checked)).at(place)
+    finding = caution(CHECK, text, _advise_seed(checked)).at(place).changing_evaluation()
     yield FixHint(finding, "random_state", sites) if sites else finding
 
 

@@ -129,7 +129,8 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
     @property
     def failed(self) -> tuple[Finding, ...]:
         """Its failed findings, also those that a comment silences."""
-        return tuple(finding for finding in self._findings_of_file() if finding.state == "failed")
+        failed = (finding for finding in self._findings_of_file() if finding.state == "failed")
+        return tuple(failed if self._measurements is None else map(self._measurements.updated, failed))
 
     @property
     def ignored(self) -> int:

@@ -99,8 +99,10 @@ class EditText(NamedTuple):
     def answer(self) -> str:
         """Whether to keep the edit, and why."""
         comparison = self.comparison
-        if comparison.removed:
+        if comparison.mistake_of_base:
             return "Keep it: it removes a mistake, so the old score was untrue"
+        if comparison.removed:
+            return "Keep it: it removes a mistake"
         if comparison.keep_reason is None:
             return _ANSWERS_OF_VERDICTS[self.verdict].format(self.subject, verdict=comparison.evidence.verdict_text)
         reason = self.reason
@@ -222,7 +224,7 @@ class EditText(NamedTuple):
             change = rounded_change(*comparison.folds) + _in_brackets(comparison.folds_interval)
             lines.append(f"On folds of the training rows: {change}.")
         fits = f", as means of {evidence.repeats} fits" if evidence.repeats > 1 else ""
-        lines.append(f"On {score.rows:,} test rows{fits}: {self.change}, {evidence.verdict_text}.")
+        lines.append(f"On {evidence.rows or score.rows:,} test rows{fits}: {self.change}, {evidence.verdict_text}.")
         return lines
 
     @property

@@ -60,8 +60,11 @@ class ReportText(NamedTuple):
 
     @property
     def leading_edit(self) -> EditText | None:
-        """The edit, if the answer is about it. An untrue score comes first."""
-        return None if self.score is None or first_mistake(self.findings) else self.edit
+        """The edit, if the answer is about it. A mistake that keeps it from a verdict comes first."""
+        if self.score is None or self.edit is None:
+            return None
+        is_blocked = self.edit.verdict == "unchecked" and any(finding.spoils_score for finding in self.findings)
+        return None if is_blocked else self.edit
 
     @property
     def headline(self) -> str:
@@ -86,8 +89,10 @@ class ReportText(NamedTuple):
         failed = {finding.check for finding in self.having("failed") if not finding.is_of_other_score}
         if failed == {"your_number"}:  # as with weights, which are no mistake
             return "Your score could not be reproduced"
-        if failed:
+        if first_mistake(self.findings, score.value):
             return "Your score is not true"
+        if failed:
+            return "Your code has a mistake, but the score is the same without it"
         if self._of_scores("warned") or not isfinite(score.value):
             return "Your score needs a second look"
         if any(finding.check == "held_out" for finding in self.having("not_run")):

@@ -47,5 +47,5 @@ def _last_edit(comparison: BaseComparison | None) -> LastEdit | None:
         before=finite(evidence.holdout_before),
         after=finite(evidence.holdout_after),
         why=safe_line(evidence.why) if needs_reason else "",
-        was_untrue=bool(comparison.removed),
+        was_untrue=bool(comparison.mistake_of_base),
     )

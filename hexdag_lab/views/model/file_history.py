@@ -32,7 +32,7 @@ def version_rows(versions: Sequence[FileVersion]) -> list[FileVersionRow]:
     """Return a row for each version, the oldest first. No code is read for that."""
     comparisons = {version: version.comparison for version in versions}
     # A version that was never checked itself may have been found out as the base of a later one.
-    found_later = {later.version: later.removed[0].text for later in comparisons.values() if later and later.removed}
+    found_later = {later.version: later.mistake_of_base for later in comparisons.values() if later and later.removed}
     on_other_rows = scored_on_other_rows(versions)
     rows = []
     for version, comparison in comparisons.items():
@@ -65,8 +65,10 @@ def _explain_verdict(version: FileVersion, comparison: BaseComparison | None) ->
     if comparison is None:
         of_proposals = [score for score in version.scores if score.is_of_proposal]
         return [of_proposals[-1].why or OF_STUDY] if of_proposals else []
-    if comparison.removed:
+    if comparison.mistake_of_base:
         return [f"It removes a mistake, so the score of {comparison.base} was untrue."]
+    if comparison.removed:
+        return ["It removes a mistake."]
     edit = EditText(comparison)
     if edit.verdict == "unchecked" or not edit.change:  # the two scores may be of other rows
         return [edit.why]

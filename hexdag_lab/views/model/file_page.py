@@ -74,7 +74,7 @@ def _answer_of_plan(
     score = MainScore(metric_name(plan.metric), plan.value, plan.best, plan.model_name, plan.label, plan.test_rows)
     findings = worst_first(finding for finding in plan.findings if not is_only_for_study(finding))
     answer = _answer(version, ReportText(plan.file, score, findings, (), (), 0), history, present)
-    if not first_mistake(findings):
+    if not first_mistake(findings, plan.value):
         value = rounded_as_printed(plan.value)
         answer["headline"] = safe_line(f"{score.metric} {value} on {score.rows:,} test rows, when its study began")
     return answer

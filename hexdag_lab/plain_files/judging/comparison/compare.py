@@ -5,24 +5,39 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from dataclasses import replace
+from typing import NamedTuple
 
 from ....core.evidence.file_check import BaseComparison
-from ....core.evidence.finding import Finding
 from ....core.evidence.verdict_rule import FIRST_USES
+from ....core.studies.plan_parts import HoldoutUses
 from ....lab.history.settings import UNKNOWN, Settings
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
-from ..version_runs.process import DEPENDS_ON_LABELS, FirstScore, VersionJob
+from ..version_runs.process import FirstScore, VersionJob, is_filtered_by_label
 from ..version_runs.scored_run import Stage
 from .base import Compared, EarlierChecks, Series
 from .edit import EditComparison
 from .kept_results import KeptResults
-from .probed_edit import EXPOSED_BY
+from .probed_edit import is_of_probe
 from .total import compare_with_first
 from .version_pair import PresentVersion, VersionPair
 from .version_results import VersionResults
 
 _NO_SERIES = Series()
+
+
+class _JudgedEdit(NamedTuple):
+    """The comparison with one base.
+
+    Attributes:
+        is_behind_mistake: See `EditComparison`.
+        uses_of_base: Those of the base's test rows, if the file was compared on these and not on its own.
+    """
+
+    comparison: BaseComparison
+    has_same_evaluation: bool | None
+    is_behind_mistake: bool
+    uses_of_base: HoldoutUses | None
 
 
 def compare(
@@ -65,34 +80,45 @@ def compare(
             reruns=checked.reruns,
             kept=kept,
             uses=max(FIRST_USES, uses.count),
+            uses_of=earlier.uses_of,
             is_return=series.returns_to is not None,
             report=report or (lambda step: None),
         )
-        comparison, has_same_evaluation = _compare_with_fitting_base(present, series.accepted, base)
+        edit = _compare_with_fitting_base(present, series.accepted, base)
+        comparison = edit.comparison
         total = None
         if comparison.evidence.verdict != "unchecked":
             total = compare_with_first(present, series.starts_for(comparison.version), comparison)
     comparison = replace(comparison, total=total, returns_to=series.returns_to)
-    return Compared(comparison, uses, kept.new, has_same_evaluation)
+    return Compared(comparison, edit.uses_of_base or uses, kept.new, edit.has_same_evaluation)
 
 
 def _compare_with_fitting_base(
     present: PresentVersion, accepted: Iterable[BaseCode], fallback: BaseCode
-) -> tuple[BaseComparison, bool | None]:
-    """Return the comparison, and whether its base has the evaluation of the file."""
-    unfit = None
+) -> _JudgedEdit:
+    """Compare with the first accepted version that has the file's evaluation, and can give it an answer."""
+    with_fallback = None
     for base in accepted:
+        is_fallback = base.version == fallback.version
         with VersionPair(present, base) as pair:
-            has_same_evaluation = pair.has_same_evaluation()
-            if has_same_evaluation is not False:
-                return EditComparison(pair).run(), has_same_evaluation
-            if base.version == fallback.version:  # so that it need not run again below
-                unfit = EditComparison(pair).run()
-    if unfit is not None:
-        return unfit, False
+            if pair.has_same_evaluation() is False and not is_fallback:
+                continue
+            edit = _judge(pair)
+        if edit.has_same_evaluation is not False and not edit.is_behind_mistake:
+            return edit
+        if is_fallback:  # so that it need not run again below
+            with_fallback = edit
+    if with_fallback is not None:
+        return with_fallback
     with VersionPair(present, fallback) as pair:
-        has_same_evaluation = pair.has_same_evaluation()
-        return EditComparison(pair).run(), has_same_evaluation
+        return _judge(pair)
+
+
+def _judge(pair: VersionPair) -> _JudgedEdit:
+    has_same_evaluation = pair.has_same_evaluation()
+    edit = EditComparison(pair)
+    comparison = edit.run()
+    return _JudgedEdit(comparison, has_same_evaluation, edit.is_behind_mistake, pair.uses_of_base)
 
 
 def _with_earlier_results(checked: CheckedFile, code: BaseCode, kept: KeptResults) -> FirstScore:
@@ -101,18 +127,15 @@ def _with_earlier_results(checked: CheckedFile, code: BaseCode, kept: KeptResult
     assert first is not None
     is_table_probed = _is_table_probed(checked) and not first.reads_twice
     scored = first.scored._replace(failed=checked.failed, is_table_probed=is_table_probed)
+    scored = scored._replace(is_filtered_by_label=is_filtered_by_label(checked.result.findings))
     if scored.is_table_probed and first.is_settled:  # as in most files, so it need not run again
         scored = scored._replace(stage=Stage.REPEATED)
     known = kept.get(code, scored.metric.name)
     if known is not None and known.stage >= scored.stage and known.has_same_predictions(scored):
         # The user has gone back to an earlier version, or only edited a comment.
-        probe_findings = [finding for finding in known.failed if _is_of_probe(finding)]
+        probe_findings = [finding for finding in known.failed if is_of_probe(finding)]
         scored = known._replace(failed=(*scored.failed, *probe_findings), code=scored.code)
     return first._replace(scored=scored)
-
-
-def _is_of_probe(finding: Finding) -> bool:
-    return finding == DEPENDS_ON_LABELS or finding.check in EXPOSED_BY
 
 
 def _is_table_probed(checked: CheckedFile) -> bool:

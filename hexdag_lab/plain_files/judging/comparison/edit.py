@@ -15,16 +15,22 @@ from ..first_stage import PlannedFile
 from ..version_runs.disturbed_runs import ScorePlaces
 from ..version_runs.process import DEPENDS_ON_LABELS, rows_of_folds
 from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
-from .evaluation import has_edited_only_seeds, is_same_random_model
+from .evaluation import ENDS_WITH_3, has_edited_only_seeds, is_same_metric, is_same_random_model
 from .intervals import PairedPredictions
-from .pairing import pair_folds
-from .probed_edit import EXPOSED_BY, MeasuredEdit, probe_edit
+from .mistakes import explain_loss, explain_mistake, fails_newly
+from .pairing import pair_test_rows
+from .probed_edit import EXPOSED_BY, MeasuredEdit, not_seen_gone, probe_edit
 from .verdict import EditVerdict
 from .version_pair import Unchecked, VersionPair
 
 
 class EditComparison:
-    """The steps from a file and its base to the verdict."""
+    """The steps from a file and its base to the verdict.
+
+    Attributes:
+        is_behind_mistake: Whether only a mistake of the base keeps the file from a verdict, and the edit does not count
+            as its removal. Then no later edit could get one against that base either.
+    """
 
     def __init__(self, pair: VersionPair) -> None:
         self._pair = pair
@@ -32,6 +38,9 @@ class EditComparison:
         self._planned = pair.present.plan_with_folds
         self._report = pair.present.report
         self._failed_probes: list[Finding] = []
+        self._removed: tuple[Finding, ...] = ()
+        self._unseen: Finding | None = None
+        self.is_behind_mistake = False
 
     def run(self) -> BaseComparison:
         """Return the comparison. Whatever keeps it from a verdict makes that "unchecked"."""
@@ -41,46 +50,38 @@ class EditComparison:
             comparison = self._pair.result("unchecked", str(unchecked))
         if self._fails_newly():
             return replace(comparison, keep_reason="failed_check")
-        return replace(comparison, removed=self._removed_findings())
+        return replace(comparison, removed=self._removed)
 
     def _fails_newly(self) -> bool:
         old = self._pair.old.known
         new = self._pair.new.known
         if old is None or new is None or not old.metric.name:  # nothing shows that the mistake is new
             return False
-        known = {finding.check for finding in old.failed}
-        return any(finding.check not in known for finding in (*new.failed, *self._failed_probes))
-
-    def _removed_findings(self) -> tuple[Finding, ...]:
-        old = self._pair.old.known
-        new = self._pair.new.known
-        if old is None or new is None:
-            return ()
-        is_cleared = bool(new.metric.name) and not new.failed and new.stage >= Stage.PROBED
-        return old.failed if is_cleared else ()
+        return fails_newly(old.failed, [*self._pair.failed_of_file(), *self._failed_probes])
 
     def _compare(self) -> BaseComparison:
         pair = self._pair
-        old, new = pair.run_both()
+        pair.run_both()
         self._report(f"Comparing with {pair.old.code.name}")
-        if not new.failed and old.failed:  # before the edit is said to have removed the mistake
+        of_base, of_file = pair.mistakes()
+        if of_base and not of_file:  # before the edit is said to have removed the mistake
             pair.until(pair.new, Stage.PROBED)
             self._look_for_exposure_of_base()
-        self._require_no_failed_finding()
+        self._require_no_mistake()
         self._require_no_new_error()
         if pair.old.code.uncompared:
             raise Unchecked(pair.old.code.uncompared)
-        pair.pair_test_rows()  # another evaluation ends it here, before the further runs
+        pair.require_same_evaluation()  # another evaluation ends it here, before the further runs
 
         self._report("Running with false test labels")
         pair.start(pair.new, Stage.REPEATED)
         is_same = pair.predict_alike()
         if not is_same:
             pair.start(pair.old, Stage.REPEATED if self._planned is None else Stage.FOLDED)
-        has_leak = bool(pair.until(pair.new, Stage.PROBED).failed)
+        has_leak = DEPENDS_ON_LABELS in pair.until(pair.new, Stage.PROBED).failed
         if has_leak or not is_same:
             pair.until(pair.old, Stage.PROBED)
-        self._require_no_failed_finding()
+        self._require_no_mistake()
         if is_same or pair.predict_alike():
             return self._judge_same_predictions()
 
@@ -100,7 +101,7 @@ class EditComparison:
 
     def _judge(self) -> BaseComparison:
         paired = self._pair.paired_predictions()
-        self._require_passed_probes(paired.scorer, paired.test[0], self._first.places)
+        self._require_passed_probes(paired.scorer, self._pair.pair_test_rows(), self._first.places)
         self._require_saved_score()
         judgement = self._judge_with_folds(paired)
         comparison = self._pair.result_of(judgement, paired)
@@ -120,16 +121,39 @@ class EditComparison:
 
     # -- what must hold
 
-    def _require_no_failed_finding(self) -> None:
-        old, new = self._pair.sides()
-        if new.failed:
-            finding = new.failed[0]
-            if finding == DEPENDS_ON_LABELS and (place := self._pair.find_changed_line("leak")) and not old.failed:
+    def _require_no_mistake(self) -> None:
+        pair = self._pair
+        of_base, of_file = pair.mistakes()
+        if of_file:
+            finding = of_file[0]
+            if finding == DEPENDS_ON_LABELS and (place := pair.find_changed_line("leak")) and not of_base:
                 finding = replace(finding, text=f"{finding.text} ({place})")
             raise Unchecked(str(finding))
-        if old.failed:
-            finding = replace(old.failed[0], advice="", honest_value=None)
-            raise Unchecked(f"The score of {self._pair.old.code.name} was untrue. {str(finding).removesuffix('.')}.")
+        if not of_base:
+            return
+        old, _ = pair.sides()
+        reason = explain_mistake(pair.old.code.name, old.metric, of_base)
+        if doubt := self._doubt_removal(of_base):
+            self.is_behind_mistake = True
+            raise Unchecked(f"{reason} {doubt}")
+        self._removed = of_base
+        raise Unchecked(reason)
+
+    def _doubt_removal(self, mistakes: tuple[Finding, ...]) -> str:
+        """Return why an edit without the mistakes of its base does not count as their removal; "" if it does."""
+        pair = self._pair
+        old, new = pair.sides()
+        if DEPENDS_ON_LABELS in mistakes and new.unprobed:
+            return f"{not_seen_gone(DEPENDS_ON_LABELS).text}, because {new.unprobed}."
+        if self._unseen is not None:
+            return f"{self._unseen.text}. If it is gone, keep this version anyway."
+        before = pair_test_rows(old, new)
+        if old.metric.name != new.metric.name and not is_same_metric(old.metric, new.metric):
+            return f"Your file no longer computes {old.metric.name}. {ENDS_WITH_3}"
+        if before == "labels":  # the base's honest score may be in other units
+            return ""
+        score = pair.present.checked.result.score
+        return explain_loss(pair.old.code.name, mistakes, new.metric, score, has_same_rows=before != "rows")
 
     def _require_no_new_error(self) -> None:
         """An edit that breaks the code below the score must not be kept for its score."""
@@ -139,24 +163,33 @@ class EditComparison:
                 raise Unchecked(f"Below the score, {error}. Fix that for a verdict.")
 
     def _look_for_exposure_of_base(self) -> None:
-        old, new = self._pair.sides()
+        _, new = self._pair.sides()
+        of_base, of_file = self._pair.mistakes()
+        exposure = next((finding for finding in of_base if finding.check in EXPOSED_BY), None)
+        if exposure is None or of_file:
+            return
         scorer = self._first.scorers.get(new.metric.name)
-        is_exposed = any(finding.check in EXPOSED_BY for finding in old.failed)
-        if is_exposed and scorer is not None and not new.failed:
-            self._require_passed_probes(scorer, new.test, self._first.places)  # the rows need not be those of the base
+        if scorer is None:
+            self._unseen = not_seen_gone(exposure)
+            return
+        self._require_passed_probes(scorer, new.test, self._first.places)  # the rows need not be those of the base
 
     def _require_passed_probes(self, scorer: Scorer, before: PredictedRows, places: ScorePlaces | None) -> None:
         """`before` has the predictions of the base. Without `places`, only a disturbance that exposed it is tried."""
         pair = self._pair
         old, new = pair.sides()
-        is_first_score = new.metric.name == self._first.scored.metric.name
+        has_same_rows = pair.on_base_split is None
+        is_first_score = has_same_rows and new.metric.name == self._first.scored.metric.name
         job = pair.new.job._replace(known=None)
-        edit = MeasuredEdit(old, new, before.fits[0], scorer, job, places, is_first_score)
+        edit = MeasuredEdit(old, new, before.fits[0], scorer, job, places, is_first_score, has_same_rows)
         try:
             failure = probe_edit(edit, pair.old.code, pair.present.reruns)
         except Refused as refused:
             raise pair.explain(pair.new, refused) from None
         if failure is None:
+            return
+        if failure.state == "not_run":
+            self._unseen = failure
             return
         self._failed_probes.append(failure)
         if failure.check in EXPOSED_BY:  # the next edit must not be compared with this score
@@ -184,15 +217,16 @@ class EditComparison:
         return after < before if best == "max" else after > before
 
     def _pair_folds(self) -> tuple[PredictedRows, PredictedRows] | None:
-        if self._planned is None:
+        if self._planned is None or not self._pair.may_pair_folds:
             return None
         self._report("Scoring both on folds of the training rows")
         side = self._pair.new
         try:
             side.known = side.until(Stage.FOLDED) if side.job.folds else self._with_folds_of_study(self._planned)
-            return pair_folds(self._pair.old.until(Stage.FOLDED), side.known)
+            self._pair.old.until(Stage.FOLDED)
         except Refused:  # the rule then asks more of the test rows
             return None
+        return self._pair.pair_folds()
 
     def _with_folds_of_study(self, planned: PlannedFile) -> ScoredRun:
         """Take the file's folds from the first stage, which predicts them anyway."""

@@ -14,6 +14,8 @@ from ..version_runs.scored_run import MetricFacts, PredictedRows, ScoredRun
 from .changed_line import Aspect
 from .pairing import pair_test_rows
 
+ENDS_WITH_3 = "If you meant to change the evaluation, `check` ends with 3, once."
+
 
 class OtherEvaluation(NamedTuple):
     """What has changed, in the words before and after the line that did it."""
@@ -31,7 +33,7 @@ class OtherEvaluation(NamedTuple):
         reason = f"{self.change}{detail}{where}, so the two scores cannot be compared."
         if not base:
             return reason
-        return f"{reason} For a verdict, evaluate as {base} does."
+        return f"{reason} For a verdict, evaluate as {base} does. {ENDS_WITH_3}"
 
 
 def pair_evaluations(old: ScoredRun, new: ScoredRun) -> PredictedRows | OtherEvaluation:
@@ -39,6 +41,11 @@ def pair_evaluations(old: ScoredRun, new: ScoredRun) -> PredictedRows | OtherEva
     before = pair_test_rows(old, new)
     if not isinstance(before, PredictedRows):
         return _other_rows(old, new) if before == "rows" else OtherEvaluation("labels", "The test labels have changed")
+    return compare_metrics(old, new, before) or before
+
+
+def compare_metrics(old: ScoredRun, new: ScoredRun, before: PredictedRows) -> OtherEvaluation | None:
+    """Return how two versions score the same rows otherwise; None if they do not. `before` has those of the base."""
     if not is_same_metric(old.metric, new.metric):
         detail = "" if old.metric.name == new.metric.name else f"from {old.metric.name} to {new.metric.name}"
         return OtherEvaluation("metric", "The metric has changed", detail)
@@ -47,7 +54,7 @@ def pair_evaluations(old: ScoredRun, new: ScoredRun) -> PredictedRows | OtherEva
     # The line that showed the score is still printed, but with another number.
     if not new.code.printed_as and not set(old.code.printed_as).isdisjoint(new.code.other_lines):
         return OtherEvaluation("printed", f"The printed score is no longer the value of {new.metric.name}")
-    return before
+    return None
 
 
 def _other_rows(old: ScoredRun, new: ScoredRun) -> OtherEvaluation:

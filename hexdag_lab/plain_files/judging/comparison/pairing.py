@@ -52,7 +52,7 @@ def pair_folds(old: ScoredRun, new: ScoredRun) -> tuple[PredictedRows, Predicted
     if not len(before.labels) or not len(after.labels):
         return None
     for ours, theirs in _keys(before, after, has_same_table=_have_same_table(old, new)):
-        places = pd.Index(_number_repeats(ours)).get_indexer(_number_repeats(theirs))
+        places = pd.Index(number_repeats(ours)).get_indexer(number_repeats(theirs))
         shared = np.flatnonzero(places >= 0)
         if len(shared) < MIN_SHARED_ROWS * len(theirs):
             continue
@@ -103,7 +103,7 @@ def _within_folds(keys: Array, folds: Array) -> Array:
     return mixed(keys) + mixed(mixed(folds)) if len(folds) else mixed(keys)
 
 
-def _number_repeats(keys: Array) -> Array:
+def number_repeats(keys: Array) -> Array:
     """Make equal keys distinct, so that the second copy of a row pairs with the second one on the other side."""
     repeats = pd.Series(keys).groupby(keys).cumcount().to_numpy()
     return np.asarray(keys ^ mixed(repeats))

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ....core.base.codec import encode
 from ....core.base.errors import Refused
-from ....core.evidence.finding import Finding, findings_in
+from ....core.evidence.finding import Finding, findings_in, not_run
 from ...facts.recorded_run import RecordedRun
 from ...facts.variant import Variant
 from ...probes import run_probes
@@ -24,12 +24,17 @@ from ...running.replay.replay import prepare_process
 from ...source.bases.base_code import BaseCode
 from ..reruns import Reruns
 from ..version_runs.disturbed_runs import DisturbedRuns, ScorePlaces
-from ..version_runs.process import VersionJob, disturbed_runs
+from ..version_runs.process import DEPENDS_ON_LABELS, VersionJob, disturbed_runs
 from ..version_runs.scored_run import ScoredRun
 from .version_results import named_files
 
 #: By the check of a finding, the disturbance that has exposed a version's score as untrue.
 EXPOSED_BY: dict[str, Disturbance] = {"future_rows": "later_rows", "row_order": "row_order"}
+
+
+def is_of_probe(finding: Finding) -> bool:
+    """Return whether only a further run of a version shows a finding, so that it has to stay with that version."""
+    return finding == DEPENDS_ON_LABELS or finding.check in EXPOSED_BY
 
 
 class MeasuredEdit(NamedTuple):
@@ -39,6 +44,7 @@ class MeasuredEdit(NamedTuple):
         before: What the base predicts, in the order and for the labels of the file.
         places: Those of the file's first run; None if no study could follow its split.
         is_first_score: Whether the compared score is the one that these `places` lead to.
+        has_same_rows: Whether the scores of the two are of exactly the compared rows.
     """
 
     old: ScoredRun
@@ -48,6 +54,7 @@ class MeasuredEdit(NamedTuple):
     job: VersionJob
     places: ScorePlaces | None
     is_first_score: bool
+    has_same_rows: bool = True
 
     @property
     def gain(self) -> float:
@@ -69,7 +76,7 @@ class MeasuredEdit(NamedTuple):
             return ()
         if self.places.futures:
             return ("later_rows",)
-        if self.places.order is not None and self.gain > 0:
+        if self.places.order is not None and (self.gain > 0 or not self.has_same_rows):
             return ("row_order",)
         return ()
 
@@ -80,7 +87,9 @@ class MeasuredEdit(NamedTuple):
 
 
 def probe_edit(edit: MeasuredEdit, base: BaseCode, reruns: Reruns) -> Finding | None:
-    """Return the first failed finding of the probes. Raises `Refused` if they cannot run."""
+    """Return the first failed finding of the probes, or why they cannot tell that the base's is gone.
+
+    Raises `Refused` if they cannot run."""
     if not edit.disturbances:
         return _first_failure(_ProbedEdit(edit, lambda: None, lambda: None))
     of_base = Variant(base.cells, base.modules, settings=base.settings)
@@ -104,10 +113,17 @@ def _send_failure(
     send(json.dumps(encode([] if failure is None else [failure])).encode())
 
 
+def not_seen_gone(finding: Finding) -> Finding:
+    """Return that the probe which has found a leak in the base cannot tell whether the file still has it."""
+    return not_run(finding.check, "Whether your file still has that leak could not be checked")
+
+
 def _first_failure(change: _ProbedEdit) -> Finding | None:
     if (exposure := change.exposure_of_base) is not None:
         is_stable = is_stable_under(change, EXPOSED_BY[exposure.check])
-        return exposure if is_stable is False else None
+        if is_stable is None:
+            return not_seen_gone(exposure)
+        return None if is_stable else exposure
     return next((finding for finding in run_probes(change) if finding.state == "failed"), None)
 
 
@@ -177,9 +193,10 @@ class _ProbedEdit:
         if scored is None or not are_equal(scored.labels, self._labels):  # the file sorts its rows
             return
         run = DisturbedPredictions(self._edit.new.test.fits[0], scored.predictions)
-        if run.is_stable or not self._is_repeatable(runs):
-            return
-        yield run._replace(of_base=self._reordered_base())
+        if run.is_stable:
+            yield run
+        elif self._is_repeatable(runs):
+            yield run._replace(of_base=self._reordered_base())
 
     def _reordered_base(self) -> Array | None:
         """The base may depend on the order too. If it does not, it may have its rows or classes in another form."""

@@ -25,7 +25,7 @@ def compare_with_first(
     for start in starts:
         # An edit that is taken back is one more look at the test rows, but is never counted as kept.
         looks = 1 + (start.kept_since if edit.keep else start.tried_since)
-        with VersionPair(present, start.code) as pair, suppress(Unchecked):
+        with VersionPair(present, start.code, needs_folds=False) as pair, suppress(Unchecked):
             total = _compare(pair, looks)
             if total.evidence.objective == edit.evidence.objective:
                 return total
@@ -37,9 +37,11 @@ def _compare(pair: VersionPair, looks: int) -> BaseComparison:
     if pair.predict_alike():
         return pair.result("unclear", SAME_PREDICTIONS, interval=(0.0, 0.0))
     pair.start(pair.new, Stage.REPEATED)
-    if failed := pair.until(pair.old, Stage.REPEATED).failed:
-        raise Unchecked(str(failed[0]))
+    pair.until(pair.old, Stage.REPEATED)
     pair.until(pair.new, Stage.REPEATED)
+    of_base, of_file = pair.mistakes()
+    if of_base or of_file:
+        raise Unchecked(str((*of_base, *of_file)[0]))
     paired = pair.paired_predictions()._replace(looks_at_total=looks)
     total = pair.result_of(pair.apply_rule(paired), paired)
     if pair.present.plan_with_folds is not None:

@@ -2,30 +2,48 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 from ....core.base.errors import Refused
 from ....core.base.safe_text import safe_line
+from ....core.base.wording import counted
+from ....core.evidence.digits import rounded_change
 from ....core.evidence.evidence import Evidence
 from ....core.evidence.figures import HoldoutVerdict
 from ....core.evidence.file_check import BaseComparison
-from ....core.evidence.finding import Finding, not_run
+from ....core.evidence.finding import Finding, not_run, remark
 from ....core.evidence.verdict_rule import SAME_PREDICTIONS
+from ....core.studies.plan_parts import HoldoutUses
 from ...facts.variant import Variant
 from ...rows.labels import are_equal
 from ...rows.scorers import OwnScorer
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
 from ..reruns import Reruns
+from ..version_runs.holdout_keys import first_use
 from ..version_runs.process import FirstScore, VersionJob
 from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
+from .base_split import BaseSplitRun
 from .changed_line import Aspect, find_changed_line
-from .evaluation import OtherEvaluation, differ_only_in_seeds, is_same_metric, pair_evaluations
+from .copies import RowPair, find_copies, folds_without_copies, share_copies, without
+from .evaluation import (
+    ENDS_WITH_3,
+    OtherEvaluation,
+    compare_metrics,
+    differ_only_in_seeds,
+    is_same_metric,
+    pair_evaluations,
+)
 from .intervals import PairedPredictions, judge_with_library, send_judgement
 from .kept_results import KeptResults
-from .pairing import pair_test_rows
+from .mistakes import find_mistakes
+from .other_rows import match_rows
+from .pairing import pair_folds, pair_test_rows
+from .probed_edit import is_of_probe
 from .verdict import EditVerdict
 from .version_results import VersionResults
 
@@ -45,6 +63,7 @@ class PresentVersion(NamedTuple):
         first: The score of its first run.
         results: What is known of it so far.
         uses: Of its test rows, with that by the base.
+        uses_of: Returns the uses of other test rows, for their key and the digest of its predictions.
         is_return: Whether an earlier version had this code.
     """
 
@@ -54,6 +73,7 @@ class PresentVersion(NamedTuple):
     reruns: Reruns
     kept: KeptResults
     uses: int
+    uses_of: Callable[[str, str], HoldoutUses]
     is_return: bool
     report: Reporter
 
@@ -76,15 +96,22 @@ class VersionPair:
     """The file (`new`) and a base (`old`). Leaving its block ends the base's process, and keeps what was computed.
 
     Its methods raise `Unchecked` for whatever keeps the two from being compared.
+
+    Attributes:
+        on_base_split: Set if the file drops or adds rows above the split, and `new` runs on that of the base.
+        uses_of_base: Those of the base's test rows in that case.
     """
 
-    def __init__(self, present: PresentVersion, base: BaseCode) -> None:
+    def __init__(self, present: PresentVersion, base: BaseCode, *, needs_folds: bool = True) -> None:
         self.present = present
         self._stack = ExitStack()
         planned = present.plan_with_folds
-        folds = 0 if planned is None else planned.plan.folds
+        folds = 0 if planned is None or not needs_folds else planned.plan.folds
         job = present.results.job
-        self.new = present.results
+        self.new = self._own = present.results
+        self.on_base_split: BaseSplitRun | None = None
+        self.uses_of_base: HoldoutUses | None = None
+        self._other_rows: BaseSplitRun | None = None
         self.old = self._make_side(base, job._replace(known=present.kept.get(base, job.metric), folds=folds))
 
     def __enter__(self) -> VersionPair:
@@ -92,7 +119,11 @@ class VersionPair:
 
     def __exit__(self, *_: object) -> None:
         with self._stack:
-            for side in (self.old, self.new):
+            own, moved = self._own.known, self.new.known
+            if self.on_base_split is not None and own is not None and moved is not None:
+                failed = dict.fromkeys([*own.failed, *filter(is_of_probe, moved.failed)])
+                self._own.known = own._replace(failed=tuple(failed))
+            for side in (self.old, self._own):
                 if side.known is not None:
                     self.present.kept.keep(side.code, side.job.metric, side.known)
 
@@ -131,27 +162,59 @@ class VersionPair:
             raise Unchecked(f"Your file cannot be compared, because {cause}. Score them, as with accuracy_score.")
         if self.old.known is None and not self.old.has_run:
             self.present.report(f"Running {name}")
-            if not new.failed:
+            if not any(finding.spoils_score for finding in new.failed):
                 self.start(self.new, Stage.REPEATED)
         old = self.until(self.old, Stage.RUN)
         has_other_rows = not isinstance(pair_test_rows(old, new), PredictedRows)
-        if has_other_rows and old.has_unseeded_rows and not self.old.has_run:  # it may yet get the file's rows
+        if (
+            has_other_rows and old.has_unseeded_rows and not self.old.has_run and self._other_rows is None
+        ):  # it may yet get the file's rows
             self.old = self._make_side(self.old.code, self.old.job._replace(known=None))
             old = self.until(self.old, Stage.RUN)
         if not old.metric.name:
             raise UnfitBase(f"No score was found in {name}, so there is nothing to compare yours with.")
-        if not is_same_metric(old.metric, new.metric) and old.metric.name in new.metric.others:
-            new = self._take_metric(old.metric.name)
-        return old, new
+        if self._other_rows is None:
+            self._try_base_split()
+        old, new = self.sides()
+        # On other rows, the same metric gives other samples.
+        is_other_metric = old.metric.name != new.metric.name and not is_same_metric(old.metric, new.metric)
+        if is_other_metric and old.metric.name in new.metric.others:
+            self._take_metric(old.metric.name)
+        return self.sides()
 
-    def _take_metric(self, metric: str) -> ScoredRun:
+    def _try_base_split(self) -> None:
+        old, new = self.sides()
+        match = None if any(self.mistakes()) else match_rows(old, new)
+        if match is None:
+            return
+        present = self.present
+        job = self.new.job._replace(folds=self.old.job.folds)
+        run = self._other_rows = BaseSplitRun(
+            match, self.old, present.first, job, partial(self._make_side, self.new.code)
+        )
+        present.report(f"Running on the split of {self.old.code.name}")
+        if not run.is_fair:
+            return
+        assert run.results is not None
+        self.on_base_split = run
+        self.new = run.results
+        # Each such edit has test rows of its own, and that must not make every one a first look at the base's.
+        may_rows_move = bool(present.first.draws.pairs)
+        of_base, of_file = (first_use(scored, may_rows_move=may_rows_move) for scored in self.sides())
+        self.uses_of_base = present.uses_of(of_base.test_rows, of_file.baseline)
+
+    @property
+    def _uses(self) -> int:
+        return max(self.present.uses, 0 if self.uses_of_base is None else self.uses_of_base.count)
+
+    def _take_metric(self, metric: str) -> None:
         """Score the file by the metric of the base, which it still computes, although a new one comes first."""
-        job = self.new.job._replace(metric=metric, known=None, folds=self.old.job.folds)
-        self.new = self._make_side(self.new.code, job)
-        scored = self.until(self.new, Stage.RUN)
-        if failed := self.present.first.scored.failed:
-            self.new.known = scored = scored._replace(failed=failed)
-        return scored
+        job = self.new.job._replace(metric=metric, known=None)
+        if self.on_base_split is None:
+            self.new = self._own = self._make_side(self.new.code, job._replace(folds=self.old.job.folds))
+        else:
+            self.new = self._make_side(self.new.code, job)
+        self.until(self.new, Stage.RUN)
 
     def sides(self) -> tuple[ScoredRun, ScoredRun]:
         """Return what is known of the base and of the file, after `run_both`."""
@@ -159,16 +222,32 @@ class VersionPair:
         assert self.new.known is not None
         return self.old.known, self.new.known
 
+    def failed_of_file(self) -> tuple[Finding, ...]:
+        """Return the failed findings of all runs of the file."""
+        _, new = self.sides()
+        first = self.present.first.scored
+        # Which call of a metric is the compared one, only the run that has taken that metric knows.
+        has_other_metric = new.metric.name != first.metric.name
+        of_first = (finding for finding in first.failed if not has_other_metric or finding.check != "metric_arguments")
+        return tuple(dict.fromkeys([*of_first, *new.failed]))
+
+    def mistakes(self) -> tuple[tuple[Finding, ...], tuple[Finding, ...]]:
+        """Return the failed findings of the base and of the file that concern the compared score."""
+        old, new = self.sides()
+        find = partial(find_mistakes, are_copies_left_out=share_copies(old, new))
+        return find(old.failed), find(self.failed_of_file())
+
     # -- pairing
 
     def has_same_evaluation(self) -> bool | None:
         """Return whether the base splits and scores as the file does; None if the file cannot be compared at all."""
         try:
-            before = pair_evaluations(*self.run_both())
+            self.run_both()
         except UnfitBase:
             return False
         except Unchecked:
             return None
+        before = self._pair_evaluations()
         # Arithmetic on the printed number leaves the split and the metric as they are.
         return not isinstance(before, OtherEvaluation) or before.aspect == "printed"
 
@@ -180,11 +259,70 @@ class VersionPair:
 
     def pair_test_rows(self) -> PredictedRows:
         """Return the test rows of the base, in the order of the file's."""
-        before = pair_evaluations(*self.sides())
+        before = self._pair_evaluations()
         if isinstance(before, OtherEvaluation):
             to_follow = "" if self.present.is_return else self.old.code.name  # the user has left that on purpose
             raise Unchecked(before.spell(self.find_changed_line(before.aspect), to_follow))
         return before
+
+    def _pair_evaluations(self) -> PredictedRows | OtherEvaluation:
+        old, new = self.sides()
+        if self.on_base_split is None:
+            return pair_evaluations(old, new)
+        before = self.on_base_split.rows_of_base(old, new)
+        return compare_metrics(old, new, before) or before
+
+    def require_same_evaluation(self) -> None:
+        """If the edit loses rows that it may not, the reason says how it scores on the base's split."""
+        before = self._pair_evaluations()
+        if self._other_rows is not None and isinstance(before, OtherEvaluation) and before.aspect == "rows":
+            with suppress(Refused):  # the plain reason below will do
+                self._refuse_other_rows(before, self._other_rows)
+        self.pair_test_rows()
+
+    def _refuse_other_rows(self, change: OtherEvaluation, run: BaseSplitRun) -> None:
+        if run.results is None:
+            return
+        old = self.old.until(Stage.RUN if len(self.sides()[0].test.fits) else Stage.PROBED)
+        new = run.results.until(Stage.RUN)
+        scorer = self.present.first.scorers.get(new.metric.name)
+        rows = run.pair_test_rows(old, new)
+        if scorer is None or rows is None or compare_metrics(old, new, run.rows_of_base(old, new)):
+            return
+        paired = PairedPredictions(scorer, rows, None, False, new.metric.is_mean_of_folds, self._uses, False)
+        try:
+            test = self.apply_rule(paired).test
+        except Unchecked:
+            return
+        base = self.old.code.name
+        scores = f"{new.metric.name} {rounded_change(test.before, test.after)}"
+        raise Unchecked(
+            f"{change.spell(self.find_changed_line('rows'), '')} On the split of {base}, with its predictions for lost "
+            f"rows, your file has {scores}. But {run.obstacle} {ENDS_WITH_3}"
+        )
+
+    def _compared_rows(self) -> RowPair:
+        """Return the predictions of both for the test rows that the verdict rests on."""
+        old, new = self.sides()
+        rows = self.pair_test_rows(), new.test
+        if self.on_base_split is None:
+            return without(rows, find_copies(rows)) if share_copies(old, new) else rows
+        of_base = self.on_base_split.pair_test_rows(old, new)
+        if of_base is None or not len(of_base[0].labels):
+            raise Unchecked("The test rows have changed, and the predictions for them do not pair. Make two edits.")
+        return of_base
+
+    @property
+    def may_pair_folds(self) -> bool:
+        """Folds of other rows are other folds, unless the file runs on those of the base."""
+        return self._other_rows is None or (self.on_base_split is not None and bool(self.new.job.folds))
+
+    def pair_folds(self) -> RowPair | None:
+        """Return the predictions of both for the same folds, once both have them."""
+        old, new = self.sides()
+        folds = pair_folds(old, new) if self.on_base_split is None else self.on_base_split.pair_folds(old, new)
+        has_copies = share_copies(old, new) or (self.on_base_split is not None and old.test.is_copy.any())
+        return folds_without_copies(folds, old) if folds is not None and has_copies else folds
 
     def predict_alike(self) -> bool:
         """Return whether the first fits of both predict the same for each test row."""
@@ -206,11 +344,11 @@ class VersionPair:
             )
         return PairedPredictions(
             scorer=scorer,
-            test=(self.pair_test_rows(), new.test),
+            test=self._compared_rows(),
             folds=None,
             is_ordered=new.is_ordered if len(new.test.groups) else old.is_ordered,
             is_mean_of_folds=new.metric.is_mean_of_folds,
-            versions=self.present.uses,
+            versions=self._uses,
             only_seeds=differ_only_in_seeds((self.old.code, old), (self.new.code, new)),
             too_short=next((finding.text for finding in self.present.findings_of_plan("test_period")), ""),
         )
@@ -244,11 +382,36 @@ class VersionPair:
             confidence=judgement.confidence,
             random=repeats > 1,
             repeats=repeats,
+            found=(*comparison.evidence.found, *self._remarks_on_rows(paired.test)),
         )
+        if len(paired.test[0].labels) != len(self.present.first.scored.test.labels):
+            evidence = replace(evidence, rows=len(paired.test[0].labels))
         comparison = replace(comparison, evidence=evidence)
         if folds is None:
             return comparison
         return replace(comparison, folds=(folds.before, folds.after), folds_interval=folds.interval)
+
+    def _remarks_on_rows(self, compared: RowPair) -> list[Finding]:
+        """Say why the compared scores are not those that the two versions print."""
+        old, _ = self.sides()
+        base = self.old.code.name
+        remarks = []
+        if self.on_base_split is not None and not self._has_own_test_rows():
+            text = f"Your file drops or adds rows, so it was compared on the split of {base}, not by its printed score"
+            if lost := self.on_base_split.lost:
+                text += f". For the {counted(lost, 'test row')} that it lacks, both have the prediction of {base}"
+            remarks.append(remark("other_rows", text))
+        if copies := len(old.test.labels) - len(compared[0].labels):
+            text = (
+                f"The compared scores are not the printed ones: they leave out {counted(copies, 'duplicated test row')}"
+            )
+            remarks.append(remark("other_rows", text))
+        return remarks
+
+    def _has_own_test_rows(self) -> bool:
+        """Whether the edit changes only training rows, and scores on the base's split what it prints."""
+        old, new = self.sides()
+        return len(old.test.labels) == len(new.test.labels) and new.has_same_predictions(self.present.first.scored)
 
     def _doubt_unprobed(self, judgement: EditVerdict) -> tuple[HoldoutVerdict, str]:
         """A leak only makes a score look better, so it cannot be why its version loses."""
@@ -265,9 +428,14 @@ class VersionPair:
         old = self.old.known or ScoredRun()
         new = self.new.known or present.first.scored
         before, after = old.metric.value, new.metric.value
-        if why == SAME_PREDICTIONS:  # also if one of the two is in percent
-            before = after
         findings: list[Finding] = []
+        if why == SAME_PREDICTIONS and self.on_base_split is not None:
+            after = before
+            findings += self._remarks_on_rows((old.test, old.test))
+        elif why == SAME_PREDICTIONS:  # also if one of the two is in percent
+            before = after
+        elif self.on_base_split is not None and new.metric.name == present.first.scored.metric.name:
+            after = present.first.scored.metric.value
         if new.unprobed and new.metric.name and new.unprobed not in why:
             findings.append(not_run("label_leak", f"Not checked with false test labels, because {new.unprobed}"))
         score = present.checked.result.score
@@ -282,7 +450,7 @@ class VersionPair:
             holdout="on the test rows",
             holdout_before=before,
             holdout_after=after,
-            holdout_uses=present.uses,
+            holdout_uses=self._uses,
             interval=None if verdict == "unchecked" else interval,
             verdict=verdict,
             why=safe_line(why),

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import PurePath
+from statistics import fmean
 from typing import NamedTuple
 
 import numpy as np
@@ -15,17 +17,22 @@ from ....core.evidence.finding import Finding, failed
 from ....core.studies.plan_parts import HoldoutUses
 from ...facts.checked_run import CheckedRun
 from ...facts.recorded_run import RecordedRun, record_run
+from ...facts.result import FixHint
 from ...facts.variant import Variant
-from ...rows.labels import THREAD_TOLERANCE, Array, are_equal
+from ...fixes.fixed_file import write_fixes
+from ...rows.arrangement import Fold, keep_rare_rows
+from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
 from ...rows.scorers import Scorer
 from ...running.confinement.child import Sender
 from ...running.confinement.isolation import Isolation
 from ...running.execution.generators import PINNED
 from ...running.first_run.choosing import ScoreCandidate, ScoreChoice
+from ...running.first_run.first_record import FirstRun
 from ...running.first_run.late_stops import find_stops
 from ...running.first_run.plain_run import PlainRun, error_text
 from ...running.first_run.planner import Planner
 from ...running.replay.replay import prepare_process
+from ...running.splitters.by_subscript import SubscriptSplitter
 from ..first_process import run_checks
 from ..folds.baseline import Baseline
 from ..folds.hiding import LabelLayout
@@ -36,11 +43,13 @@ from .code_facts import statement_hash
 from .disturbed_runs import DisturbedRuns, ScorePlaces, find_places
 from .holdout_keys import first_use
 from .label_probe import LabelProbe
+from .lost_rows import BaseRows, compare_lost_rows
 from .read_tables import TableFiles, find_table_files
 from .rerun import Conditions, FalseLabels, RowDraws, VersionRun
 from .row_finder import ProbedRows
 from .scored_run import UNKNOWN, PredictedRows, ScoredRun, Stage
 from .scoring import RunScore, other_metrics, scored_arrays
+from .splits import SplitPlaces, find_split_places, fold_with
 
 FITS = 5  #: of a model without a seed, as in a study
 DEPENDS_ON_LABELS = failed(
@@ -69,6 +78,7 @@ class FirstScore(NamedTuple):
         use: What the history knows its test rows and its predictions by.
         places: Where a probe finds its rows and its score; None if no study could follow its split.
         table_files: Which of the files that it has read have its rows.
+        split_places: Where it can get the split of a base.
     """
 
     scored: ScoredRun
@@ -82,6 +92,7 @@ class FirstScore(NamedTuple):
     use: HoldoutUses = HoldoutUses()
     places: ScorePlaces | None = None
     table_files: TableFiles = TableFiles()
+    split_places: SplitPlaces = SplitPlaces()
 
 
 def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScore:
@@ -112,6 +123,7 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
             use=first_use(scored, may_rows_move=bool(draws.pairs)),
             places=find_places(score),
             table_files=find_table_files(score),
+            split_places=find_split_places(checked.trace, score.splitter),
         )
     except Exception as error:  # her values can be anything, and her report does not depend on this
         return FirstScore(ScoredRun(unprobed=f"its rows could not be read ({error_text(error)})"))
@@ -120,6 +132,27 @@ def describe_first_run(checked: CheckedRun, modules: Sequence[str]) -> FirstScor
 def _late_errors(run: PlainRun) -> dict[str, str]:
     failed = (index for index in find_stops(run).errors if index in run.failed)
     return {statement_hash(run.statements[index].node): run.refusal(index).message for index in failed}
+
+
+def is_filtered_by_label(findings: Iterable[Finding]) -> bool:
+    """Return whether a run's checks say that its labels decide which rows reach the split."""
+    return any(finding.check == "filtered_by_label" and finding.is_problem for finding in findings)
+
+
+class BaseSplit(NamedTuple):
+    """What a version needs of a base on whose split it runs, besides the draws that give it these rows.
+
+    Attributes:
+        labels: Those of the base's test rows. Two metrics can be told apart only on the same labels.
+        watched: The rows of which it must lose the same under false labels; none if that is not asked.
+        is_given: Whether its readers divide the rows.
+        folds: For each fold of the training rows, those that it scores, and those that it must not train on.
+    """
+
+    labels: Array
+    watched: tuple[BaseRows, ...] = ()
+    is_given: bool = False
+    folds: Sequence[tuple[RowNumbers, RowNumbers]] = ()
 
 
 class VersionJob(NamedTuple):
@@ -131,6 +164,7 @@ class VersionJob(NamedTuple):
         draws: What its splits give, unless they have a seed.
         known: What an earlier run of it has shown; None if nothing.
         folds: The number of folds of the training rows.
+        base_split: None if it runs on its own split.
     """
 
     metric: str
@@ -138,6 +172,7 @@ class VersionJob(NamedTuple):
     draws: RowDraws
     known: ScoredRun | None = None
     folds: int = 0
+    base_split: BaseSplit | None = None
 
 
 def measure_version(
@@ -164,14 +199,14 @@ class _Version:
         self._run = VersionRun(recorded, variant, self._root, Conditions(job.draws))
         self._run.run_in(isolation)
         self._request = recorded.request._replace(file=self._run.file)
-        self._checked = self._choose_score()
+        self._checked = self._choose_score(self._run)
         modules = self._run.imported_modules()
         self._recorded = record_run(self._request, self._checked, modules)
         main = self._checked.main
         self._score = None if main is None else RunScore(self._checked, main, list(modules))
 
-    def _choose_score(self) -> CheckedRun:
-        run, job = self._run, self._job
+    def _choose_score(self, run: VersionRun) -> CheckedRun:
+        job = self._job
         modules = run.imported_modules()
         choice = ScoreChoice(run, modules)
         paths = [module.path for module in modules.values()]
@@ -200,16 +235,18 @@ class _Version:
     def stages(self) -> Iterator[ScoredRun]:
         """Yield what is known after each stage. One that an earlier run has done is skipped."""
         job = self._job
-        scored = ScoredRun() if self._score is None else self._score.describe(fits_folds=True)
+        scored = ScoredRun() if self._score is None else self._describe(self._score)
         inputs = (
             path for facts in self._run.facts for path, kind in facts.files.inputs if kind in ("file", "database")
         )
         scored = scored._replace(files=tuple(path for path in inputs if not path.endswith(".py")))
         known = job.known
         if known is None:
-            scored = scored._replace(failed=self._failed_findings())
+            scored = self._with_findings(scored)
         elif not known.has_same_predictions(scored):  # as in a model that cannot be pinned
-            scored = scored._replace(failed=known.failed, code=known.code)
+            scored = scored._replace(
+                failed=known.failed, code=known.code, is_filtered_by_label=known.is_filtered_by_label
+            )
         else:
             scored = known if len(known.test.fits) else known._replace(test=scored.test)
         if self._score is None:
@@ -226,8 +263,54 @@ class _Version:
         if job.folds:
             yield scored._replace(stage=Stage.FOLDED, folds=self._predict_folds(self._score))
 
-    def _failed_findings(self) -> tuple[Finding, ...]:
-        return tuple(finding for finding in run_checks(self._checked).findings if finding.state == "failed")
+    def _describe(self, score: RunScore) -> ScoredRun:
+        base = self._job.base_split
+        if base is None:
+            return score.describe(fits_folds=True)
+        scored = score.describe(fits_folds=True, sampled_labels=base.labels)
+        if not base.watched:
+            return scored
+        keeps_rows = compare_lost_rows(score, base.watched, self._score_with, only_scored=base.is_given)
+        return scored._replace(keeps_rows=keeps_rows)
+
+    def _score_with(self, labels: FalseLabels) -> RunScore | None:
+        """Run down to the score on whichever rows reach it. Return None if that fails."""
+        assert self._score is not None
+        conditions = Conditions(self._job.draws, labels=labels, end=self._score.main.score.moment.statement)
+        run = VersionRun(self._recorded, Variant(purpose="score", settings=self._settings), self._root, conditions)
+        with suppress(Exception):  # the user's code, on labels that it does not expect
+            run.run_in(self._isolation)
+            checked = self._choose_score(run)
+            return None if checked.main is None else RunScore(checked, checked.main, [])
+        return None
+
+    def _with_findings(self, scored: ScoredRun) -> ScoredRun:
+        outcome = run_checks(self._checked)
+        failures = [finding for finding in outcome.findings if finding.state == "failed"]
+        hints = [hint for hint in outcome.hints if hint.finding.spoils_score and hint.finding.honest_value is None]
+        worth = self._measure_worth(hints)
+        measured = (replace(finding, honest_value=worth.get(finding, finding.honest_value)) for finding in failures)
+        return scored._replace(failed=tuple(measured), is_filtered_by_label=is_filtered_by_label(outcome.findings))
+
+    def _measure_worth(self, hints: Sequence[FixHint]) -> dict[Finding, float]:
+        """Return the score with the automatic fixes of some findings. An edit that removes them must come near it."""
+        score = self._score
+        fixed = write_fixes(self._run.file, self._recorded.module_texts, hints) if hints else None
+        if score is None or fixed is None:
+            return {}
+        cells = {**self._run.file.texts, **{number: change.new for number, change in fixed.cells.items()}}
+        modules = {path: change.new for path, change in fixed.modules.items()}
+        draws = RowDraws.of(self._run, score.split_statement, only_unseeded=False)
+        variant = Variant(cells, modules, purpose="fix", settings=self._settings)
+        run = VersionRun(self._recorded, variant, self._root, Conditions(draws))
+        try:
+            run.run_in(self._isolation)
+            value = fmean(run.trace.scores[self._run.trace.scores.index(call)].call.score for call in score.calls)
+        except Exception:  # the fix does not work
+            return {}
+        finally:
+            run.release()
+        return dict.fromkeys(fixed.findings, value)
 
     def _predict(
         self, rows: ProbedRows | None, labels: FalseLabels, seed: int | None = None
@@ -315,6 +398,8 @@ class _Version:
         first = planner.record()
         program = planner.program()._replace(modules=self._run.modules, file=self._run.file)
         baseline = Baseline(first, program, self._isolation, self._root)
+        if self._run.swaps and isinstance(chosen.splitter, SubscriptSplitter):
+            baseline.splitter = replace(chosen.splitter, written=Fold(*(swap.own for swap in self._run.swaps)))
         layout = LabelLayout(chosen.splitter.given_rows(), [])
         # Unlike an experiment, it may open all that her own run has opened.
         start = Openings(first, self._run.copy).at_top()._replace(files={**self._recorded.git_files, **self._settings})
@@ -322,7 +407,7 @@ class _Version:
         scored = []
         labels = []
         predictions = []
-        for fold in make_folds(first, self._job.folds):
+        for fold in self._make_folds(first):
             predicted = baseline.run(opening, fold, baseline.true_donors).predicted
             if predicted is not None:
                 scored.append(fold.scored)
@@ -330,6 +415,15 @@ class _Version:
                 predictions.append(predicted.predictions)
         groups = chosen.splitter.arrangement.groups(np.concatenate(scored))
         return PredictedFolds(scored, predictions, np.concatenate(labels), groups)
+
+    def _make_folds(self, first: FirstRun) -> list[Fold]:
+        base = self._job.base_split
+        if base is None:
+            return make_folds(first, self._job.folds)
+        splitter = first.splitter
+        tables = first.arguments or splitter.tables
+        folds = (fold_with(splitter, scored, hidden) for scored, hidden in base.folds)
+        return [keep_rare_rows(fold, tables, splitter.labels, splitter.arrangement) for fold in folds]
 
 
 def rows_of_folds(split_rows: PredictedRows, folds: PredictedFolds) -> PredictedRows:

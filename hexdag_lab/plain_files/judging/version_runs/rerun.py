@@ -7,14 +7,18 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+import numpy as np
+
 from ...facts.recorded_run import RecordedRun, StatementKey
 from ...facts.variant import Variant
-from ...rows.tables import member_at, tables_in, write_column
+from ...rows.labels import RowNumbers, length
+from ...rows.tables import member_at, select_instead, selected_rows, tables_in, write_column
 from ...running.execution.generators import GeneratorStates, pin_generators, restore_some_generators, seed_unseeded
 from ...running.execution.running import Names
 from ...running.first_run.plain_run import PlainRun
 from ...running.replay.program import ColumnPatch, statement_keys
 from ...running.tracing.following import OwnerCall, her_variables
+from ...running.tracing.hooks import RawSite
 from ...running.tracing.loads import SlowLoad
 from ...running.tracing.readers import ReadKey
 from ...running.tracing.trace import Division
@@ -26,16 +30,26 @@ DivisionKey = tuple[str, int, str]
 Patcher = Callable[[Tables], Sequence[ColumnPatch]]
 
 
+class RowSwap(NamedTuple):
+    """A subscript that takes its `own` rows of a table with `n_rows` rows gets the `dealt` ones."""
+
+    n_rows: int
+    own: RowNumbers
+    dealt: RowNumbers
+
+
 class RowDraws(NamedTuple):
     """What has chosen the rows of a run, so that another run can get the same.
 
     Attributes:
         pairs: What each call of a kind of split has given, in their order.
         generators: Their states before each statement that has drawn without a seed, as `df.sample(frac=0.8)` does.
+        swaps: What its subscripts get in place of their own training rows, and of their test rows.
     """
 
     pairs: Mapping[DivisionKey, Sequence[Sequence[Pair]]] = {}
     generators: Mapping[StatementKey, GeneratorStates] = {}
+    swaps: Sequence[RowSwap] = ()
 
     @classmethod
     def of(cls, run: PlainRun, split: int, *, only_unseeded: bool) -> RowDraws:
@@ -43,16 +57,18 @@ class RowDraws(NamedTuple):
         pairs: dict[DivisionKey, list[Sequence[Pair]]] = {}
         for division in run.trace.divisions:
             if division.moment.statement <= split and (_is_unseeded(division) or not only_unseeded):
-                pairs.setdefault(_key_of(division), []).append(division.pairs)
+                pairs.setdefault(key_of(division), []).append(division.pairs)
         drawn = zip(statement_keys(run.statements[: split + 1]), run.facts, strict=False)
-        return cls(pairs, {key: facts.drawn_from for key, facts in drawn if facts.drawn_from is not None})
+        generators = {key: facts.drawn_from for key, facts in drawn if facts.drawn_from is not None}
+        return cls(pairs, generators, run.swaps if isinstance(run, VersionRun) else ())
 
 
 def _is_unseeded(division: Division) -> bool:
     return "random_state" not in division.options and "numpy" not in division.moment.generators.seeded
 
 
-def _key_of(division: Division) -> DivisionKey:
+def key_of(division: Division) -> DivisionKey:
+    """Return what the same call has in another run."""
     options = sorted(division.options.items())
     return division.name, division.rows, repr((options, _is_unseeded(division)))
 
@@ -94,6 +110,7 @@ class VersionRun(VariantRun):
 
     def __init__(self, recorded: RecordedRun, variant: Variant, root: str, conditions: Conditions) -> None:
         self._conditions = conditions
+        self.swaps = conditions.draws.swaps
         super().__init__(recorded, variant, root)
 
     def _make_recorder(self, root: str) -> ReplayingRecorder:
@@ -191,9 +208,21 @@ class _DealingRecorder(ReplayingRecorder):
             self._conditions.labels.disturb(key, value)
         return value
 
+    def select(self, site: RawSite, source: Any, key: Any) -> Any:
+        """Give a subscript of the training or the test rows the dealt ones."""
+        swaps = self._conditions.draws.swaps
+        selected = selected_rows(source, key) if swaps else None
+        if selected is not None:
+            table, rows = selected
+            for swap in swaps:
+                if length(table) == swap.n_rows and np.array_equal(rows, swap.own):
+                    self._note_selection(site, table, swap.dealt)
+                    return select_instead(source, key, swap.dealt)
+        return super().select(site, source, key)
+
     def deal(self, division: Division, pairs: Iterable[Pair]) -> Iterator[Pair]:
         """Her split runs too, so that the generators move on as they do for her."""
-        key = _key_of(division)
+        key = key_of(division)
         calls = self._conditions.draws.pairs.get(key, ())
         dealt = calls[self._times_dealt[key]] if self._times_dealt[key] < len(calls) else ()
         self._times_dealt[key] += 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+from collections.abc import Sequence
 from enum import IntEnum
 from typing import Any, NamedTuple
 
@@ -13,9 +14,12 @@ from ....core.base.codec import compact, decode, encode
 from ....core.evidence.finding import Finding
 from ....core.evidence.saved_inputs import SavedInputs
 from ....core.runs.metrics import Direction
+from ...rows.arrangement import Fold
 from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal
 
 UNKNOWN: Array = np.zeros(0)
+GIVEN = "given"  #: the rule of a split whose sides are read from files
+SUBSCRIPTS = "subscripts"  #: how the rule of a split by subscripts begins
 
 
 class Stage(IntEnum):
@@ -37,6 +41,8 @@ class PredictedRows(NamedTuple):
         folds: The fold that scores each row.
         weights: Those that the metric gets.
         groups: The group, or the block of time, of each row.
+        numbers: Of each row among those that are divided.
+        is_copy: Whether the training rows have a copy of each row.
     """
 
     labels: Array = UNKNOWN
@@ -46,11 +52,47 @@ class PredictedRows(NamedTuple):
     folds: Array = UNKNOWN
     weights: Array = UNKNOWN
     groups: Array = UNKNOWN
+    numbers: Array = UNKNOWN
+    is_copy: Array = UNKNOWN
 
     def take(self, rows: RowNumbers) -> PredictedRows:
         """Return some of the rows."""
         columns = (column[rows] if len(column) else column for column in self._replace(fits=UNKNOWN))
         return PredictedRows(*columns)._replace(fits=self.fits[:, rows] if len(self.fits) else UNKNOWN)
+
+
+class SplitRecord(NamedTuple):
+    """All rows that a run divides, and their sides. What is not known, or does not apply, is an empty array.
+
+    Attributes:
+        labels: A number for each label.
+        hashes: Of each row as it was read; 0 if the code has made it.
+        positions: Of each row in the table that was read; -1 likewise.
+        contents: A hash that a row shares only with its copies.
+        times: The rank of each row in the order of time.
+        groups: Those that the split keeps together.
+        members: The training, scored and validation rows of each fold, one after the other. A split has one fold.
+        sizes: For each fold, how many of these it has.
+    """
+
+    labels: Array = UNKNOWN
+    hashes: Array = UNKNOWN
+    positions: Array = UNKNOWN
+    contents: Array = UNKNOWN
+    times: Array = UNKNOWN
+    groups: Array = UNKNOWN
+    members: Array = UNKNOWN
+    sizes: Array = UNKNOWN
+
+    def with_folds(self, folds: Sequence[Fold]) -> SplitRecord:
+        """Return it with the sides of some folds."""
+        members = np.concatenate([rows for fold in folds for rows in fold]).astype(np.int32)
+        return self._replace(members=members, sizes=np.array([list(map(len, fold)) for fold in folds]))
+
+    def folds(self) -> list[Fold]:
+        """Return the sides of each fold."""
+        sides = iter(np.split(self.members.astype(np.intp), self.sizes.cumsum()))
+        return [Fold(next(sides), next(sides), next(sides)) for _ in self.sizes]
 
 
 class MetricFacts(NamedTuple):
@@ -117,11 +159,16 @@ class ScoredRun(NamedTuple):
         files: The files that it has opened in the sandbox.
         modules: The paths of the modules that it has imported.
         failing: The statements that have failed, as `statement_hash` has them.
+        split_rule: What two splits have in common if only their rows differ; empty if it cannot take other rows.
+        is_filtered_by_label: Whether its labels seem to decide which rows reach the split.
+        keeps_rows: On the split of a base: whether it has the same test rows, and the same training rows, under false
+            labels. Empty if that was not seen.
     """
 
     stage: int = Stage.RUN
     test: PredictedRows = PredictedRows()
     folds: PredictedRows = PredictedRows()
+    split: SplitRecord = SplitRecord()
     metric: MetricFacts = MetricFacts()
     code: CodeFacts = CodeFacts()
     table: str = ""
@@ -133,6 +180,9 @@ class ScoredRun(NamedTuple):
     files: tuple[str, ...] = ()
     modules: tuple[str, ...] = ()
     failing: tuple[str, ...] = ()
+    split_rule: str = ""
+    is_filtered_by_label: bool = False
+    keeps_rows: tuple[bool, ...] = ()
 
     def has_same_predictions(self, other: ScoredRun) -> bool:
         """Return whether two runs of the same code have given the same."""
@@ -144,9 +194,9 @@ class ScoredRun(NamedTuple):
 
     def to_bytes(self, note: Any = None) -> bytes:
         """Return it without any pickle, together with a record or plain data of the caller."""
-        stage, test, folds, *rest = self
+        stage, test, folds, split, *rest = self
         facts = compact(encode((int(stage), tuple(rest), note)))
-        arrays = [np.frombuffer(facts, np.uint8), *test, *folds]
+        arrays = [np.frombuffer(facts, np.uint8), *test, *folds, *split]
         file = io.BytesIO()
         np.savez(file, *arrays)
         return file.getvalue()
@@ -160,7 +210,8 @@ def read_scored_run(data: bytes) -> tuple[ScoredRun, Any]:
         stage, (metric, code, *rest), note = decode(json.loads(facts.tobytes()))
         count = len(PredictedRows._fields)
         test = PredictedRows(*arrays[:count])
-        folds = PredictedRows(*arrays[count:])
-        return ScoredRun(stage, test, folds, MetricFacts(*metric), CodeFacts(*code), *rest), note
+        folds = PredictedRows(*arrays[count : 2 * count])
+        split = SplitRecord(*arrays[2 * count :])
+        return ScoredRun(stage, test, folds, split, MetricFacts(*metric), CodeFacts(*code), *rest), note
     except Exception as error:  # a sandbox may send anything, and a later release may have stored it
         raise ValueError("these are not the predictions of a run") from error

@@ -22,12 +22,14 @@ from ...rows.scorers import LibraryScorer, MetricFunction, OwnScorer, Scorer, fr
 from ...rows.tables import ValuePath, column_names, hash_values, read_column, tables_in
 from ...running.first_run.choosing import ScoreCandidate, is_of_same_model
 from ...running.first_run.statement_facts import StatementFacts
+from ...running.splitters import Splitter
 from ...running.tracing.trace import SeenScore
 from ...running.tracing.watching import Pair
 from ..folds.hiding import LabelLayout, Tables
 from .code_facts import code_facts, is_library_prediction, statement_hash
 from .row_finder import ProbedRows, RowFinder
 from .scored_run import UNKNOWN, MetricFacts, PredictedRows, ScoredRun
+from .splits import describe_rule, record_split
 
 MAX_SAMPLED_LABELS = 2_000
 MAX_PROBED_FOLDS = 10
@@ -136,9 +138,22 @@ class RunScore:
         is_direct = all(call.model is not None and call.model.is_direct for call in self.calls)
         return [ProbedRows(self.rows, fold) for fold in folds[: 1 if is_direct else MAX_PROBED_FOLDS]]
 
+    @property
+    def splitter(self) -> Splitter | None:
+        """None if no study could follow its split."""
+        return None if self.main.candidate is None else self.main.candidate.splitter
+
     @cached_property
     def identities(self) -> tuple[PredictedRows, str]:
         """The hash and the position of each divided row, and a hash of the tables in which they were found."""
+        located, table = self._located
+        if (located.positions[self.rows.scored] >= 0).all():
+            return located, table
+        return PredictedRows(positions=located.numbers if self.rows.is_split else UNKNOWN, numbers=located.numbers), ""
+
+    @cached_property
+    def _located(self) -> tuple[PredictedRows, str]:
+        """A row that is in no table that was read has the position -1."""
         count = len(self.rows.split.labels)
         hashes = np.zeros(count, np.uint64)
         positions = np.full(count, -1)
@@ -151,12 +166,12 @@ class RunScore:
             hashes[rows[places]] += of_table[places]
             positions[rows[places]] = places
             total += of_table.sum()
-        if (positions[self.rows.scored] >= 0).all():
-            return PredictedRows(hashes=hashes, positions=positions), str(total[0])
-        return PredictedRows(positions=np.arange(count) if self.rows.is_split else UNKNOWN), ""
+        return PredictedRows(hashes=hashes, positions=positions, numbers=np.arange(count)), str(total[0])
 
-    def describe(self, *, fits_folds: bool) -> ScoredRun:
-        """Return what the run shows. A cross-validation keeps no predictions, unless it `fits_folds` again."""
+    def describe(self, *, fits_folds: bool, sampled_labels: Array | None = None) -> ScoredRun:
+        """Return what the run shows. A cross-validation keeps no predictions, unless it `fits_folds` again.
+
+        Its metric is sampled on its test labels, unless others are given."""
         checked, main = self.checked, self.main
         identities, table = self.identities
         scored = self.rows.scored
@@ -171,10 +186,13 @@ class RunScore:
             labels, predictions = scored_arrays(self.calls, main.position)
             test = test._replace(labels=labels, fits=predictions[None], weights=self._weights())
         code = code_facts(checked, main, self.rows.split.labels)
+        split, is_copy = record_split(checked, self.rows, self.splitter, self._located[0])
         down_to_split = checked.run.facts[: self.split_statement + 1]
         return ScoredRun(
-            test=test,
-            metric=self._metric_facts(test.labels),
+            test=test._replace(is_copy=is_copy),
+            split=split,
+            split_rule=describe_rule(checked.trace, self.splitter),
+            metric=self._metric_facts(test.labels if sampled_labels is None else sampled_labels),
             code=code._replace(computed_inputs=self._computed_inputs()),
             table=table,
             is_ordered=arrangement is not None and arrangement.is_ordered,

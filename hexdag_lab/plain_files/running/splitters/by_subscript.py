@@ -23,9 +23,11 @@ class SubscriptSplitter(Splitter):
 
     Attributes:
         windows: Her other windows of time before the test rows, which move back with a fold.
+        written: The rows that the subscripts name, if the run has given them the `holdout` in their place.
     """
 
     windows: list[RowNumbers]
+    written: Fold | None = None
 
     @classmethod
     def find(cls, trace: Trace, scored: ScoredLabels) -> Self | None:
@@ -67,7 +69,8 @@ class SubscriptSplitter(Splitter):
 
     def deal(self, fold: Fold) -> Deal:
         """Let her subscripts give the fold's rows."""
-        swaps = [(self.holdout.train, fold.train), (self.holdout.scored, fold.scored)]
+        written = self.written or self.holdout
+        swaps = [(written.train, fold.train), (written.scored, fold.scored)]
         order = self.arrangement
         if isinstance(order, InTime):
             distance = order.start_of(self.holdout.scored) - order.start_of(fold.scored)
