@@ -169,6 +169,8 @@ def match_rows(old: ScoredRun, new: ScoredRun) -> RowMatch | None:
     """Return None unless the file drops or adds rows above a split that is otherwise that of the base."""
     if not _has_same_rule(old, new):
         return None
+    if old.split_rule != GIVEN and _are_same(old.split, new.split):  # as after most edits
+        return None
     places = _find_places(old.split, new.split)
     if places is None:
         return None
@@ -181,6 +183,10 @@ def match_rows(old: ScoredRun, new: ScoredRun) -> RowMatch | None:
     if has_new_rows and old.is_filtered_by_label and not new.is_filtered_by_label:
         return None  # the base's test rows lack the hard ones, which the edit rightly brings back
     return match if has_new_rows or (places < 0).any() else None
+
+
+def _are_same(old: SplitRecord, new: SplitRecord) -> bool:
+    return np.array_equal(old.hashes, new.hashes) and np.array_equal(old.positions, new.positions)
 
 
 def _has_same_rule(old: ScoredRun, new: ScoredRun) -> bool:
