@@ -1,9 +1,10 @@
 """Does an assistant that follows `keep` end with a better model than one that follows the printed score?
 
-    python -m tests.benchmarks.edit_series HOUSING.csv BOOKINGS.csv CREDIT.csv [--draws N] [--write]
+    python -m tests.benchmarks.edit_series HOUSING.csv BOOKINGS.csv CREDIT.csv [--checked N] [--draws N] [--write]
 
 Each draw takes some rows of a table, and tries all its edits in a random order. A rule keeps each edit or takes it
-back. For `keep`, each edit goes through `hx.check`. The rows that were not drawn give the true gain of the last model.
+back. The rows that were not drawn give the true gain of the last model. A few series go through `hx.check`; for a
+precise figure, more are fitted in this process, and go to the same rule.
 docs/benchmarks.md names the sources of the tables.
 """
 
@@ -16,15 +17,21 @@ import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import chdir, redirect_stdout
 from functools import cache
+from itertools import chain, count, starmap
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
 from sklearn.metrics import mean_absolute_error, roc_auc_score
-from sklearn.model_selection import train_test_split
+from sklearn.model_selection import KFold, train_test_split
 
 import hexdag_lab as hx
+from hexdag_lab.core.evidence.keep_rule import REASONS_TO_KEEP
+from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
+from hexdag_lab.core.runs.metrics import Direction
+from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
+from hexdag_lab.plain_files.judging.folds.preparation import FOLDS
 from tests.benchmarks.page import publish
 
 MAX_FRESH_ROWS = 8000
@@ -56,6 +63,7 @@ SMALL_TREES = {"max_iter": 40, "learning_rate": 0.15, "max_leaf_nodes": 15, "max
 Edit = str | Mapping[str, Any]
 """A line that changes `X`, or settings of the model."""
 Kept = frozenset[int]
+NO_EDITS: Kept = frozenset()
 
 
 class Table(NamedTuple):
@@ -65,8 +73,16 @@ class Table(NamedTuple):
     features: str
     model: str
     settings: Mapping[str, Any]
-    error: Callable[[Any, Any], float]
+    metric: Callable[[Any, Any], float]
+    best: Direction
     edits: Sequence[Edit]
+
+    def score(self, labels: Any, predictions: Any) -> Any:
+        return hx.score(self.metric, labels, predictions, best=self.best)
+
+    def error(self, labels: Any, predictions: Any) -> float:
+        value = self.metric(labels, predictions)
+        return value if self.best == "min" else 1 - value
 
     def script(self, kept: Kept) -> str:
         lines = []
@@ -86,6 +102,7 @@ HOUSING = Table(
     BOOSTING,
     SMALL_TREES,
     mean_absolute_error,
+    "min",
     [
         'X["rooms"] = df.total_rooms / df.households',
         'X["people"] = df.population / df.households',
@@ -114,6 +131,7 @@ X["room"] = df["reserved_room_type"].map(ord)
     BOOSTING,
     SMALL_TREES,
     mean_absolute_error,
+    "min",
     [
         'X["day_of_year"] = date.dt.dayofyear',
         'X["weekday"] = date.dt.weekday',
@@ -139,7 +157,8 @@ X = df[["Seniority", "Time", "Age", "Expenses", "Income", "Amount", "Price"]].fi
 """,
     LOGISTIC,
     {"max_iter": 300},
-    lambda labels, predictions: 1 - roc_auc_score(labels, predictions),
+    roc_auc_score,
+    "max",
     [
         'X["has_records"] = (df.Records == "yes").astype(int)',
         'X["part_time"] = (df.Job == "partime").astype(int)',
@@ -160,70 +179,114 @@ X = df[["Seniority", "Time", "Age", "Expenses", "Income", "Amount", "Price"]].fi
 TABLES = {"housing": HOUSING, "hotel": HOTEL, "credit": CREDIT}
 
 
-class Errors(NamedTuple):
-    on_test_rows: float
-    on_fresh_rows: float
-
-
 class Outcome(NamedTuple):
-    """The true gain of each rule, in percent of the first error, and what `keep` has led to."""
+    """The true gain of each rule, in percent of the first error."""
 
     keep: float
     printed: float
     best: float
-    keep_on_test_rows: float
-    kept: int
 
 
-def measure_errors(table: Table, rows: pd.DataFrame, kept: Kept) -> Errors:
-    """Fit a version on the training rows of its script, and score it also on the rows that were not drawn."""
-    train, test = train_test_split(np.arange(table.rows), test_size=0.2, random_state=0)
-    names = {"df": rows.copy(), "train": train, "scored": np.r_[test, table.rows : len(rows)]}
-    with redirect_stdout(io.StringIO()):
-        exec(table.script(kept).replace(READ, "").replace(SPLIT, GIVEN_SPLIT), names)
-    labels = np.split(names["y_test"].to_numpy(), [len(test)])
-    predictions = np.split(names["pred"], [len(test)])
-    return Errors(*map(table.error, labels, predictions))
+class Series:
+    """One draw of a table's rows and of the order of its edits."""
+
+    def __init__(self, table: Table, all_rows: pd.DataFrame, draw: int) -> None:
+        self._table = table
+        self._rows = all_rows.sample(frac=1, random_state=draw, ignore_index=True)[: table.rows + MAX_FRESH_ROWS]
+        self._order = np.random.default_rng(draw).permutation(len(table.edits)).tolist()
+        self._train, self._test = train_test_split(np.arange(table.rows), test_size=0.2, random_state=0)
+        self._on_other_rows = cache(self._predict_other_rows)
+        self._on_folds = cache(self._predict_folds)
+
+    def _predict(self, kept: Kept, train: Any, scored: Any) -> Any:
+        """Return the labels and the predictions of some rows, as two rows of one array."""
+        rows = self._rows[: max(self._table.rows, scored.max() + 1)]
+        names = {"df": rows.copy(), "train": train, "scored": scored}
+        with redirect_stdout(io.StringIO()):
+            exec(self._table.script(kept).replace(READ, "").replace(SPLIT, GIVEN_SPLIT), names)
+        return np.array([names["y_test"], names["pred"]])
+
+    def _predict_other_rows(self, kept: Kept) -> list[Any]:
+        """Return those of the test rows, and those of the rows that were not drawn."""
+        both = self._predict(kept, self._train, np.r_[self._test, self._table.rows : len(self._rows)])
+        return np.split(both, [len(self._test)], axis=1)
+
+    def _predict_folds(self, kept: Kept) -> Any:
+        folds = KFold(FOLDS).split(self._train)
+        return np.hstack([self._predict(kept, self._train[fit], self._train[scored]) for fit, scored in folds])
+
+    def _printed_error(self, kept: Kept) -> float:
+        return self._table.error(*self._on_other_rows(kept)[0])
+
+    def _true_error(self, kept: Kept) -> float:
+        return self._table.error(*self._on_other_rows(kept)[1])
+
+    def _follow(self, keeps: Callable[[Kept, Kept], bool]) -> float:
+        """Return the true gain of the edits that a rule keeps."""
+        kept = NO_EDITS
+        for edit in self._order:
+            if keeps(kept, kept | {edit}):
+                kept |= {edit}
+        return 100 * (1 - self._true_error(kept) / self._true_error(NO_EDITS))
+
+    def follow_check(self) -> float:
+        """Send each edit through `hx.check`."""
+        with (
+            tempfile.TemporaryDirectory() as folder,
+            chdir(folder),
+            hx.Lab(pool="inline", store="memory://", owner="dana") as lab,
+        ):
+            self._rows[: self._table.rows].to_csv("rows.csv", index=False)
+
+            def keeps(_before: Kept, after: Kept) -> bool:
+                Path("train.py").write_text(self._table.script(after))
+                report = hx.check("train.py", lab=lab)
+                if report.evidence is not None and report.keep is None:
+                    print(f"unchecked: {report.evidence.why}", file=sys.stderr)
+                return bool(report.keep)
+
+            keeps(NO_EDITS, NO_EDITS)
+            return self._follow(keeps)
+
+    def follow_rule(self) -> float:
+        """Fit the same models in this process, and give their predictions to the rule that `check` uses."""
+        uses = count(FIRST_USES)
+
+        def pair(before: Any, after: Any) -> PairedScores:
+            return PairedScores(*([self._table.score(*predicted)] for predicted in (before, after)))
+
+        def keeps(before: Kept, after: Kept) -> bool:
+            test = pair(self._on_other_rows(before)[0], self._on_other_rows(after)[0])
+            folds = pair(self._on_folds(before), self._on_folds(after))
+            return judge(test, folds, best=self._table.best, versions=next(uses)).keep_reason in REASONS_TO_KEEP
+
+        return self._follow(keeps)
+
+    def outcome(self, follow_keep: Callable[[Series], float]) -> Outcome:
+        by_printed = self._follow(lambda old, new: self._printed_error(new) < self._printed_error(old))
+        by_truth = self._follow(lambda old, new: self._true_error(new) < self._true_error(old))
+        return Outcome(follow_keep(self), by_printed, by_truth)
 
 
-def follow(order: Sequence[int], keeps: Callable[[Kept, Kept], bool]) -> Kept:
-    kept: Kept = frozenset()
-    for edit in order:
-        if keeps(kept, kept | {edit}):
-            kept |= {edit}
-    return kept
+def measure(
+    tables: Mapping[str, pd.DataFrame], follow_keep: Callable[[Series], float], draws: int
+) -> dict[str, list[Outcome]]:
+    outcomes: dict[str, list[Outcome]] = {name: [] for name in tables}
+    for draw in range(draws):
+        for name, rows in tables.items():
+            outcomes[name].append(Series(TABLES[name], rows, draw).outcome(follow_keep))
+            print(name, draw, outcomes[name][-1], file=sys.stderr, flush=True)
+    return outcomes
 
 
-def follow_keep(table: Table, rows: pd.DataFrame, order: Sequence[int]) -> Kept:
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        chdir(folder),
-        hx.Lab(pool="inline", store="memory://", owner="dana") as lab,
-    ):
-        rows[: table.rows].to_csv("rows.csv", index=False)
-
-        def keeps(_before: Kept, after: Kept) -> bool:
-            Path("train.py").write_text(table.script(after))
-            report = hx.check("train.py", lab=lab)
-            if report.evidence is not None and report.keep is None:
-                print(f"unchecked: {report.evidence.why}", file=sys.stderr)
-            return bool(report.keep)
-
-        keeps(frozenset(), frozenset())
-        return follow(order, keeps)
-
-
-def run_draw(table: Table, all_rows: pd.DataFrame, draw: int) -> Outcome:
-    rows = all_rows.sample(frac=1, random_state=draw, ignore_index=True)[: table.rows + MAX_FRESH_ROWS]
-    order = np.random.default_rng(draw).permutation(len(table.edits)).tolist()
-    errors = cache(lambda kept: measure_errors(table, rows, kept))
-    by_keep = follow_keep(table, rows, order)
-    by_printed = follow(order, lambda old, new: errors(new).on_test_rows < errors(old).on_test_rows)
-    by_truth = follow(order, lambda old, new: errors(new).on_fresh_rows < errors(old).on_fresh_rows)
-    first = errors(frozenset())
-    gains = (100 * (1 - errors(kept).on_fresh_rows / first.on_fresh_rows) for kept in (by_keep, by_printed, by_truth))
-    on_test_rows = 100 * (1 - errors(by_keep).on_test_rows / first.on_test_rows)
-    return Outcome(*gains, on_test_rows, len(by_keep))
+def spell_table(title: str, outcomes: Mapping[str, Sequence[Outcome]]) -> str:
+    head = [
+        f"| {title} | series | following `keep` | following the printed score | the best possible "
+        "| lead of `keep`, in points | share of the best |",
+        "| --- | --- | --- | --- | --- | --- | --- |",
+    ]
+    rows = {**outcomes, "all": list(chain(*outcomes.values()))}
+    return "\n".join([*head, *starmap(spell_row, rows.items())])
 
 
 def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
@@ -245,22 +308,14 @@ def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("files", nargs=len(TABLES), type=Path, metavar="CSV", help=f"of {', '.join(TABLES)}")
-    parser.add_argument("--draws", type=int, default=6)
-    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
+    parser.add_argument("--checked", type=int, default=3, help="the series of each table that go through `check`")
+    parser.add_argument("--draws", type=int, default=20, help="those that go to the rule in this process")
+    parser.add_argument("--write", action="store_true", help="put the tables into docs/benchmarks.md")
     options = parser.parse_args()
     tables = dict(zip(TABLES, map(pd.read_csv, options.files), strict=True))
-    outcomes: dict[str, list[Outcome]] = {name: [] for name in TABLES}
-    for draw in range(options.draws):
-        for name, table in TABLES.items():
-            outcomes[name].append(run_draw(table, tables[name], draw))
-            print(name, draw, outcomes[name][-1], file=sys.stderr, flush=True)
-    outcomes["all"] = [outcome for name in TABLES for outcome in outcomes[name]]
-    head = [
-        "| table | series | following `keep` | following the printed score | the best possible "
-        "| lead of `keep`, in points | share of the best |",
-        "| --- | --- | --- | --- | --- | --- | --- |",
-    ]
-    text = "\n".join([*head, *(spell_row(name, rows) for name, rows in outcomes.items())])
+    checked = spell_table("through `check`", measure(tables, Series.follow_check, options.checked))
+    ruled = spell_table("in one process", measure(tables, Series.follow_rule, options.draws))
+    text = f"{checked}\n\n{ruled}"
     print(text)
     if options.write:
         publish("edit_series", text)
