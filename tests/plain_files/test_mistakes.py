@@ -12,6 +12,7 @@ from hexdag_lab.plain_files.judging.comparison.mistakes import explain_loss, fai
 from hexdag_lab.plain_files.judging.comparison.probed_edit import _first_failure
 from hexdag_lab.plain_files.judging.version_runs.scored_run import MetricFacts
 from hexdag_lab.plain_files.reporting.report_text import ReportText
+from tests.depth import deep
 from tests.plain_files.edit_table import ACCURACY, ADD_C, below
 from tests.plain_files.edited_files import KINDS, SPLIT, Edit, check_edit, replaced, write_files, write_visits
 
@@ -115,6 +116,7 @@ class TestChecks:
         assert third.version == 2
         assert third.keep is not None
 
+    @deep
     def test_what_the_mistake_of_a_named_base_is_worth_is_measured(self, tmp_path, lab):
         edit = Edit("script", FIXED | {"['a', 'b', 'c']": "['noise']"}, REFIT | ADD_C)
         comparison = check_edit(tmp_path, edit, lab).result.comparison

@@ -133,11 +133,11 @@ class TestChecks:
         assert evidence.holdout_after != pytest.approx(second.value)
         assert "not by its printed score" in str(second)
         assert second.result.comparison.folds is not None
-        assert second.result.test_rows == first.result.test_rows  # whose uses it adds to
         assert (third.evidence.verdict, third.evidence.holdout_before) == ("better", pytest.approx(second.value))
+        assert third.history().uses_of(first.result.test_rows, "").count == 3  # each has run on the first split
         assert (third.total.verdict, third.total.holdout_before) == ("better", pytest.approx(first.value))
 
-    @pytest.mark.parametrize("name", either(list(GAINS)[:2], list(GAINS)))
+    @pytest.mark.parametrize("name", either(["a cut that moves"], list(GAINS)))
     def test_a_gain_is_found_with(self, tmp_path, lab, name):
         edit, has_folds = GAINS[name]
         comparison = check_edit(tmp_path, edit, lab).result.comparison

@@ -87,6 +87,11 @@ class BaseComparison:
         """The text of the first removed finding that made the base's score untrue; empty if none did."""
         return first_mistake(self.removed, self.evidence.holdout_before)
 
+    @property
+    def remarks_on_rows(self) -> list[Finding]:
+        """Why the compared scores are not the printed ones; empty if they are."""
+        return [finding for finding in self.evidence.found if finding.check == "other_rows"]
+
     def to_dict(self) -> dict[str, Any]:
         """Return it as plain data, for JSON. The `total` is not part of it."""
         return self.scores_to_dict() | {

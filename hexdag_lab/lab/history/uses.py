@@ -55,11 +55,13 @@ def _count_uses(log: HistoryLog, test_rows: str, user: int, predictions: str, ow
 def _scored_versions(log: HistoryLog, test_rows: str) -> Iterator[int]:
     for version in log.versions.values():
         for score in version.scores:
-            if score.test_rows != test_rows:
-                continue
-            yield version.number
-            if score.base in log.versions and score.verdict != "unchecked":  # it has run on these rows too
-                yield score.base
+            base = None if score.base is None or score.verdict == "unchecked" else log.versions.get(score.base)
+            if score.test_rows == test_rows:
+                yield version.number
+                if base is not None:  # it has run on these rows too
+                    yield base.number
+            elif base is not None and any(other.test_rows == test_rows for other in base.scores):
+                yield version.number  # it drops or adds rows, and has run on the split of its base
 
 
 def _studies(log: HistoryLog, *, but: str) -> Iterator[RunState]:

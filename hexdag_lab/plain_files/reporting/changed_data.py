@@ -14,7 +14,8 @@ def describe_new_rows(check: FileCheck, version: FileVersion, history: FileHisto
     comparison = check.comparison
     if comparison is not None and comparison.version is not None and comparison.evidence.verdict != "unchecked":
         recorded = history.version(comparison.version).score
-        if earlier := _score_on_other_rows(recorded, check, comparison.evidence.holdout_before):
+        earlier = _score_on_other_rows(recorded, check, comparison.evidence.holdout_before)
+        if earlier and not comparison.remarks_on_rows:
             return f"The data has changed since {comparison.base} scored {earlier}. Both versions ran on today's rows."
     if check.score is not None and len(version.scores) > 1:
         earlier = _score_on_other_rows(version.scores[-2], check, check.score.value)

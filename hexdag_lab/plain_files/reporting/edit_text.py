@@ -184,7 +184,7 @@ class EditText(NamedTuple):
     def notes(self) -> list[str]:
         """What the answer cannot be understood without."""
         comparison = self.comparison
-        notes = []
+        notes = [safe_line(finding.text) for finding in comparison.remarks_on_rows]
         if comparison.returns_to is not None and not self._is_welcome_return:
             notes.append(f"This is the code of v{comparison.returns_to} again.")
         if self.verdict == "unchecked" and self.why and not comparison.removed:
@@ -198,6 +198,7 @@ class EditText(NamedTuple):
         """What else the comparison has to say, the worst first."""
         evidence = self.comparison.evidence
         told = (finding for finding in evidence.found if not finding.is_routine)
+        told = (finding for finding in told if finding not in self.comparison.remarks_on_rows)  # these are notes
         return [finding for finding in worst_first(told) if evidence.why not in (str(finding), finding.text)]
 
     @property

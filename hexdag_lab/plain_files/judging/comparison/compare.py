@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 from ....core.evidence.file_check import BaseComparison
 from ....core.evidence.verdict_rule import FIRST_USES
-from ....core.studies.plan_parts import HoldoutUses
 from ....lab.history.settings import UNKNOWN, Settings
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
@@ -31,13 +30,11 @@ class _JudgedEdit(NamedTuple):
 
     Attributes:
         is_behind_mistake: See `EditComparison`.
-        uses_of_base: Those of the base's test rows, if the file was compared on these and not on its own.
     """
 
     comparison: BaseComparison
     has_same_evaluation: bool | None
     is_behind_mistake: bool
-    uses_of_base: HoldoutUses | None
 
 
 def compare(
@@ -90,7 +87,7 @@ def compare(
         if comparison.evidence.verdict != "unchecked":
             total = compare_with_first(present, series.starts_for(comparison.version), comparison)
     comparison = replace(comparison, total=total, returns_to=series.returns_to)
-    return Compared(comparison, edit.uses_of_base or uses, kept.new, edit.has_same_evaluation)
+    return Compared(comparison, uses, kept.new, edit.has_same_evaluation)
 
 
 def _compare_with_fitting_base(
@@ -118,7 +115,7 @@ def _judge(pair: VersionPair) -> _JudgedEdit:
     has_same_evaluation = pair.has_same_evaluation()
     edit = EditComparison(pair)
     comparison = edit.run()
-    return _JudgedEdit(comparison, has_same_evaluation, edit.is_behind_mistake, pair.uses_of_base)
+    return _JudgedEdit(comparison, has_same_evaluation, edit.is_behind_mistake)
 
 
 def _with_earlier_results(checked: CheckedFile, code: BaseCode, kept: KeptResults) -> FirstScore:

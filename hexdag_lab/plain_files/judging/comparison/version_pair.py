@@ -99,7 +99,6 @@ class VersionPair:
 
     Attributes:
         on_base_split: Set if the file drops or adds rows above the split, and `new` runs on that of the base.
-        uses_of_base: Those of the base's test rows in that case.
     """
 
     def __init__(self, present: PresentVersion, base: BaseCode, *, needs_folds: bool = True) -> None:
@@ -110,7 +109,7 @@ class VersionPair:
         job = present.results.job
         self.new = self._own = present.results
         self.on_base_split: BaseSplitRun | None = None
-        self.uses_of_base: HoldoutUses | None = None
+        self._uses = present.uses
         self._other_rows: BaseSplitRun | None = None
         self.old = self._make_side(base, job._replace(known=present.kept.get(base, job.metric), folds=folds))
 
@@ -201,11 +200,7 @@ class VersionPair:
         # Each such edit has test rows of its own, and that must not make every one a first look at the base's.
         may_rows_move = bool(present.first.draws.pairs)
         of_base, of_file = (first_use(scored, may_rows_move=may_rows_move) for scored in self.sides())
-        self.uses_of_base = present.uses_of(of_base.test_rows, of_file.baseline)
-
-    @property
-    def _uses(self) -> int:
-        return max(self.present.uses, 0 if self.uses_of_base is None else self.uses_of_base.count)
+        self._uses = max(self._uses, present.uses_of(of_base.test_rows, of_file.baseline).count)
 
     def _take_metric(self, metric: str) -> None:
         """Score the file by the metric of the base, which it still computes, although a new one comes first."""
@@ -399,13 +394,13 @@ class VersionPair:
         if self.on_base_split is not None and not self._has_own_test_rows():
             text = f"Your file drops or adds rows, so it was compared on the split of {base}, not by its printed score"
             if lost := self.on_base_split.lost:
-                text += f". For the {counted(lost, 'test row')} that it lacks, both have the prediction of {base}"
-            remarks.append(remark("other_rows", text))
+                text += f". It lacks {counted(lost, 'test row')}, for which both have the prediction of {base}"
+            remarks.append(remark("other_rows", f"{text}."))
         if copies := len(old.test.labels) - len(compared[0].labels):
             text = (
                 f"The compared scores are not the printed ones: they leave out {counted(copies, 'duplicated test row')}"
             )
-            remarks.append(remark("other_rows", text))
+            remarks.append(remark("other_rows", f"{text}."))
         return remarks
 
     def _has_own_test_rows(self) -> bool:
