@@ -38,9 +38,9 @@ def test_what_a_probe_has_exposed_stays_with_its_version_until_an_edit_removes_i
     write_visits(tmp_path)
     still_there = replaced(edit.after, {"Ridge()": "Ridge(5)"})
     removed = replaced(edit.before, {"Ridge()": "Ridge(5)"})
-    _, *reports = (
-        hx.check(write_files(tmp_path, files), lab=lab) for files in (edit.before, edit.after, still_there, removed)
-    )
+    # A rejected version is no base unless it is named.
+    checks = (edit.before, None), (edit.after, None), (still_there, 2), (removed, 3)
+    _, *reports = (hx.check(write_files(tmp_path, files), base=base, lab=lab) for files, base in checks)
     assert [report.evidence.verdict for report in reports] == ["unchecked"] * 3
     assert all(reason.removesuffix(".") in report.evidence.why for report in reports)
     assert [bool(report.result.comparison.removed) for report in reports] == [False, False, True]
