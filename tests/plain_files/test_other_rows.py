@@ -134,7 +134,8 @@ class TestChecks:
         assert "not by its printed score" in str(second)
         assert second.result.comparison.folds is not None
         assert (third.evidence.verdict, third.evidence.holdout_before) == ("better", pytest.approx(second.value))
-        assert third.history().uses_of(first.result.test_rows, "").count == 3  # each has run on the first split
+        history = third.history()
+        assert history.uses_of(history[0].score.test_rows, "").count == 3  # each has run on the first split
         assert (third.total.verdict, third.total.holdout_before) == ("better", pytest.approx(first.value))
 
     @pytest.mark.parametrize("name", either(["a cut that moves"], list(GAINS)))

@@ -136,7 +136,7 @@ def test_a_result_is_plain_data():
         stage=Stage.PROBED, metric=MetricFacts("f1", 0.5, "max", (None, 0.25)), failed=(failed("overlap", "Copies"),)
     )
     again, note = read_scored_run(run.to_bytes(("a note",)))
-    assert (again.stage, again[3:], note) == (run.stage, run[3:], ("a note",))
+    assert (again.stage, again[4:], note) == (run.stage, run[4:], ("a note",))
     assert all(map(np.array_equal, again.test, run.test))
     with_objects = run._replace(test=PredictedRows(np.array([print], object))).to_bytes()
     for data in (with_objects, pickle.dumps(run), b""):
