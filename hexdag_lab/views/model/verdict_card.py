@@ -54,7 +54,9 @@ def card_of_edit(text: ReportText, changes: ChangedLines | None) -> VerdictCardD
     comparison = edit.comparison
     evidence = comparison.evidence
     is_beside_the_point = bool(comparison.removed) or comparison.keep_reason == "same"
-    caption = [] if edit.verdict == "unchecked" else [f"on {score.rows:,} test rows"]  # else they may be other rows
+    caption = []
+    if edit.verdict != "unchecked":  # else the two scores may be of other rows
+        caption.append(f"on {evidence.rows or score.rows:,} test rows")
     if evidence.holdout_best is not None:
         caption.append(f"{better(evidence.holdout_best)} is better")
     return {
