@@ -19,7 +19,7 @@ from ..first_stage import CheckedFile
 from ..version_runs.scored_run import ScoredRun, read_scored_run
 from .base import EarlierChecks
 
-FORMAT = 3  #: of a result. With another, nothing that was kept is used
+FORMAT = 4  #: of a result. With another, nothing that was kept is used
 
 
 class KeptResults:
