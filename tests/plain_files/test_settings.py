@@ -127,6 +127,18 @@ def test_an_optional_file_that_comes_is_an_edit_unless_the_code_explains_it(lab)
     assert not base_beside(history[0], after_run("override.yaml")).uncompared
 
 
+def test_another_variable_makes_no_version_and_no_verdict(lab):
+    def with_alpha(value):
+        code = after_run()
+        return code._replace(settings=code.settings._replace(variables={"ALPHA": value}))
+
+    history = history_of(lab)
+    assert [history.record(with_alpha(value)).number for value in "12"] == [1, 1]
+    write({"job.py": "a = 2\n"})
+    assert not base_beside(history[0], with_alpha("2")).uncompared
+    assert "$ALPHA" in base_beside(history[0], with_alpha("3")).uncompared
+
+
 def test_an_old_table_is_not_joined_to_new_rows(lab):
     history = history_of(lab, {"regions.csv": "a,1\n"})
     write({"regions.csv": "a,1\nb,2\n"})

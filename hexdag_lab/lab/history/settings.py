@@ -16,7 +16,7 @@ from ...core.runs.files import Files, Site
 from ...worker.files.stamps import Disk
 
 MAX_SETTINGS_BYTES = 64_000
-ARGUMENTS = "$@"  #: stands for a script's arguments among the names of files, as "$ALPHA" does for a variable
+ARGUMENTS = "$@"  #: stands for a script's arguments among the names of files
 _BOMS = {  # UTF-32 comes first, since its mark begins with that of UTF-16
     codecs.BOM_UTF32_LE: "utf-32-le",
     codecs.BOM_UTF32_BE: "utf-32-be",
@@ -41,6 +41,7 @@ class Settings(NamedTuple):
         rows: A digest of the files that have them.
         is_whole: Whether all cells have run, so that no file is missing.
         is_known: False for a version of release 0.5. It has only `digests`, and those of its data too.
+        variables: The digests of the environment variables that its code reads. They make no version.
     """
 
     files: Mapping[str, bytes] = {}
@@ -49,6 +50,7 @@ class Settings(NamedTuple):
     rows: str = ""
     is_whole: bool = False
     is_known: bool = True
+    variables: Mapping[str, str] = {}
 
     @property
     def texts(self) -> dict[str, str]:
@@ -61,7 +63,7 @@ class Settings(NamedTuple):
 
     def on_disk(self, home: Path) -> Settings:
         """Return the same files as they are now. Only a run can tell whether the code still reads them."""
-        digests = {name: digest_of_file(path_of(name, home)) for name in self.digests if not name.startswith("$")}
+        digests = {name: digest_of_file(path_of(name, home)) for name in self.digests if name != ARGUMENTS}
         contents = {name: read_settings(path_of(name, home)) for name in self.files}
         files = {name: content for name, content in contents.items() if content is not None}
         return self._replace(files=files, digests={**self.digests, **digests})
@@ -94,6 +96,12 @@ def changed_between(old: Settings, new: Settings) -> list[str]:
     return sorted(name for name in before.keys() & after.keys() if before[name] != after[name])
 
 
+def changed_variables(old: Settings, new: Settings) -> list[str]:
+    """Return the environment variables that both have read, with another value, as in "$ALPHA"."""
+    shared = old.variables.keys() & new.variables.keys()
+    return sorted(f"${name}" for name in shared if old.variables[name] != new.variables[name])
+
+
 def read_by_only_one(old: Settings, new: Settings) -> list[str]:
     """Return the settings that only one of two runs has read, such as an optional file that was added."""
     if not (old.is_whole and new.is_whole):
@@ -110,7 +118,7 @@ def spell_name(name: str) -> str:
 def name_of(path: Path | str, home: Path) -> str:
     """Return the name of a file, which is its path from the code's folder."""
     name = Path(os.path.relpath(path, home)).as_posix()
-    return f"./{name}" if name.startswith("$") else name
+    return f"./{name}" if name == ARGUMENTS else name
 
 
 def path_of(name: str, home: Path) -> Path:

@@ -63,20 +63,19 @@ def settings_of_run(checked: CheckedFile, code: FileCode) -> Settings:
         return {name: stamp.digest for name, (_, stamp) in stamps.items() if roles[name] == role}
 
     is_whole = statement_keys(request.file.texts) == statement_keys(code.cells)
-    of_settings = digests("setting") | of_programs | digests_of_call(request, code)
-    return Settings(files, of_settings, digests("table"), digest_of(sorted(digests("rows").items())), is_whole)
+    rows = digest_of(sorted(digests("rows").items()))
+    settings = Settings(files, digests("setting") | of_programs, digests("table"), rows, is_whole)
+    return with_call(settings, request, code)
 
 
-def digests_of_call(request: FileRequest, code: FileCode) -> dict[str, str]:
-    """Return the digests of a script's arguments, and of the environment variables that some code reads."""
-    digests = {ARGUMENTS: digest_of(*request.args)}
+def with_call(settings: Settings, request: FileRequest, code: FileCode) -> Settings:
+    """Add a script's arguments, and the environment variables that some code reads."""
     text = "\n".join([*code.cells.values(), *code.modules.values()])
-    if "dotenv" in text:  # a kernel that has run the cells has the variables of `.env`, and a terminal has not
-        return digests
-    for variable in _READ_VARIABLE.findall(text):
-        if not (is_secret_name(variable) or _OF_THE_SESSION.fullmatch(variable)):
-            digests[f"${variable}"] = digest_of(os.environ.get(variable))
-    return digests
+    # A kernel that has run the cells has the variables of `.env`, and a terminal has not.
+    names = [] if "dotenv" in text else _READ_VARIABLE.findall(text)
+    names = [name for name in names if not (is_secret_name(name) or _OF_THE_SESSION.fullmatch(name))]
+    variables = {name: digest_of(os.environ.get(name)) for name in names}
+    return settings._replace(digests={**settings.digests, ARGUMENTS: digest_of(*request.args)}, variables=variables)
 
 
 def _stamps_by_name(checked: CheckedFile, code: FileCode) -> dict[str, tuple[Path, Stamp]]:

@@ -86,6 +86,8 @@ class Standing:
         if comparison is None:
             return None if self._is_base_named else True
         base = None if comparison.version is None else self._by_number.get(comparison.version)
+        if base is not None and version.is_accepted and comparison.keep is None and _uncompared(base, self._code):
+            return None  # another variable makes no version, and does not reject the edit that was kept
         if not self._is_base_named:
             # Like another split, such a change could never be kept, so no later edit would get a verdict.
             is_uncompared = base is not None and base.is_accepted and _differ_only_in_uncompared(base, self._code)

@@ -37,7 +37,7 @@ from .comparison.base import Compared
 from .first_stage import CheckedFile, Reporter
 from .loading_files import with_present_loaders, with_saved_model
 from .renumbering import with_prompts
-from .run_settings import digests_of_call, settings_of_run
+from .run_settings import settings_of_run, with_call
 from .standing import Standing
 from .summary import summarize
 
@@ -109,8 +109,7 @@ class VersionJudge:
         code = code.with_settings_of(self._history[-1].stored_code if self._history else None)
         if not code.settings.is_known:
             return code
-        digests = {**code.settings.digests, **digests_of_call(self._request, code)}
-        return code._replace(settings=code.settings._replace(digests=digests))
+        return code._replace(settings=with_call(code.settings, self._request, code))
 
     def _take_as_present(self, code: FileCode) -> None:
         """Find the base of some code, and its place among the versions."""

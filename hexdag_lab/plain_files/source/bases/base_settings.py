@@ -9,7 +9,7 @@ from pathlib import PurePath
 from ....core.base.wording import listed
 from ....core.dag.forms.seeds import is_seed
 from ....lab.history.code import FileCode, changed_settings, has_same_statements
-from ....lab.history.settings import path_of, spell_name, text_of
+from ....lab.history.settings import changed_variables, path_of, spell_name, text_of
 from ....worker.files.stamps import UNSTEADY
 from .base_code import BaseCode
 
@@ -42,7 +42,12 @@ def uncompared_names(base: BaseCode, present: FileCode) -> list[str]:
         is_outdated = PurePath(name).suffix.lower() in TABLE_SUFFIXES and own.rows != today.rows
         return name in own.files and bool(today.digests.get(name)) and not is_outdated
 
-    return [name for name in changed_settings(base.as_file(present.path), present) if not is_compared(name)]
+    return [name for name in _changes(base, present) if not is_compared(name)]
+
+
+def _changes(base: BaseCode, present: FileCode) -> list[str]:
+    old = base.as_file(present.path)
+    return [*changed_settings(old, present), *changed_variables(old.settings, present.settings)]
 
 
 def is_only_uncompared(base: BaseCode, present: FileCode) -> bool:
@@ -51,7 +56,7 @@ def is_only_uncompared(base: BaseCode, present: FileCode) -> bool:
         return False
     old = base.as_file(present.path)
     names = uncompared_names(base, present)
-    return bool(names) and names == changed_settings(old, present) and has_same_statements(old, present)
+    return bool(names) and names == _changes(base, present) and has_same_statements(old, present)
 
 
 def spell_names(names: Sequence[str]) -> str:

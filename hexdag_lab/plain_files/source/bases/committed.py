@@ -14,7 +14,15 @@ from ....core.base.errors import Refused
 from ....core.dag.cells import statements_of
 from ....lab.history.code import FileCode
 from ....lab.history.paired import cells_as, present_cells
-from ....lab.history.settings import MAX_SETTINGS_BYTES, Settings, is_secret_file, is_small_text, name_of, path_of
+from ....lab.history.settings import (
+    ARGUMENTS,
+    MAX_SETTINGS_BYTES,
+    Settings,
+    is_secret_file,
+    is_small_text,
+    name_of,
+    path_of,
+)
 from ....lab.pull.changed_cells import cells_that_run
 from ....lab.pull.documents import Document, document_of
 from .base_code import BaseCode
@@ -64,7 +72,7 @@ def committed_settings(revision: GitRevision, base: BaseCode, present: FileCode,
     digests = dict(today.digests)
     for name in today.digests:
         path = path_of(name, home)
-        if name.startswith("$"):
+        if name == ARGUMENTS:
             continue
         if revision.has_other_content(path):
             digests[name] = _OF_COMMIT
