@@ -23,13 +23,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
-from sklearn.metrics import mean_absolute_error, roc_auc_score
 from sklearn.model_selection import KFold, train_test_split
 
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.keep_rule import REASONS_TO_KEEP
 from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
-from hexdag_lab.core.runs.metrics import Direction
 from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
 from hexdag_lab.plain_files.judging.folds.preparation import FOLDS
 from tests.benchmarks.page import publish
@@ -43,7 +41,7 @@ import numpy as np
 import pandas as pd
 from sklearn.ensemble import HistGradientBoostingRegressor
 from sklearn.linear_model import LogisticRegression
-from sklearn.metrics import mean_absolute_error, roc_auc_score
+from sklearn.metrics import log_loss, mean_absolute_error
 from sklearn.model_selection import train_test_split
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
@@ -56,7 +54,7 @@ print(mean_absolute_error(y_test, pred))
 LOGISTIC = """\
 model = make_pipeline(StandardScaler(), LogisticRegression({settings})).fit(X_train, y_train)
 pred = model.predict_proba(X_test)[:, 1]
-print(roc_auc_score(y_test, pred))
+print(log_loss(y_test, pred))
 """
 SMALL_TREES = {"max_iter": 40, "learning_rate": 0.15, "max_leaf_nodes": 15, "max_bins": 63, "random_state": 0}
 
@@ -73,16 +71,8 @@ class Table(NamedTuple):
     features: str
     model: str
     settings: Mapping[str, Any]
-    metric: Callable[[Any, Any], float]
-    best: Direction
+    losses: Callable[[Any, Any], Any]
     edits: Sequence[Edit]
-
-    def score(self, labels: Any, predictions: Any) -> Any:
-        return hx.score(self.metric, labels, predictions, best=self.best)
-
-    def error(self, labels: Any, predictions: Any) -> float:
-        value = self.metric(labels, predictions)
-        return value if self.best == "min" else 1 - value
 
     def script(self, kept: Kept) -> str:
         lines = []
@@ -96,13 +86,20 @@ class Table(NamedTuple):
         return "".join([IMPORTS, READ, self.features, *lines, SPLIT, self.model.format(settings=arguments)])
 
 
+def absolute_errors(labels: Any, predictions: Any) -> Any:
+    return np.abs(labels - predictions)
+
+
+def log_losses(labels: Any, probabilities: Any) -> Any:
+    return -np.log(np.where(labels == 1, probabilities, 1 - probabilities))
+
+
 HOUSING = Table(
     3000,
     'y = df["median_house_value"]\nX = pd.get_dummies(df.drop(columns="median_house_value"), dtype=float)\n',
     BOOSTING,
     SMALL_TREES,
-    mean_absolute_error,
-    "min",
+    absolute_errors,
     [
         'X["rooms"] = df.total_rooms / df.households',
         'X["people"] = df.population / df.households',
@@ -130,8 +127,7 @@ X["room"] = df["reserved_room_type"].map(ord)
 """,
     BOOSTING,
     SMALL_TREES,
-    mean_absolute_error,
-    "min",
+    absolute_errors,
     [
         'X["day_of_year"] = date.dt.dayofyear',
         'X["weekday"] = date.dt.weekday',
@@ -157,8 +153,7 @@ X = df[["Seniority", "Time", "Age", "Expenses", "Income", "Amount", "Price"]].fi
 """,
     LOGISTIC,
     {"max_iter": 300},
-    roc_auc_score,
-    "max",
+    log_losses,
     [
         'X["has_records"] = (df.Records == "yes").astype(int)',
         'X["part_time"] = (df.Job == "partime").astype(int)',
@@ -195,31 +190,31 @@ class Series:
         self._rows = all_rows.sample(frac=1, random_state=draw, ignore_index=True)[: table.rows + MAX_FRESH_ROWS]
         self._order = np.random.default_rng(draw).permutation(len(table.edits)).tolist()
         self._train, self._test = train_test_split(np.arange(table.rows), test_size=0.2, random_state=0)
-        self._on_other_rows = cache(self._predict_other_rows)
-        self._on_folds = cache(self._predict_folds)
+        self._on_other_rows = cache(self._losses_of_other_rows)
+        self._on_folds = cache(self._losses_of_folds)
 
-    def _predict(self, kept: Kept, train: Any, scored: Any) -> Any:
-        """Return the labels and the predictions of some rows, as two rows of one array."""
+    def _losses(self, kept: Kept, train: Any, scored: Any) -> Any:
+        """Return the loss of each scored row."""
         rows = self._rows[: max(self._table.rows, scored.max() + 1)]
         names = {"df": rows.copy(), "train": train, "scored": scored}
         with redirect_stdout(io.StringIO()):
             exec(self._table.script(kept).replace(READ, "").replace(SPLIT, GIVEN_SPLIT), names)
-        return np.array([names["y_test"], names["pred"]])
+        return self._table.losses(names["y_test"].to_numpy(), names["pred"])
 
-    def _predict_other_rows(self, kept: Kept) -> list[Any]:
+    def _losses_of_other_rows(self, kept: Kept) -> list[Any]:
         """Return those of the test rows, and those of the rows that were not drawn."""
-        both = self._predict(kept, self._train, np.r_[self._test, self._table.rows : len(self._rows)])
-        return np.split(both, [len(self._test)], axis=1)
+        both = self._losses(kept, self._train, np.r_[self._test, self._table.rows : len(self._rows)])
+        return np.split(both, [len(self._test)])
 
-    def _predict_folds(self, kept: Kept) -> Any:
+    def _losses_of_folds(self, kept: Kept) -> Any:
         folds = KFold(FOLDS).split(self._train)
-        return np.hstack([self._predict(kept, self._train[fit], self._train[scored]) for fit, scored in folds])
+        return np.hstack([self._losses(kept, self._train[fit], self._train[scored]) for fit, scored in folds])
 
     def _printed_error(self, kept: Kept) -> float:
-        return self._table.error(*self._on_other_rows(kept)[0])
+        return self._on_other_rows(kept)[0].mean()
 
     def _true_error(self, kept: Kept) -> float:
-        return self._table.error(*self._on_other_rows(kept)[1])
+        return self._on_other_rows(kept)[1].mean()
 
     def _follow(self, keeps: Callable[[Kept, Kept], bool]) -> float:
         """Return the true gain of the edits that a rule keeps."""
@@ -249,16 +244,13 @@ class Series:
             return self._follow(keeps)
 
     def follow_rule(self) -> float:
-        """Fit the same models in this process, and give their predictions to the rule that `check` uses."""
+        """Fit the same models in this process, and give their losses to the rule that `check` uses."""
         uses = count(FIRST_USES)
 
-        def pair(before: Any, after: Any) -> PairedScores:
-            return PairedScores(*([self._table.score(*predicted)] for predicted in (before, after)))
-
         def keeps(before: Kept, after: Kept) -> bool:
-            test = pair(self._on_other_rows(before)[0], self._on_other_rows(after)[0])
-            folds = pair(self._on_folds(before), self._on_folds(after))
-            return judge(test, folds, best=self._table.best, versions=next(uses)).keep_reason in REASONS_TO_KEEP
+            test = PairedScores(self._on_other_rows(before)[:1], self._on_other_rows(after)[:1])
+            folds = PairedScores([self._on_folds(before)], [self._on_folds(after)])
+            return judge(test, folds, best="min", versions=next(uses)).keep_reason in REASONS_TO_KEEP
 
         return self._follow(keeps)
 
@@ -308,8 +300,8 @@ def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("files", nargs=len(TABLES), type=Path, metavar="CSV", help=f"of {', '.join(TABLES)}")
-    parser.add_argument("--checked", type=int, default=3, help="the series of each table that go through `check`")
-    parser.add_argument("--draws", type=int, default=20, help="those that go to the rule in this process")
+    parser.add_argument("--checked", type=int, default=2, help="the series of each table that go through `check`")
+    parser.add_argument("--draws", type=int, default=16, help="those that go to the rule in this process")
     parser.add_argument("--write", action="store_true", help="put the tables into docs/benchmarks.md")
     options = parser.parse_args()
     tables = dict(zip(TABLES, map(pd.read_csv, options.files), strict=True))
