@@ -91,4 +91,4 @@ def _pack_settings(settings: Settings) -> dict[str, Any]:
 
 def _unpack_settings(data: dict[str, Any]) -> Settings:
     files = {name: text.encode("latin-1") for name, text in data["files"].items()}
-    return Settings(**data | {"files": files})
+    return Settings(**data)._replace(files=files)
