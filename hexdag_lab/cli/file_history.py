@@ -61,8 +61,7 @@ def _table(history: FileHistory, options: argparse.Namespace) -> list[str]:
         most = 0 if options.lists_all else max(MIN_ROWS, height - OTHER_LINES)
     lines = history_lines(options.file, list(history), width=width, most=most)
     lines += answer_lines(history.answers)
-    more = ", --all lists all" if 0 < most < len(history) else ""
-    return [*lines, "", f"--diff N shows N, --restore N goes back, --accept N keeps it{more}."]
+    return [*lines, "", "--diff N shows a change, --restore N goes back to it, --accept N keeps it."]
 
 
 def _diff(history: FileHistory, number: int) -> _LinesAndData:

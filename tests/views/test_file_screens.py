@@ -312,7 +312,7 @@ def test_the_history_says_what_was_kept_against_which_base_and_which_scores_are_
     rows = version_rows(history)
     assert [row["outcome"] for row in rows] == ["", "not kept", "kept anyway", "kept", ""]
     assert [row["score"]["is_of_other_rows"] for row in rows] == [True, True, True, False, True]
-    assert rows[2]["score"]["follows"] == 1
+    assert [row["score"]["follows"] for row in rows] == [None, 1, 1, None, None]
     assert "0.690°  unclear vs v1, kept anyway" in str(history)
 
 

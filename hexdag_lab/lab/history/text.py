@@ -29,7 +29,7 @@ def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WI
     shown = versions[-most:] if most else versions
     rows = _table(shown, scored_on_other_rows(versions), width)
     if earlier := len(versions) - len(shown):
-        rows.insert(1, f"… {earlier} earlier")
+        rows.insert(1, f"… {earlier} earlier, which --all lists")
     plot = plot_lines(versions, width)
     return [*_headlines(name, versions, width), "", *rows, *([""] if plot else []), *plot]
 
@@ -84,20 +84,23 @@ def is_fix(version: FileVersion) -> bool:
     return version.verdict is not None and (comparison := version.comparison) is not None and bool(comparison.removed)
 
 
-def scored_on_other_rows(versions: Sequence[FileVersion]) -> set[int]:
-    """Return the numbers of the versions whose score is not of the test rows that were scored last."""
+def rows_of_scores(versions: Sequence[FileVersion]) -> dict[int, str]:
+    """Return by version what identifies the test rows of its score, where that is known."""
     measured = [version.score for version in versions if version.score.test_rows]
-    if not measured:
-        return set()
     # A restored version has the score of an earlier one, without its rows.
-    rows_of_score = {(score.value, score.predictions): score.test_rows for score in measured}
-    numbers = set()
+    by_score = {(score.value, score.predictions): score.test_rows for score in measured}
+    found = {}
     for version in versions:
         score = version.score
-        rows = score.test_rows or rows_of_score.get((score.value, score.predictions))
-        if rows is not None and rows != measured[-1].test_rows:
-            numbers.add(version.number)
-    return numbers
+        if rows := score.test_rows or by_score.get((score.value, score.predictions)):
+            found[version.number] = rows
+    return found
+
+
+def scored_on_other_rows(versions: Sequence[FileVersion]) -> set[int]:
+    """Return the numbers of the versions whose score is not of the test rows that were scored last."""
+    latest = next((version.score.test_rows for version in reversed(versions) if version.score.test_rows), "")
+    return {number for number, rows in rows_of_scores(versions).items() if rows != latest}
 
 
 def _table(versions: Sequence[FileVersion], on_other_rows: set[int], width: int) -> list[str]:

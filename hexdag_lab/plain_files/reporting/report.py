@@ -335,10 +335,10 @@ class Report:
         return text._replace(edit=self._edit(), new_rows=self._describe_new_rows())
 
     def _describe_new_rows(self) -> str:
-        history, version = self.history(), self.version
-        if history is None or version is None:
+        judged = self._judged
+        if judged is None or judged.history is None or judged.version is None:
             return ""
-        return describe_new_rows(self.result, version, history)
+        return describe_new_rows(judged.result, judged.version, judged.history)
 
     def _edit(self) -> EditText | None:
         comparison = self.result.comparison

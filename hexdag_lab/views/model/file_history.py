@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ...core.base.safe_text import safe_line
@@ -13,7 +13,7 @@ from ...core.evidence.file_check import BaseComparison
 from ...core.evidence.finding import Finding
 from ...lab.history.code import FileCode, is_same_version, settings_texts
 from ...lab.history.diffs import cells_of_hers, pair_cells
-from ...lab.history.text import is_fix, outcome_of, scored_on_other_rows
+from ...lab.history.text import is_fix, outcome_of, rows_of_scores, scored_on_other_rows
 from ...lab.history.version import FileVersion
 from ...plain_files.reporting.edit_text import EditText
 from . import wording
@@ -72,7 +72,7 @@ def _explain_verdict(version: FileVersion, comparison: BaseComparison | None) ->
     edit = EditText(comparison)
     if edit.verdict == "unchecked" or not edit.change:  # the two scores may be of other rows
         return [edit.why]
-    if comparison.keep_reason is None:
+    if comparison.keep_reason in (None, "better", "worse"):  # the verdict says it
         return [f"Against {comparison.base}: {edit.change}", edit.why]
     return [f"Against {comparison.base}: {edit.change}; {edit.reason}"]
 
@@ -96,22 +96,24 @@ def _score(version: FileVersion, *, is_untrue: bool, is_of_other_rows: bool) -> 
 def _join_comparable(versions: Sequence[FileVersion], rows: Sequence[FileVersionRow]) -> None:
     """Let each true score follow the last true one that was not rejected, if the two can be compared."""
     last: FileVersion | None = None
+    test_rows = rows_of_scores(versions)
     for version, row in zip(versions, rows, strict=True):
         score = row["score"]
         if score is None or score["is_untrue"]:
             continue
-        if last is not None and _are_comparable(last, version):
+        score["test_rows"] = test_rows.get(version.number, "")
+        if last is not None and _are_comparable(last, version, test_rows):
             score["follows"] = last.number
         if not row["is_rejected"]:
             last = version
 
 
-def _are_comparable(earlier: FileVersion, later: FileVersion) -> bool:
+def _are_comparable(earlier: FileVersion, later: FileVersion, test_rows: Mapping[int, str]) -> bool:
     before, after = earlier.score, later.score
     if before.metric != after.metric:
         return False
-    if before.test_rows and after.test_rows:
-        return before.test_rows == after.test_rows
+    if earlier.number in test_rows and later.number in test_rows:
+        return test_rows[earlier.number] == test_rows[later.number]
     if after.verdict in (None, "unchecked"):
         return False
     if after.base == earlier.number:

@@ -22,7 +22,7 @@ from .terminal import rows_of
 MAX_WIDTH = 100
 PROMPT_ROWS = 2  #: for her command, and for the next prompt
 MAX_ROWS = 4  #: of one sentence, which may quote a long value of hers
-MAX_NOTES = 3  #: so that the findings keep their room
+MAX_NOTES = 4  #: so that the findings keep their room
 AXIS_WIDTH = 25  #: columns of the picture of an interval
 _STYLES = {"failed": "red", "warned": "yellow"}
 _TONE_STYLES = {"ok": "green", "bad": "red"}
