@@ -87,12 +87,14 @@ def is_fix(version: FileVersion) -> bool:
 def rows_of_scores(versions: Sequence[FileVersion]) -> dict[int, str]:
     """Return by version what identifies the test rows of its score, where that is known."""
     measured = [version.score for version in versions if version.score.test_rows]
-    # A restored version has the score of an earlier one, without its rows.
     by_score = {(score.value, score.predictions): score.test_rows for score in measured}
     found = {}
     for version in versions:
         score = version.score
-        if rows := score.test_rows or by_score.get((score.value, score.predictions)):
+        rows = score.test_rows
+        if not rows and version.origin in ("restore", "undo"):  # it has the score of an earlier one, without its rows
+            rows = by_score.get((score.value, score.predictions), "")
+        if rows:
             found[version.number] = rows
     return found
 
