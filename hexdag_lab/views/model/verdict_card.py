@@ -14,14 +14,14 @@ from ...core.evidence.verdict_rule import verdict_of
 from ...core.runs.metrics import Direction, better
 from ...plain_files.reporting.edit_text import OUTCOME_MARKS, EditOutcome, EditText, MeasuredInterval
 from ...plain_files.reporting.report_text import ReportText
-from .review_data import ChangedLines, IntervalPicture, IntervalRow, ShownScores, Tone, VerdictCardData
+from .review_data import ChangedLines, IntervalPicture, IntervalRow, ScoreChange, ShownScores, Tone, VerdictCardData
 
 MIN_SIDE = 0.45  #: of the intervals' span, on each side of zero, so that there is room for its label
 _VERDICT_TONES: dict[HoldoutVerdict, Tone] = {"better": "ok", "worse": "bad", "unclear": "dim", "unchecked": "warn"}
 _OUTCOME_TONES: dict[EditOutcome, Tone] = {"proven": "ok", "kept": "", "rejected": "bad", "open": "warn"}
 
 
-def card_of_evidence(evidence: Evidence, scores: ShownScores | None) -> VerdictCardData:
+def card_of_evidence(evidence: Evidence, scores: ScoreChange | None) -> VerdictCardData:
     """Return the card of a proposal or of two versions of a graph. Its verdict is its answer."""
     before, after = evidence.holdout_before, evidence.holdout_after
     title, caption = "Test score", score_line(evidence)
@@ -38,7 +38,7 @@ def card_of_evidence(evidence: Evidence, scores: ShownScores | None) -> VerdictC
         "against": "",
         "verdict": evidence.verdict,
         "title": "" if scores is None else title,
-        "scores": scores,
+        "scores": None if scores is None else _shown(scores),
         "caption": "" if scores is None else _in_period(evidence, caption),
         "picture": interval_picture(intervals, evidence.holdout_best or evidence.best, evidence.verdict),
         "notes": [],
@@ -70,6 +70,15 @@ def card_of_edit(text: ReportText, changes: ChangedLines | None) -> VerdictCardD
         "picture": interval_picture(edit.intervals, evidence.best, edit.verdict),
         "notes": [line for line in (*text.notes("python"), edit.since) if line],
         "changes": changes if changes is not None and changes["lines"] else None,
+    }
+
+
+def _shown(scores: ScoreChange) -> ShownScores:
+    return {
+        "before_text": scores["before_text"],
+        "after_text": scores["after_text"],
+        "share": scores["share"],
+        "tone": scores["tone"],
     }
 
 
