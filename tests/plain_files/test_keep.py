@@ -16,6 +16,7 @@ from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judg
 from hexdag_lab.plain_files.reporting.report import RunAgain
 from tests.plain_files.edit_table import ADD_C, BLEND, below
 from tests.plain_files.edited_files import KINDS, SCORE, replaced, write_files, write_visits
+from tests.plain_files.test_bases import git
 
 ROWS = 400
 ONLY_A = {"['a', 'b']": "['a']"}
@@ -213,3 +214,32 @@ def test_a_print_beside_an_unseeded_model_is_kept_and_a_seed_is_not(tmp_path, la
         tmp_path, lab, below(SCORE, "print('done')"), {"leaf=5": "leaf=5, random_state=7"}, kind="unseeded model"
     )
     assert (seeded.keep, seeded.result.comparison.keep_reason) == (False, "only_seed")
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_committed_plot_that_the_run_writes_again_is_no_change_of_the_data(tmp_path, lab):
+    plots = below(SCORE, "open('plot.png', 'a+b').read()", "open('plot.png', 'ab').write(b'new')")
+    write_files(tmp_path, replaced(KINDS["script"], plots))
+    (tmp_path / "plot.png").write_bytes(b"\0old")
+    for command in ("init -q", "add .", "commit -qm First"):
+        git(tmp_path, *command.split())
+    (tmp_path / "plot.png").write_bytes(b"\0other")
+    assert check(tmp_path, lab, plots, below(SCORE, "print('done')"), base="HEAD").keep is True
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_script_in_a_subfolder_finds_its_settings_beside_its_function_as_hydra_does(tmp_path, lab):
+    (tmp_path / "jobs").mkdir()
+    (tmp_path / "jobs/columns.txt").write_text("a b")
+    finds_settings = (
+        "import inspect, pathlib\n"
+        "def main(): pass\n"
+        "assert inspect.getsource(main) == 'def main(): pass\\n'\n"
+        "columns = pathlib.Path(inspect.getfile(main)).with_name('columns.txt').read_text().split()\n"
+    )
+    (tmp_path / "jobs/job.py").write_text(finds_settings + KINDS["script"]["job.py"].replace("['a', 'b']", "columns"))
+    hx.check("jobs/job.py", lab=lab)
+    (tmp_path / "jobs/columns.txt").write_text("a b c")
+    assert hx.check("jobs/job.py", lab=lab).evidence.verdict == "better"

@@ -106,6 +106,14 @@ def test_a_loader_that_suits_the_model_gets_none(project, loader, new):
     assert texts(checked(project, loader, new)) == []
 
 
+def test_a_loader_that_still_scales_for_a_new_pipeline_gets_a_warning(project):
+    scales = READ + "model.predict(scaler.transform(new))"
+    assert texts(checked(project, scales, OLD, SCALED)) == [
+        "predict.py still scales its rows, but the model now takes raw ones"
+    ]
+    assert texts(checked(project, scales, SCALED, SCALED)) == []
+
+
 def test_a_loader_that_shares_the_code_of_the_features_follows_it(project):
     (project / "features.py").write_text("def prepare(rows):\n    return rows.assign(charge=rows.day + rows.night)")
     loader = f"from features import prepare\n{READ}model.predict(prepare(new))"

@@ -21,6 +21,7 @@ MAX_NAMED = 3
 MAX_NAME_LENGTH = 40
 MAX_LOADERS = 5
 MAX_EARLIER_INPUTS = 5
+_SAVE_AGAIN = "and run your file to save the new model"  #: a check saves it only in its private copy
 #: A folder with such a name is a part of a project.
 _INNER_FOLDERS = frozenset({"experiments", "nbs", "notebook", "notebooks", "scripts", "src", "train", "training"})
 
@@ -109,6 +110,9 @@ def _proven_mismatch(loader: LoaderCode, use: SavedModelUse) -> Finding | None:
     """The loader spells out the inputs of an earlier version."""
     new = use.inputs
     for old in use.before:
+        if loader.scales and not new.steps and any("Scaler" in step for step in old.steps):
+            text = "still scales its rows, but the model now takes raw ones"
+            return _warning(loader, text, f"remove its scaler, {_SAVE_AGAIN}")
         if old.width != new.width and new.width in loader.row_widths and not loader.lists_like(old.names):
             continue  # its typed row has been mended
         finding = _other_columns(loader, old, new) if old.names and new.names else None
@@ -132,12 +136,13 @@ def _other_columns(loader: LoaderCode, old: SavedInputs, new: SavedInputs) -> Fi
         lacking = [name for name in lacking if reads_raw_table and name in new.computed]
     if lacking:
         verb = "lacks" if loader.calls("reindex") else "will fail: it lacks"
-        return _warning(loader, f"{verb} {_quoted(lacking)}", "add that there").about(*lacking)
+        return _warning(loader, f"{verb} {_quoted(lacking)}", f"add that to its rows, {_SAVE_AGAIN}").about(*lacking)
     if new.takes_names or loader.follows_model or list(new.names) in lists or loader.has_modules:
         return None
     passed = {name for names in lists for name in names} - loader.dropped
     if extra := [name for name in old.names if name not in new.names and name in passed]:
-        return _warning(loader, f"will fail: it still passes {_quoted(extra)}", "drop that there").about(*extra)
+        text = f"will fail: it still passes {_quoted(extra)}"
+        return _warning(loader, text, f"drop that from its rows, {_SAVE_AGAIN}").about(*extra)
     if old.names != new.names and set(old.names) == set(new.names) and list(old.names) in lists:
         return _warning(loader, "passes its columns in the old order", "give it the new order there")
     return None

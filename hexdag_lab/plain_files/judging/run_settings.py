@@ -38,6 +38,7 @@ _READ_VARIABLE = re.compile(r"""(?:getenv\(|environ\.get\(|environ\[)\s*["'](\w+
 _OF_THE_SESSION = re.compile(r"HOME|\w*PATH|PWD|TMP\w*|TEMP|USER\w*|LOGNAME|HOSTNAME|CI|(GITHUB|JPY|JUPYTER|SLURM)_\w+")
 
 _Role = Literal["setting", "table", "rows"]
+OUTPUT_SUFFIXES = (".html", ".jpeg", ".jpg", ".log", ".md", ".pdf", ".png", ".svg", ".txt")
 
 
 def settings_of_run(checked: CheckedFile, code: FileCode) -> Settings:
@@ -126,3 +127,14 @@ def _is_long_enough_for(path: Path, rows: int) -> bool:
     if content is None:
         return path.exists()
     return len(re.findall(r"\w+", text_of(content))) >= rows
+
+
+def stamps_without_outputs(checked: CheckedFile) -> tuple[Stamp, ...]:
+    """Return the stamps of what the run has read. A plot or a log that it also writes is no data; a table may be."""
+    written = checked.result.inputs.written
+
+    def is_output(stamp: Stamp) -> bool:
+        path = Path(os.path.normpath(Path(checked.request.directory, stamp.path)))
+        return str(path) in written and path.suffix.lower() in OUTPUT_SUFFIXES
+
+    return tuple(stamp for stamp in checked.stamps if not is_output(stamp))

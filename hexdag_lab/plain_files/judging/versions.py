@@ -37,7 +37,7 @@ from .comparison.base import Compared
 from .first_stage import CheckedFile, Reporter
 from .loading_files import with_present_loaders, with_saved_model
 from .renumbering import with_prompts
-from .run_settings import settings_of_run, with_call
+from .run_settings import settings_of_run, stamps_without_outputs, with_call
 from .standing import Standing
 from .summary import summarize
 
@@ -185,7 +185,7 @@ class VersionJudge:
         """Record a file that has run, and compare it. `is_final`: a later check may return this result."""
         modules = {**self._code.modules, **checked.result.inputs.modules}  # the run knows of computed imports
         code = self._code._replace(modules=modules, settings=settings_of_run(checked, self._code))
-        read = Files(checked.stamps, self._request.directory, socket.gethostname())
+        read = Files(stamps_without_outputs(checked), self._request.directory, socket.gethostname())
         self._take_as_present(code)
         key = self._key(checked.result.score if checked.result.inputs.has_saved_output else None)
         version = self._record(code)

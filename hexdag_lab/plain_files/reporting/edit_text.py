@@ -189,9 +189,18 @@ class EditText(NamedTuple):
             notes.append(f"This is the code of v{comparison.returns_to} again.")
         if self.verdict == "unchecked" and self.why and not comparison.removed:
             notes.append(self.why)
+        if comparison.keep_reason == "gain" and not self._has_gained_on_test_rows:
+            notes.append("It gains on folds of the training rows. Its loss on the test rows may be chance.")
         if comparison.keep_reason == "only_seed" and not self.is_kept_anyway:
             notes.append(SEED_ADVICE)
         return notes
+
+    @property
+    def _has_gained_on_test_rows(self) -> bool:
+        evidence = self.comparison.evidence
+        before = evidence.holdout_before or 0.0
+        after = evidence.holdout_after or 0.0
+        return after >= before if evidence.best == "max" else after <= before
 
     @property
     def findings(self) -> list[Finding]:

@@ -8,12 +8,16 @@ from collections.abc import Iterator, Sequence
 from .review_data import ChangedLine, ChangedLines
 
 MAX_LINES = 4
+_TABLES = (".csv", ".tsv")
 _HUNK = re.compile(r"@@ -\d+(?:,(\d+))? \+\d+(?:,(\d+))? @@")
 
 
 def changed_lines(diff: Sequence[str], file: str) -> ChangedLines:
     """Return the first added and removed lines of a unified diff. Only the first of each cell or module has a place."""
     lines = [line for line in _all_changes(diff, file) if line["text"]]
+    total = len(lines)
+    # A joined table is part of a version, but its rows would crowd out the code.
+    lines = [line for line in lines if not line["place"].endswith(_TABLES)] or lines
     added = [line for line in lines if line["is_added"]]
     chosen = added if added and len(lines) > MAX_LINES else lines  # the new code says more than the old
     shown: list[ChangedLine] = []
@@ -21,7 +25,7 @@ def changed_lines(diff: Sequence[str], file: str) -> ChangedLines:
     for line in chosen[:MAX_LINES]:
         shown.append({**line, "place": "" if line["place"] == place else line["place"]})
         place = line["place"]
-    return {"lines": shown, "more": len(lines) - len(shown)}
+    return {"lines": shown, "more": total - len(shown)}
 
 
 def _all_changes(diff: Sequence[str], file: str) -> Iterator[ChangedLine]:

@@ -394,7 +394,7 @@ class VersionPair:
         if self.on_base_split is not None and not self._has_own_test_rows():
             text = f"Your file drops or adds rows, so it was compared on the split of {base}, not by its printed score"
             if lost := self.on_base_split.lost:
-                text += f". It lacks {counted(lost, 'test row')}, for which both have the prediction of {base}"
+                text += f". It lacks {counted(lost, 'test row')}, which both scores take from {base}"
             remarks.append(remark("other_rows", f"{text}."))
         if copies := len(old.test.labels) - len(compared[0].labels):
             text = (

@@ -27,6 +27,7 @@ from ..confinement.child import INSIDE
 from .colab import colab_imports
 from .lazy_shell import SHELL
 from .magic_rules import RULES
+from .script_path import reveal_script_path
 from .waiting import EndlessWait
 
 Names = dict[str, Any]
@@ -49,6 +50,7 @@ def enter(names: Names, *, check_output: Callable[[str], None] | None = None) ->
     names["__name__"] = "__main__"
     main = sys.modules["__main__"] = ModuleType("__main__")
     vars(main)["__getattr__"] = attribute
+    reveal_script_path(names)
     SHELL.names = names
     RULES.check_output = check_output
     vars(builtins)["get_ipython"] = lambda: SHELL
