@@ -72,7 +72,7 @@ def test_a_pulled_fix_and_its_undo_are_versions(lab, fixed):
     run.pull(file)
     notes = pulls.write_version(connection_of(lab), run.state, 1, file, only_modules=False)
     history = hx.history(file, lab=lab)
-    assert rows(history)[1:] == [("check", "pull", SUMMARY.after, None), ("dana", "undo", None, None)]
+    assert rows(history)[1:] == [("check", "pull", SUMMARY.after, None), ("dana", "undo", SUMMARY.before, None)]
     assert [version.title for version in history[1:]] == [SUMMARY.title, f"Undo: {SUMMARY.title}"]
     assert "outputs of cell [3] are outdated" in notes[0]
 

@@ -14,7 +14,7 @@ from hexdag_lab.core.runs.files import Files, Stamp
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.paired import present_cells
 from hexdag_lab.lab.history.reading import read_code
-from hexdag_lab.lab.history.settings import Settings, digest_of_file, is_secret_file, read_settings
+from hexdag_lab.lab.history.settings import FileSettings, digest_of_file, is_secret_file, read_settings
 from hexdag_lab.plain_files.judging.standing import Standing
 from hexdag_lab.plain_files.reporting.report import RunAgain
 from hexdag_lab.plain_files.source.bases.choosing import base_of_version
@@ -46,7 +46,7 @@ def after_run(*names, rows="", tables=()):
     contents = {name: read_settings(Path(name)) for name in names}
     files = {name: content for name, content in contents.items() if content is not None}
     digests, of_tables = ({name: digest_of_file(Path(name).resolve()) for name in some} for some in (names, tables))
-    return read_code(Path("job.py"))._replace(settings=Settings(files, digests, of_tables, rows, is_whole=True))
+    return read_code(Path("job.py"))._replace(settings=FileSettings(files, digests, of_tables, rows, is_whole=True))
 
 
 def history_of(lab, *versions):

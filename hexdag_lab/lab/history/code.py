@@ -13,7 +13,7 @@ from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of, tree_bytes
 from ..source_check import begins_with
 from .own_calls import sort_cells
-from .settings import UNKNOWN, Settings, changed_between, read_by_only_one
+from .settings import UNKNOWN, FileSettings, changed_between, read_by_only_one
 
 
 class FileCode(NamedTuple):
@@ -32,7 +32,7 @@ class FileCode(NamedTuple):
     modules: Mapping[str, str]
     prompts: Prompts = ()
     is_partial: bool = False
-    settings: Settings = UNKNOWN
+    settings: FileSettings = UNKNOWN
 
     def masked(self) -> FileCode:
         """Return it with "<hidden>" for each secret."""

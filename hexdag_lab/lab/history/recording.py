@@ -16,7 +16,7 @@ from ...core.evidence.file_history import (
 from .authors import Credit, credit_for
 from .code import FileCode, is_same_version
 from .log import HistoryLog
-from .settings import Settings
+from .settings import FileSettings
 from .titles import FIRST_TITLE, title_of_edit
 from .version import FileVersion
 
@@ -64,7 +64,7 @@ def _update_text(log: HistoryLog, number: int, known: FileCode, code: FileCode) 
     return [FileTextUpdated(time.time(), number, log.shelf.put_code(seen))]
 
 
-def _merged(known: Settings, seen: Settings) -> Settings:
+def _merged(known: FileSettings, seen: FileSettings) -> FileSettings:
     """A cell that checks only the cells above it does not see the files that those below read."""
     if not seen.is_known:
         return known

@@ -1,4 +1,4 @@
-"""`Settings`: what decides on the result of a version, apart from its code and the rows that it scores."""
+"""`FileSettings`: what decides on the result of a version, apart from its code and the rows that it scores."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _SECRET_FILE = re.compile(
 _SECRET_FOLDER = re.compile(r"\.?(secrets?|credentials?)|\.(env|ssh|aws|kaggle)")
 
 
-class Settings(NamedTuple):
+class FileSettings(NamedTuple):
     """The files that a run has read, and how it was called. A file is named by its path from the code's folder.
 
     Attributes:
@@ -57,11 +57,11 @@ class Settings(NamedTuple):
         """The `files` as texts."""
         return {name: text_of(content) for name, content in self.files.items()}
 
-    def masked(self) -> Settings:
+    def masked(self) -> FileSettings:
         """Return them with "<hidden>" for each secret."""
         return self._replace(files={name: _mask(name, content) for name, content in self.files.items()})
 
-    def on_disk(self, home: Path) -> Settings:
+    def on_disk(self, home: Path) -> FileSettings:
         """Return the same files as they are now. Only a run can tell whether the code still reads them."""
         digests = {name: digest_of_file(path_of(name, home)) for name in self.digests if name != ARGUMENTS}
         contents = {name: read_settings(path_of(name, home)) for name in self.files}
@@ -69,7 +69,7 @@ class Settings(NamedTuple):
         return self._replace(files=files, digests={**self.digests, **digests})
 
 
-UNKNOWN = Settings(is_known=False)
+UNKNOWN = FileSettings(is_known=False)
 
 
 def digest_of_file(path: Path) -> str:
@@ -77,14 +77,14 @@ def digest_of_file(path: Path) -> str:
     return Disk(Site()).stamp(str(path), "file", name=path.name).digest
 
 
-def settings_of_release_05(sources: Files, home: Path) -> Settings:
+def settings_of_release_05(sources: Files, home: Path) -> FileSettings:
     """Return what the stamps of a check tell about a version that has kept no settings."""
     folder = sources.folder if home.is_relative_to(sources.folder) else home  # the project may have moved
     stamps = (stamp for stamp in sources.stamps if stamp.kind == "file")
     return UNKNOWN._replace(digests={name_of(Path(folder, stamp.path), home): stamp.digest for stamp in stamps})
 
 
-def changed_between(old: Settings, new: Settings) -> list[str]:
+def changed_between(old: FileSettings, new: FileSettings) -> list[str]:
     """Return the settings that both have, with another content."""
     if not (old.is_known or new.is_known):
         return []
@@ -96,13 +96,13 @@ def changed_between(old: Settings, new: Settings) -> list[str]:
     return sorted(name for name in before.keys() & after.keys() if before[name] != after[name])
 
 
-def changed_variables(old: Settings, new: Settings) -> list[str]:
+def changed_variables(old: FileSettings, new: FileSettings) -> list[str]:
     """Return the environment variables that both have read, with another value, as in "$ALPHA"."""
     shared = old.variables.keys() & new.variables.keys()
     return sorted(f"${name}" for name in shared if old.variables[name] != new.variables[name])
 
 
-def read_by_only_one(old: Settings, new: Settings) -> list[str]:
+def read_by_only_one(old: FileSettings, new: FileSettings) -> list[str]:
     """Return the settings that only one of two runs has read, such as an optional file that was added."""
     if not (old.is_whole and new.is_whole):
         return []

@@ -14,7 +14,7 @@ from ...core.evidence.file_history import StoredCode
 from ...ports import Blobs
 from ...runtime.journal.hmac_key import HmacKey
 from .code import FileCode
-from .settings import UNKNOWN, Settings
+from .settings import UNKNOWN, FileSettings
 
 _USE = "history"  #: what the lab's key encrypts here
 
@@ -83,12 +83,12 @@ def _pack(code: FileCode) -> bytes:
     return json.dumps(data).encode()
 
 
-def _pack_settings(settings: Settings) -> dict[str, Any]:
+def _pack_settings(settings: FileSettings) -> dict[str, Any]:
     # Latin-1 has a character for each byte, so a restore gives the bytes back, whatever their encoding is.
     files = {name: content.decode("latin-1") for name, content in settings.files.items()}
     return settings._asdict() | {"files": files}
 
 
-def _unpack_settings(data: dict[str, Any]) -> Settings:
+def _unpack_settings(data: dict[str, Any]) -> FileSettings:
     files = {name: text.encode("latin-1") for name, text in data["files"].items()}
-    return Settings(**data)._replace(files=files)
+    return FileSettings(**data)._replace(files=files)

@@ -14,7 +14,7 @@ from ...lab.history.code import FileCode, statement_keys
 from ...lab.history.settings import (
     ARGUMENTS,
     MAX_SETTINGS_BYTES,
-    Settings,
+    FileSettings,
     digest_of_file,
     is_secret_file,
     name_of,
@@ -41,7 +41,7 @@ _Role = Literal["setting", "table", "rows"]
 OUTPUT_SUFFIXES = (".html", ".jpeg", ".jpg", ".log", ".md", ".pdf", ".png", ".svg", ".txt")
 
 
-def settings_of_run(checked: CheckedFile, code: FileCode) -> Settings:
+def settings_of_run(checked: CheckedFile, code: FileCode) -> FileSettings:
     """Return the settings of a file that has run. `code` is the whole file, also below a cell that calls us."""
     request = checked.request
     home = code.path.parent
@@ -65,11 +65,11 @@ def settings_of_run(checked: CheckedFile, code: FileCode) -> Settings:
 
     is_whole = statement_keys(request.file.texts) == statement_keys(code.cells)
     rows = digest_of(sorted(digests("rows").items()))
-    settings = Settings(files, digests("setting") | of_programs, digests("table"), rows, is_whole)
+    settings = FileSettings(files, digests("setting") | of_programs, digests("table"), rows, is_whole)
     return with_call(settings, request, code)
 
 
-def with_call(settings: Settings, request: FileRequest, code: FileCode) -> Settings:
+def with_call(settings: FileSettings, request: FileRequest, code: FileCode) -> FileSettings:
     """Add a script's arguments, and the environment variables that some code reads."""
     text = "\n".join([*code.cells.values(), *code.modules.values()])
     # A kernel that has run the cells has the variables of `.env`, and a terminal has not.

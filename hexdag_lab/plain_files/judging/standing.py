@@ -1,4 +1,4 @@
-"""`Standing`: where the present code stands among the versions of its file, and what its check changes about that."""
+"""`VersionStanding`: where the present code stands among the versions of its file, and what its check changes about that."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ..source.bases.choosing import base_of_version
 from .comparison.base import Compared, Series, SeriesStart
 
 
-class Standing:
+class VersionStanding:
     """The versions before the present code.
 
     Args:

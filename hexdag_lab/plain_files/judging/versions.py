@@ -38,7 +38,7 @@ from .first_stage import CheckedFile, Reporter
 from .loading_files import with_present_loaders, with_saved_model
 from .renumbering import with_prompts
 from .run_settings import settings_of_run, stamps_without_outputs, with_call
-from .standing import Standing
+from .standing import VersionStanding
 from .summary import summarize
 
 _STORE_ERRORS = (HexdagError, OSError)
@@ -116,7 +116,7 @@ class VersionJudge:
         is_base_named = self._base_name is not None
         self._code = code
         self._base = self._named_base if is_base_named else choose_base(None, code, self._history)
-        self._standing = Standing(self._history or [], code, is_base_named=is_base_named)
+        self._standing = VersionStanding(self._history or [], code, is_base_named=is_base_named)
         if self._base is not None and self._standing.has_brought_mistake(self._base.version):
             self._base = self._likeliest_base()  # else any edit after it would "remove a mistake"
 
@@ -159,10 +159,10 @@ class VersionJudge:
             return None
         if Disk(Site(socket.gethostname())).change(result.sources) != "":
             return None
-        result = with_present_loaders(result, self._request)
-        result = with_prompts(result, self._request.file.name, self._request.file.prompts)
         base = self._base_of(result.comparison)
         base = base and base.after_run(self._code, result.sources)
+        result = with_present_loaders(result, self._request)
+        result = with_prompts(result, self._request.file.name, self._request.file.prompts)
         return JudgedVersion(self._code, result, self._history, version, base and base.code, tuple(self._remarks))
 
     def score_of_base(self, metric: str) -> BaseScore | None:

@@ -18,7 +18,7 @@ from ...lab.histories import open_history
 from ...lab.history.code import FileCode, is_same_version
 from ...lab.history.proposals import score_of_plan
 from ...lab.history.reading import read_code
-from ...lab.history.settings import UNKNOWN, Settings
+from ...lab.history.settings import UNKNOWN, FileSettings
 from ...lab.lab import connection_of
 from ...lab.study.experimenters import agents_held_back
 from ..judging.first_stage import CheckedFile, PlannedFile, Reporter, check_file, prepare_folds
@@ -80,7 +80,7 @@ class Driver:
     def __init__(self, options: StudyOptions, screen: DriverScreen | None = None) -> None:
         self.options = options
         self._screen = screen or DriverScreen()
-        self._settings: dict[str, Settings] = {}  # of the files that it has run, by path
+        self._settings: dict[str, FileSettings] = {}  # of the files that it has run, by path
 
     def study_to_continue(self, lab: Lab, request: FileRequest) -> Study | None:
         """Return the file's unfinished study, with its agents at work again; None if a new one is due."""

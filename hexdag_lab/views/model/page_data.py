@@ -6,9 +6,7 @@ from typing import Literal, NotRequired
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
 from .file_data import FileVersionRow
-from .review_data import DiffData
-
-Tone = Literal["", "ok", "warn", "bad", "dim"]
+from .review_data import DiffData, Tone
 
 
 class TonedText(TypedDict):

@@ -6,7 +6,7 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-Tone = Literal["", "ok", "bad", "warn", "dim"]
+Tone = Literal["", "ok", "warn", "bad", "dim"]
 
 
 class DiffData(TypedDict):

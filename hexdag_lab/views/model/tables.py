@@ -15,7 +15,8 @@ from ...core.votes.agent import EXECUTOR, Seat
 from ...core.votes.trust import Standing
 from ...runtime.publish.receipts import VersionScore
 from . import models, outcomes, wording
-from .page_data import TableCell, TableData, Tone, TonedText
+from .page_data import TableCell, TableData, TonedText
+from .review_data import Tone
 from .wording import clean
 
 MOST_EVIDENCE = 20  #: past votes that are listed for an agent, the latest ones

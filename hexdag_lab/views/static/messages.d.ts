@@ -949,7 +949,7 @@ export interface ScoreChange {
   before_text: string;
   after_text: string;
   share: string;
-  tone: "" | "ok" | "bad" | "warn" | "dim";
+  tone: "" | "ok" | "warn" | "bad" | "dim";
   name: string;
   before: number;
   after: number;
@@ -962,7 +962,7 @@ export interface ScoreChange {
  */
 export interface VerdictCardData {
   answer: string;
-  tone: "" | "ok" | "bad" | "warn" | "dim";
+  tone: "" | "ok" | "warn" | "bad" | "dim";
   against: string;
   verdict: "" | "better" | "worse" | "unclear" | "unchecked";
   title: string;
@@ -979,7 +979,7 @@ export interface ShownScores {
   before_text: string;
   after_text: string;
   share: string;
-  tone: "" | "ok" | "bad" | "warn" | "dim";
+  tone: "" | "ok" | "warn" | "bad" | "dim";
 }
 /**
  * Intervals on one axis. `zero` is the place of no change, and `left` and `right` name its sides.
@@ -1000,7 +1000,7 @@ export interface IntervalRow {
   end: number;
   text: string;
   level: string;
-  tone: "" | "ok" | "bad" | "warn" | "dim";
+  tone: "" | "ok" | "warn" | "bad" | "dim";
 }
 /**
  * The first lines of a change, and the number of the others.

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from ....core.evidence.file_check import BaseComparison
 from ....core.evidence.verdict_rule import FIRST_USES
-from ....lab.history.settings import UNKNOWN, Settings
+from ....lab.history.settings import UNKNOWN, FileSettings
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
 from ..version_runs.process import FirstScore, VersionJob, is_filtered_by_label
@@ -19,7 +19,7 @@ from .edit import EditComparison
 from .kept_results import KeptResults
 from .probed_edit import is_of_probe
 from .total import compare_with_first
-from .version_pair import PresentVersion, VersionPair
+from .version_pair import PairedVersions, PresentVersion
 from .version_results import VersionResults
 
 _NO_SERIES = Series()
@@ -44,7 +44,7 @@ def compare(
     *,
     series: Series = _NO_SERIES,
     modules: Mapping[str, str] | None = None,
-    settings: Settings = UNKNOWN,
+    settings: FileSettings = UNKNOWN,
     report: Reporter | None = None,
 ) -> Compared:
     """Compare a file that has just run with a base. Whatever keeps it from a verdict makes that "unchecked".
@@ -97,7 +97,7 @@ def _compare_with_fitting_base(
     with_fallback = None
     for base in accepted:
         is_fallback = base.version == fallback.version
-        with VersionPair(present, base) as pair:
+        with PairedVersions(present, base) as pair:
             if pair.has_same_evaluation() is False and not is_fallback:
                 continue
             edit = _judge(pair)
@@ -107,11 +107,11 @@ def _compare_with_fitting_base(
             with_fallback = edit
     if with_fallback is not None:
         return with_fallback
-    with VersionPair(present, fallback) as pair:
+    with PairedVersions(present, fallback) as pair:
         return _judge(pair)
 
 
-def _judge(pair: VersionPair) -> _JudgedEdit:
+def _judge(pair: PairedVersions) -> _JudgedEdit:
     has_same_evaluation = pair.has_same_evaluation()
     edit = EditComparison(pair)
     comparison = edit.run()

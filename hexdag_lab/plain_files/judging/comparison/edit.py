@@ -21,7 +21,7 @@ from .mistakes import explain_loss, explain_mistake, fails_newly
 from .pairing import pair_test_rows
 from .probed_edit import EXPOSED_BY, MeasuredEdit, not_seen_gone, probe_edit
 from .verdict import EditVerdict
-from .version_pair import Unchecked, VersionPair
+from .version_pair import PairedVersions, Unchecked
 
 
 class EditComparison:
@@ -32,7 +32,7 @@ class EditComparison:
             as its removal. Then no later edit could get one against that base either.
     """
 
-    def __init__(self, pair: VersionPair) -> None:
+    def __init__(self, pair: PairedVersions) -> None:
         self._pair = pair
         self._first = pair.present.first
         self._planned = pair.present.plan_with_folds

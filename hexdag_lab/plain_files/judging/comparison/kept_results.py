@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ....core.runs.files import Files, Site, Stamp
 from ....lab.history.code import statement_keys
-from ....lab.history.settings import Settings, name_of, text_of
+from ....lab.history.settings import FileSettings, name_of, text_of
 from ....worker.files.stamps import Disk
 from ....worker.files.watch import FileRead, stamps_of
 from ...source.bases.base_code import BaseCode
@@ -29,7 +29,7 @@ class KeptResults:
         new: The results of this comparison, by key.
     """
 
-    def __init__(self, checked: CheckedFile, earlier: EarlierChecks, settings: Settings) -> None:
+    def __init__(self, checked: CheckedFile, earlier: EarlierChecks, settings: FileSettings) -> None:
         self._request = checked.request
         self._earlier = earlier
         self._home = Path(checked.request.path).parent
@@ -77,7 +77,7 @@ class KeptResults:
         self.new[self._key(code, metric)] = scored._replace(files=()).to_bytes(tuple(stamps.values()))
 
 
-def _data_of(checked: CheckedFile, settings: Settings) -> Mapping[str, Stamp] | None:
+def _data_of(checked: CheckedFile, settings: FileSettings) -> Mapping[str, Stamp] | None:
     """Return the stamps of the files that the run has read, apart from those that are part of the key."""
     if checked.sources is None:
         return None

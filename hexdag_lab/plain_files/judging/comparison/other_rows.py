@@ -85,7 +85,8 @@ class RowMatch(NamedTuple):
         held_out = np.concatenate([fold.validation, fold.scored])
         times, groups = self.new.times, self.new.groups
         if len(times):
-            return added[times[added] < times[held_out].min()]
+            earlier: RowNumbers = added[times[added] < times[held_out].min()]
+            return earlier
         if len(groups):
             return added[~np.isin(groups[added], groups[held_out])]
         return added

@@ -10,7 +10,7 @@ from ....core.evidence.file_check import BaseComparison
 from ....core.evidence.verdict_rule import SAME_PREDICTIONS
 from ..version_runs.scored_run import Stage
 from .base import SeriesStart
-from .version_pair import PresentVersion, Unchecked, VersionPair
+from .version_pair import PairedVersions, PresentVersion, Unchecked
 
 CHOSEN_ON_TEST_ROWS = (
     "Your file has no folds of its training rows, so the scored rows have chosen the kept edits. "
@@ -25,14 +25,14 @@ def compare_with_first(
     for start in starts:
         # An edit that is taken back is one more look at the test rows, but is never counted as kept.
         looks = 1 + (start.kept_since if edit.keep else start.tried_since)
-        with VersionPair(present, start.code, needs_folds=False) as pair, suppress(Unchecked):
+        with PairedVersions(present, start.code, needs_folds=False) as pair, suppress(Unchecked):
             total = _compare(pair, looks)
             if total.evidence.objective == edit.evidence.objective:
                 return total
     return None
 
 
-def _compare(pair: VersionPair, looks: int) -> BaseComparison:
+def _compare(pair: PairedVersions, looks: int) -> BaseComparison:
     pair.run_both()
     if pair.predict_alike():
         return pair.result("unclear", SAME_PREDICTIONS, interval=(0.0, 0.0))

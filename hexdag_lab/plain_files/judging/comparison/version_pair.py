@@ -1,4 +1,4 @@
-"""`VersionPair`: the user's file and one earlier version, run on today's data and paired row by row."""
+"""`PairedVersions`: the user's file and one earlier version, run on today's data and paired row by row."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ class PresentVersion(NamedTuple):
         return [finding for finding in findings if finding.check == check]
 
 
-class VersionPair:
+class PairedVersions:
     """The file (`new`) and a base (`old`). Leaving its block ends the base's process, and keeps what was computed.
 
     Its methods raise `Unchecked` for whatever keeps the two from being compared.
@@ -113,7 +113,7 @@ class VersionPair:
         self._other_rows: BaseSplitRun | None = None
         self.old = self._make_side(base, job._replace(known=present.kept.get(base, job.metric), folds=folds))
 
-    def __enter__(self) -> VersionPair:
+    def __enter__(self) -> PairedVersions:
         return self
 
     def __exit__(self, *_: object) -> None:

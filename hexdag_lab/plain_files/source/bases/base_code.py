@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ....core.dag.cells import Prompts
 from ....lab.history.code import FileCode
-from ....lab.history.settings import UNKNOWN, Settings, text_of
+from ....lab.history.settings import UNKNOWN, FileSettings, text_of
 
 
 class BaseCode(NamedTuple):
@@ -31,7 +31,7 @@ class BaseCode(NamedTuple):
     prompts: Prompts = ()
     version: int | None = None
     settings: Mapping[str, bytes] = {}
-    all_settings: Settings = UNKNOWN
+    all_settings: FileSettings = UNKNOWN
     has_only_other_seeds: bool = False
     uncompared: str = ""
 

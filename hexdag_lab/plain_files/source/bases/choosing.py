@@ -22,7 +22,7 @@ from ....worker.files.stamps import Disk
 from .base_code import BaseCode
 from .base_settings import spell_names, with_own_settings
 from .committed import committed_cells, committed_modules, committed_settings, explain_edit_of_older_half
-from .revision import GitRevision, Unreadable
+from .revision import GitRevision
 
 BaseName = int | str | os.PathLike[str]
 _VERSION = re.compile(r"v?([0-9]{1,6})")  # a longer number is the start of a commit's id
@@ -49,7 +49,7 @@ class ChosenBase(NamedTuple):
                 code = code._replace(modules=modules)
                 data = _data_of(read, present)
                 code = code._replace(all_settings=committed_settings(self.revision, code, present, data))
-            except Unreadable as error:
+            except Refused as error:  # the commit has a file, but this clone lacks its content
                 code = code._replace(uncompared=_explain_unreadable(code.name, error))
         return self._replace(code=with_own_settings(code, present))
 
@@ -119,7 +119,7 @@ def _added_or_removed(revision: GitRevision, data: Iterable[Path], read: Files) 
             yield from (path for path in members if not path.exists())
 
 
-def _explain_unreadable(name: str, error: Unreadable) -> str:
+def _explain_unreadable(name: str, error: Refused) -> str:
     return f"{name} cannot run with its own files, because {error.message}. For a verdict, {error.fix}."
 
 
@@ -197,7 +197,7 @@ def _of_revision(revision: GitRevision, code: FileCode) -> ChosenBase | None:
     base = BaseCode(revision.name, cells, {}, uncompared=explain_edit_of_older_half(revision, code.path))
     try:
         base = base._replace(modules=committed_modules(revision, code.path.parent, cells.values(), code.modules))
-    except Unreadable as error:  # the file itself can still be checked
+    except Refused as error:  # the file itself can still be checked
         base = base._replace(modules=code.modules, uncompared=_explain_unreadable(base.name, error))
     return ChosenBase(base, revision=revision)
 

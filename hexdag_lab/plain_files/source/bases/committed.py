@@ -17,7 +17,7 @@ from ....lab.history.paired import cells_as, present_cells
 from ....lab.history.settings import (
     ARGUMENTS,
     MAX_SETTINGS_BYTES,
-    Settings,
+    FileSettings,
     is_secret_file,
     is_small_text,
     name_of,
@@ -62,8 +62,8 @@ def explain_edit_of_older_half(revision: GitRevision, path: Path) -> str:
     )
 
 
-def committed_settings(revision: GitRevision, base: BaseCode, present: FileCode, data: Iterable[Path]) -> Settings:
-    """Return the settings of a commit, as far as today's run shows which files count. Raises `Unreadable`.
+def committed_settings(revision: GitRevision, base: BaseCode, present: FileCode, data: Iterable[Path]) -> FileSettings:
+    """Return the settings of a commit, as far as today's run shows which files count. Raises `Refused`.
 
     `data` are the files that have today's scored rows."""
     home = present.path.parent
@@ -85,7 +85,7 @@ def committed_settings(revision: GitRevision, base: BaseCode, present: FileCode,
     rows = _OF_COMMIT if list(filter(revision.has_other_content, data)) else today.rows
     own = dict(_only_named_by(base, revision, present))
     digests |= dict.fromkeys(own, _OF_COMMIT)
-    return Settings(files | own, digests, {**today.tables, **tables}, rows, today.is_whole)
+    return FileSettings(files | own, digests, {**today.tables, **tables}, rows, today.is_whole)
 
 
 def _only_named_by(base: BaseCode, revision: GitRevision, present: FileCode) -> Iterator[tuple[str, bytes]]:

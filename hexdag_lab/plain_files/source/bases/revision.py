@@ -22,11 +22,7 @@ _LINK, _SUBMODULE = "120000", "160000"
 _OF_HOOKS = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GIT_PREFIX")
 
 
-class Unreadable(Refused):
-    """A commit has a file, but this clone lacks its content."""
-
-
-class _Entry(NamedTuple):
+class _TreeEntry(NamedTuple):
     mode: str
     object: str
 
@@ -76,12 +72,12 @@ class GitRevision:
         return _git(self.root, *arguments, location=self._location)
 
     @cached_property
-    def _entries(self) -> dict[Path, _Entry]:
+    def _entries(self) -> dict[Path, _TreeEntry]:
         entries = {}
         for entry in self._run("ls-tree", "-r", "-z", "--full-tree", self.commit).stdout.split(b"\0")[:-1]:
             facts, _, path = os.fsdecode(entry).partition("\t")
             mode, _, name = facts.split()
-            entries[self.root / path] = _Entry(mode, name)
+            entries[self.root / path] = _TreeEntry(mode, name)
         return entries
 
     @property
@@ -90,7 +86,7 @@ class GitRevision:
         return [path for path, entry in self._entries.items() if entry.mode != _SUBMODULE]
 
     def _find(self, path: Path, links: int = 0) -> _Blob | None:
-        """Follow a path through the links and submodules of the commit. Raises `Unreadable`."""
+        """Follow a path through the links and submodules of the commit. Raises `Refused`."""
         part = next((part for part in (*reversed(path.parents), path) if part in self._entries), None)
         if part is None or links > MAX_LINKS:
             return None
@@ -108,12 +104,12 @@ class GitRevision:
                 name = folder.relative_to(self.root).as_posix()
                 text = f"this clone lacks the commit {commit[:SHORT_ID_LENGTH]} of the submodule {name}"
                 fix = f"run `git submodule update --init` and `git -C {shlex.quote(name)} fetch origin {commit}`"
-                raise Unreadable(text, rule="base", fix=fix)
+                raise Refused(text, rule="base", fix=fix)
             self._submodules[folder] = GitRevision(self.name, commit, folder)
         return self._submodules[folder]
 
     def has(self, path: Path) -> bool:
-        """Return whether a checkout would have a file. Raises `Unreadable`."""
+        """Return whether a checkout would have a file. Raises `Refused`."""
         return self._find(path) is not None
 
     def size_of(self, path: Path) -> int:
@@ -122,7 +118,7 @@ class GitRevision:
         return 0 if blob is None else int(blob.revision._run("cat-file", "-s", blob.object).stdout or 0)
 
     def read(self, path: Path) -> bytes | None:
-        """Return the content of a file, after git's filters; None if the commit lacks it. Raises `Unreadable`."""
+        """Return the content of a file, after git's filters; None if the commit lacks it. Raises `Refused`."""
         blob = self._find(path)
         if blob is None:
             return None
@@ -133,10 +129,10 @@ class GitRevision:
             if path.is_file() and not self.has_other_content(path):
                 return path.read_bytes()
             text = f"{path.name} of {self.name} is in Git LFS, and this clone lacks its content"
-            raise Unreadable(text, rule="base", fix=f"run `git lfs fetch origin {shlex.quote(self.name)}`")
+            raise Refused(text, rule="base", fix=f"run `git lfs fetch origin {shlex.quote(self.name)}`")
         cause = os.fsdecode(filtered.stderr).strip().rpartition("\n")[2]
         text = f"git cannot read {path.name} of {self.name}: {cause}"
-        raise Unreadable(text, rule="base", fix="fetch that commit with its files, and install its filters")
+        raise Refused(text, rule="base", fix="fetch that commit with its files, and install its filters")
 
     def _pointed_hash(self, blob: _Blob) -> str:
         if int(blob.revision._run("cat-file", "-s", blob.object).stdout or 0) > MAX_POINTER_BYTES:
@@ -144,7 +140,7 @@ class GitRevision:
         return pointed_hash(blob.revision._run("cat-file", "blob", blob.object).stdout)
 
     def has_other_content(self, path: Path) -> bool:
-        """Return whether the commit has this file, and today's differs from it. Raises `Unreadable`."""
+        """Return whether the commit has this file, and today's differs from it. Raises `Refused`."""
         blob = self._find(path)
         if blob is None:
             return False
@@ -180,7 +176,7 @@ class GitRevision:
         """Return whether a file differs between two commits."""
         try:
             blobs = [revision._find(path) for revision in (self, other)]
-        except Unreadable:  # the verdict says so
+        except Refused:  # the verdict says so
             return False
         return len({blob and blob.object for blob in blobs}) > 1
 
