@@ -301,7 +301,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("files", nargs=len(TABLES), type=Path, metavar="CSV", help=f"of {', '.join(TABLES)}")
     parser.add_argument("--checked", type=int, default=2, help="the series of each table that go through `check`")
-    parser.add_argument("--draws", type=int, default=16, help="those that go to the rule in this process")
+    parser.add_argument("--draws", type=int, default=13, help="those that go to the rule in this process")
     parser.add_argument("--write", action="store_true", help="put the tables into docs/benchmarks.md")
     options = parser.parse_args()
     tables = dict(zip(TABLES, map(pd.read_csv, options.files), strict=True))

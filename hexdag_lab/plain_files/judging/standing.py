@@ -1,4 +1,4 @@
-"""`VersionStanding`: where the present code stands among the versions of its file, and what its check changes about that."""
+"""`VersionStanding`: where the present code stands among the versions of its file, and what its check decides."""
 
 from __future__ import annotations
 
