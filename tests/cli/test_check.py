@@ -18,7 +18,11 @@ def test_without_a_terminal_a_fix_is_written_only_by_the_commands_that_it_prints
     before = file.read_bytes()
     done = shell.run("check", file.name, "--json", "--fix")
     data = json.loads(done.stdout)
-    assert (done.returncode, list(data)) == (1, ["label", "value", "interval", "findings", "verdict"])
+    of_edit = ["verdict", "keep", "go_back_to", "total"]
+    assert (done.returncode, list(data)) == (
+        1,
+        ["label", "value", "interval", "findings", "errors", "seconds", *of_edit],
+    )
     assert (data["label"], data["findings"][0]["check"], data["verdict"]) == ("label", "refitted_on_test", None)
     assert file.read_bytes() == before
     assert "circle.ipynb/p1" in shell("inbox")
