@@ -6,7 +6,7 @@ import os
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ...core.base.secrets import is_secret_name
 from ...core.runs.files import Stamp
@@ -28,7 +28,9 @@ from ..source.other_programs import files_of_programs
 from ..source.request import FileRequest
 from ..source.run_all import digest_of
 from .first_stage import CheckedFile
-from .version_runs.read_tables import TableFiles
+
+if TYPE_CHECKING:
+    from .version_runs.read_tables import TableFiles
 
 MAX_OTHER_FILES = 50  #: more of them are a collection, such as of images or documents
 MIN_WORDS_OF_DATA = 200  #: in a file of a run that scores nothing
@@ -95,6 +97,8 @@ def _stamps_by_name(checked: CheckedFile, code: FileCode) -> dict[str, tuple[Pat
 
 
 def _roles(checked: CheckedFile, stamps: dict[str, tuple[Path, Stamp]]) -> dict[str, _Role]:
+    from .version_runs.read_tables import TableFiles  # it loads pandas, which a stored result does not need
+
     tables = TableFiles() if checked.first_score is None else checked.first_score.table_files
     is_collection = _count_others(path for path, _ in stamps.values()) > MAX_OTHER_FILES
     return {
