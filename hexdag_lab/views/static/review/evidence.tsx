@@ -1,6 +1,6 @@
 // What a study has measured, and what its opening allows.
 
-import type { EvidenceData, FixData, TermsData } from "../messages.d.ts";
+import type { EvidenceData, FixData, TermsData, VerdictCardData } from "../messages.d.ts";
 import { Figure, Prose } from "./controls.tsx";
 import { Findings } from "./findings.tsx";
 import { counted } from "./numbers.ts";
@@ -9,12 +9,33 @@ import { ScoreChange, VerdictCard } from "./verdict_card.tsx";
 /** Two versions of a graph are compared without a study, so they have no validation score. */
 const hasSearch = (of: EvidenceData) => of.study !== "";
 
-export const Evidence = ({ of }: { of: EvidenceData }) => (
-  <VerdictCard of={of.card}>
-    <Findings of={of.findings} isBrief />
-    {of.card.scores && <Method of={of} />}
-  </VerdictCard>
-);
+/** An earlier release has saved only the figures in a notebook. */
+function cardOf(evidence: Omit<EvidenceData, "card"> & { card?: VerdictCardData }): VerdictCardData {
+  if (evidence.card) return evidence.card;
+  const scores = evidence.holdout ?? evidence.objective;
+  return {
+    answer: "",
+    tone: "",
+    against: "",
+    verdict: evidence.verdict,
+    title: evidence.holdout ? "Test score" : "Validation score",
+    scores,
+    caption: scores.name,
+    picture: null,
+    notes: [],
+    changes: null,
+  };
+}
+
+export function Evidence({ of }: { of: EvidenceData }) {
+  const card = cardOf(of);
+  return (
+    <VerdictCard of={card}>
+      <Findings of={of.findings} isBrief />
+      {card.scores && <Method of={of} />}
+    </VerdictCard>
+  );
+}
 
 /** A fix may change the split or the metric, so neither score is called the better one. */
 export const FixScores = ({ of }: { of: FixData }) => (
