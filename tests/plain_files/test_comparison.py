@@ -210,7 +210,7 @@ def test_a_base_runs_once_and_again_only_for_new_data(tmp_path, lab, started):
     write_visits(tmp_path, rows=500)
     started.clear()
     on_new_data = hx.check(tmp_path / "job.py", lab=lab).evidence
-    assert (on_new_data.verdict, on_new_data.rows, started) == ("worse", 125, ["v2"])
+    assert (on_new_data.verdict, on_new_data.rows, started) == ("worse", 125, ["v2", "v1"])  # v1 for the total
 
 
 def test_a_moved_project_keeps_its_results(tmp_path, monkeypatch, started):

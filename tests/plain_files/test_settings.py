@@ -15,7 +15,7 @@ from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.paired import present_cells
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.lab.history.settings import FileSettings, digest_of_file, is_secret_file, read_settings
-from hexdag_lab.plain_files.judging.standing import Standing
+from hexdag_lab.plain_files.judging.standing import VersionStanding
 from hexdag_lab.plain_files.reporting.report import RunAgain
 from hexdag_lab.plain_files.source.bases.choosing import base_of_version
 from hexdag_lab.plain_files.source.other_programs import files_of_programs
@@ -117,7 +117,9 @@ def test_a_setting_that_is_not_kept_is_named_and_is_no_base_once_it_is_undone(la
     assert name in base_beside(history[0], history[1].code).uncompared
     history.accept(2)
     write({name: old, "job.py": "a = 2\n"})
-    assert [version.number for version in Standing(history, after_run(name), is_base_named=False).candidates] == [1]
+    assert [
+        version.number for version in VersionStanding(history, after_run(name), is_base_named=False).candidates
+    ] == [1]
 
 
 def test_an_optional_file_that_comes_is_an_edit_unless_the_code_explains_it(lab):
