@@ -1,8 +1,8 @@
 """The slow tests of some parts rest in CI while those parts are as in a commit on which all these tests have passed.
 
 For the server stores, imports are followed name by name, because nearly every module imports one that has gained an
-unrelated function. `check`, `improve` and their screens import most of the engine, so only a change in their own
-files wakes their tests. Every run still tests them with the engine: in the released programs, the manual, the
+unrelated function. `check`, `improve`, its agents and their screens import most of the engine, so only a change in
+their own files wakes their tests. Every run still tests them with the engine: in the released programs, the manual, the
 tutorials and the first day in a browser.
 """
 
@@ -38,8 +38,8 @@ class SettledPart(NamedTuple):
         return checkout.difference(self.files) if self.follows_imports else checkout.changed_file(self.files)
 
 
-_OF_FILES = "built_in_agents demo lab/history lab/pull lab/tidying plain_files worker/scores"
-_FILE_COMMANDS = "check_file.py demo_*.py file_history.py fix_file.py improve_file.py smaller.py"
+_OF_FILES = "lab/history lab/pull lab/tidying plain_files worker/scores"
+_FILE_COMMANDS = "check_file.py file_history.py fix_file.py improve_file.py smaller.py"
 _FILE_SCREENS = """model/cell_waves* model/file_* model/report_cell.py session/file_* session/followed_file.py
 session/study_cell.py notebook/history_outputs.py notebook/study_outputs.py notebook/version_offers.py static/file/*
 static/waves/* static/study/cell.tsx static/study/find_notebook.ts static/study/merged_edits.ts static/study/report.tsx
@@ -50,7 +50,7 @@ _ENGINE = (
     *(f"hexdag_lab/{folder}/*" for folder in _ENGINE_FOLDERS.split()),
     *(f"hexdag_lab/{module}.py" for module in _ENGINE_MODULES.split()),
 )
-_ABOVE_THE_ENGINE = "agent_tools/ agents/ cli/ extensions/ model_calls/ notebooks/ test_rights views/ widgets/"
+_ABOVE_THE_ENGINE = "agent_tools/ agents/ cli/ demo/ extensions/ model_calls/ notebooks/ test_rights views/ widgets/"
 # A test of the code above the stores still runs on SQLite and Redis.
 _TESTS_OF_SERVER_STORES = (
     r"tests/runtime/stores/test_(server_faults|answers_lost)"
@@ -82,7 +82,13 @@ PARTS = (
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
             "tests/plain_files/*",
         ),
-        tests=rf"tests/(plain_files|tuner|feature_finder|demo)/|{_TESTS_OF_FILE_COMMANDS}",
+        tests=rf"tests/plain_files/|{_TESTS_OF_FILE_COMMANDS}",
+    ),
+    SettledPart(
+        name="the built-in agents",
+        commit="564cc6a2",
+        files=("hexdag_lab/built_in_agents/*", "tests/tuner/*", "tests/feature_finder/*"),
+        tests=r"tests/(tuner|feature_finder)/",
     ),
     SettledPart(
         name="the screens of files",
