@@ -76,7 +76,7 @@ PARTS = (
     ),
     SettledPart(
         name="the checks and studies of files",
-        commit="564cc6a2",
+        commit="74b867ae",
         files=(
             *(f"hexdag_lab/{folder}/*" for folder in _OF_FILES.split()),
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
@@ -92,13 +92,13 @@ PARTS = (
     ),
     SettledPart(
         name="the screens of files",
-        commit="564cc6a2",
+        commit="74b867ae",
         files=(*(f"hexdag_lab/views/{name}" for name in _FILE_SCREENS.split()), "extensions/jupyterlab/src/*"),
         tests=_TESTS_OF_FILE_SCREENS,
     ),
     SettledPart(
         name="the core, the lab and the workers",
-        commit="156158e4",
+        commit="8ca5290e",
         files=_ENGINE,
         tests=rf"(?!{_TESTS_OF_SERVER_STORES})tests/(core|lab|runtime|simulation|worker)/",
     ),
