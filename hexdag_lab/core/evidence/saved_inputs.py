@@ -1,4 +1,4 @@
-"""What a saved model has to be given, as plain data. The code that loads it is held against that at each check."""
+"""The inputs that a saved model needs, as plain data. Each check compares them with the code that loads it."""
 
 from __future__ import annotations
 
