@@ -16,7 +16,7 @@ from .figures import SimplerExperiment as SimplerExperiment
 from .finding import Finding, Reader, worst_first
 from .text import evidence_lines, steps_of
 
-_NOT_IN_JSON = ("old_caveats", "found", "predictions")
+_NOT_IN_JSON = ("old_caveats", "found", "predictions", "row_changes")
 
 
 @record
@@ -72,7 +72,16 @@ class Evidence(EvidenceFigures):
         holds_without_duplicates: Whether half of the gain remains without the test rows that repeat a training row.
         predictions: For a file, a digest of the change's predictions, by which a later check knows them.
         found: The `findings` that the study has recorded. The others follow from the figures here.
+        row_changes: For code that calls a model, the number of `mended` and `broken` rows, and what a pass costs
+            `before` and `after`; else None.
     """
+
+    @property
+    def changed_rows(self) -> Any:
+        """The rows that the change has mended or broken; None for code that calls no model.
+
+        It is a DataFrame with the columns `row` (the input), `label`, `before`, `after` and `gain`."""
+        return None if self.row_changes is None else self.row_changes.to_frame()
 
     @property
     def findings(self) -> tuple[Finding, ...]:
@@ -144,6 +153,8 @@ class Evidence(EvidenceFigures):
         data["metrics"] = dict(self.metrics)
         data["caveats"] = tuple(map(asdict, self.caveats))
         data["findings"] = [finding.to_dict() for finding in self.findings]
+        if self.row_changes is not None:
+            data["changed_rows"] = self.row_changes.to_dict()
         return data
 
     def __str__(self) -> str:

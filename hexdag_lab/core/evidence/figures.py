@@ -12,6 +12,7 @@ from ..runs.experiment import ControlOutcome
 from ..runs.metrics import Direction
 from .caveat import Caveat
 from .finding import Finding
+from .row_changes import RowChanges
 from .study_note import StudyNote
 from .style import STYLES, EvidenceStyle, SubjectKind
 
@@ -122,6 +123,7 @@ class EvidenceFigures:
     known_columns: tuple[str, ...] = ()
     denied_columns: tuple[str, ...] = ()
     predictions: str = ""
+    row_changes: RowChanges | None = None
 
     @property
     def asked_columns(self) -> tuple[str, ...]:

@@ -14,6 +14,7 @@ from ..runs.model_errors import ModelErrors
 from .evidence import Evidence
 from .finding import Finding, first_mistake, worst_first
 from .keep_rule import REASONS_TO_KEEP, KeepReason
+from .row_changes import PassCost
 from .saved_inputs import SavedInputs, SavedModelUse
 
 
@@ -30,6 +31,7 @@ class MainScore:
         visible_gain: About the smallest gain that those rows could show; None if that is not known.
         cell: The position of the cell that computes it; None in a script.
         line: The first line of the top-level statement that does, in that cell or script.
+        cost: What a pass over the rows costs, if it scores the answers of a language model; else None.
     """
 
     metric: str
@@ -43,6 +45,7 @@ class MainScore:
     visible_gain: float | None = None
     cell: int | None = None
     line: int | None = None
+    cost: PassCost | None = None
 
 
 @record
@@ -94,7 +97,9 @@ class BaseComparison:
 
     def to_dict(self) -> dict[str, Any]:
         """Return it as plain data, for JSON. The `total` is not part of it."""
+        changes = self.evidence.row_changes
         return self.scores_to_dict() | {
+            **({} if changes is None else {"changed_rows": changes.to_dict()}),
             "folds": _finite_pair(self.folds),
             "folds_interval": _finite_pair(self.folds_interval),
             "versions_scored": self.evidence.holdout_uses,
