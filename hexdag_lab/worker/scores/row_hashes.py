@@ -110,15 +110,16 @@ def _other_hash(cell: Any) -> int:
     if isinstance(cell, Mapping):
         cell = list(cell.items())
     elif isinstance(cell, Set):  # its order differs between processes
-        return _text_hash(str(sorted(_object_hashes(list(cell)).tolist())))
+        return text_hash(str(sorted(_object_hashes(list(cell)).tolist())))
     if isinstance(cell, list | tuple):
         inner = _object_hashes(list(cell))
     elif hasattr(cell, "__array__") and not isinstance(cell, str | bytes | np.complexfloating | np.void):
         inner = _cell_hashes(np.asarray(cell).ravel())
     else:
-        return _text_hash(str(cell))
+        return text_hash(str(cell))
     return int(_combined(inner.reshape(1, -1))[0])
 
 
-def _text_hash(text: str) -> int:
+def text_hash(text: str) -> int:
+    """Return the hash that a cell with this text has."""
     return int.from_bytes(blake2b(text.encode("utf-8", "surrogatepass"), digest_size=8).digest())

@@ -6,16 +6,17 @@ the metric is computed once without each part. Two scores of the same rows have 
 
 from __future__ import annotations
 
+import inspect
 import re
 import sys
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from importlib import import_module
 from math import isfinite
-from typing import Any, get_args
+from typing import Any, get_args, overload
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,9 +25,10 @@ from ...core.base.errors import SchemaError
 from ...core.base.field_types import DirectedNumber, Direction, brief
 from ...core.runs.metrics import named_direction
 from ...core.runs.result_metrics import as_number
-from .limits import ScoreLimits, limits_of_metric
+from .limits import ScoreLimits, limits_of_metric, limits_of_values
 from .row_hashes import mixed
-from .score_rows import ScoredRows
+from .row_marks import RowMarks, is_mean_of
+from .score_rows import MARKS_CALL, ScoredRows, as_column, checked_marks, one_mark
 
 Metric = Callable[..., Any]
 
@@ -35,6 +37,9 @@ ROUGH_PARTS = 24  #: enough for the noise of a search's scores, which is then kn
 BLOCKS = 24  #: into which rows in the order of time are cut
 FEWEST_OF_A_CLASS = 6  #: the jackknife cannot tell how much fewer rows of a rare class vary
 ROW_BUDGET = 4_000_000  #: the metric reads about this many rows for all parts together, unless they are the fewest
+MAX_SINGLE_ROWS = 2_000  #: different ones, on each of which the metric is tried for a mark
+MEAN = "mean"  #: the `metric` of a score of marks
+_NOT_GIVEN: Any = object()
 _SUFFIXES: dict[str, Direction] = {"_score": "max", "_loss": "min", "_error": "min"}
 #: the metrics of scikit-learn whose names mislead, or end otherwise
 _DIRECTIONS: dict[str, Direction] = {
@@ -53,22 +58,23 @@ _CALL = "hx.score(roc_auc_score, labels, predictions)"
 class Score(DirectedNumber):
     """The value of a metric, as `score` returns it. It is a float, and arithmetic on it gives a plain float.
 
-    It holds neither the labels nor the predictions, and cannot be changed.
+    It holds no input, label or prediction, but only hashes of them, and cannot be changed.
 
     Attributes:
-        metric: The name of the metric's function.
+        metric: The name of the metric's function; "mean" for a column of marks.
         best: "max" if higher is better, "min" if lower is.
         rows: The number of rows.
-        groups: The number of groups, or None without `groups=`.
+        groups: The number of groups; None without `groups=`, unless inputs in `row=` repeat.
         parts: A jackknife pseudo-value for each part of the rows. Their mean is the score, and a paired t interval
             over the parts of two scores is the interval of their difference. Empty if the score has no interval.
         why: Why `parts` is empty, and the fix; else "".
         fingerprints: A hash of the predictions of each row, or of each group.
-        digest: The SHA-256 of the labels, groups and weights. Scores of the same rows have the same.
+        digest: The SHA-256 of the inputs, labels, groups and weights. Scores of the same rows have the same.
         limits: The lowest and the highest value that the metric can have; infinite where none is known.
+        by_row: The `marks` of its rows; None for probabilities and other fractions, unless it was given `row=`.
     """
 
-    __slots__ = ("best", "digest", "fingerprints", "groups", "limits", "metric", "parts", "rows", "why")
+    __slots__ = ("best", "by_row", "digest", "fingerprints", "groups", "limits", "metric", "parts", "rows", "why")
     metric: str
     best: Direction
     rows: int
@@ -78,17 +84,23 @@ class Score(DirectedNumber):
     fingerprints: NDArray[np.uint32]
     digest: str
     limits: ScoreLimits
+    by_row: RowMarks | None
 
     def __new__(cls, value: Any, *details: Any) -> Any:
         if not details:  # `statistics.mean` converts its result to the class of the values
             return float(value)
         metric, best, rows, groups, parts, why, fingerprints, digest, *limits = details  # 0.4 stored no limits
+        marks = limits.pop() if limits and type(limits[-1]) is tuple else None
         # Stored results hold these arguments, and those from a sandbox may be anything.
         arguments = (value, metric, best, rows, 0 if groups is None else groups, parts, why, fingerprints, digest)
         if tuple(map(type, arguments)) != (float, str, str, int, int, bytes, str, bytes, str):
             raise SchemaError(f"this score is malformed; make it with {_CALL}")
         if [*map(type, limits)] not in ([], [float, float]):
             raise SchemaError(f"this score is malformed; make it with {_CALL}")
+        try:
+            by_row = None if marks is None else RowMarks.from_bytes(marks, rows)
+        except ValueError as error:
+            raise SchemaError(f"this score is malformed; make it with {_CALL}") from error
         self = super().__new__(cls, value)
         attributes = {
             "metric": sys.intern(metric),  # a pickle's bytes depend on which strings are the same object
@@ -100,6 +112,7 @@ class Score(DirectedNumber):
             "fingerprints": np.frombuffer(fingerprints, "<u4"),
             "digest": sys.intern(digest),
             "limits": ScoreLimits(*limits),
+            "by_row": by_row,
         }
         for name, attribute in attributes.items():
             object.__setattr__(self, name, attribute)
@@ -123,7 +136,8 @@ class Score(DirectedNumber):
     def __getnewargs__(self) -> tuple[Any, ...]:
         parts, fingerprints = self.parts.tobytes(), self.fingerprints.tobytes()
         details = self.metric, self.best, self.rows, self.groups, parts, self.why, fingerprints, self.digest
-        return float(self), *details, *self.limits
+        marks = () if self.by_row is None else (self.by_row.to_bytes(),)
+        return float(self), *details, *self.limits, *marks
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), self.__getnewargs__()
@@ -166,7 +180,7 @@ def ordered_score(metric: Metric, labels: Any, predictions: Any, blocks: NDArray
     """Compute a metric on rows in the order of time. `blocks` numbers up to `BLOCKS` consecutive blocks."""
     order = blocks.argsort(kind="stable")
     blocks = blocks * _part_count(len(blocks), int(blocks.max()) + 1) // (blocks.max() + 1)  # one for each part
-    plain = score(metric, labels[order], predictions[order], groups=blocks[order], best=best)
+    plain = _score(metric, labels[order], predictions[order], blocks[order], best, {}, keeps_marks=False)
     value, name, best, rows, groups, _, *rest = plain.__getnewargs__()
     parts = plain.parts[_part_of_units(groups)] if len(plain.parts) else plain.parts
     with _quiet(), _without_validation():
@@ -176,24 +190,53 @@ def ordered_score(metric: Metric, labels: Any, predictions: Any, blocks: NDArray
     return result
 
 
+@overload
 def score(
     metric: Metric,
     labels: Any,
     predictions: Any,
     /,
     *,
+    row: Any = None,
     groups: Any = None,
     best: Direction | None = None,
     **keywords: Any,
-) -> Score:
-    """Compute a metric, so that a study can tell whether a change of it is more than chance.
+) -> Score: ...
+
+
+@overload
+def score(mark: float, /, *, row: Any, groups: Any = None, best: Direction | None = None) -> float: ...
+
+
+@overload
+def score(marks: Iterable[Any], /, *, row: Any = None, groups: Any = None, best: Direction | None = None) -> Score: ...
+
+
+def score(
+    metric: Any,
+    labels: Any = _NOT_GIVEN,
+    predictions: Any = _NOT_GIVEN,
+    /,
+    *,
+    row: Any = None,
+    groups: Any = None,
+    best: Direction | None = None,
+    **keywords: Any,
+) -> Score | float:
+    """Compute a metric, or the mean of some marks, so that the lab can tell whether a change is more than chance.
 
     Args:
-        metric: Any function `metric(labels, predictions)` that returns one number, such as `roc_auc_score`.
+        metric: Any function `metric(labels, predictions)` that returns one number, such as `roc_auc_score`. Or, alone,
+            a column with a mark for each row: a number or a truth value. In the loop of a checked file, it may be the
+            mark of one `row`, which is returned as a float.
         labels: The true values: a list, array, Series, frame or tensor with one entry for each row.
         predictions: The classes, probabilities or values that were predicted for the same rows, in the same order.
+            If the labels are texts, None stands for an answer that could not be parsed, and is wrong.
+        row: The input of each row, such as its text. Two scores are then paired whatever the order of their rows.
+            Rows with the same input count as one.
         groups: The group of each row, if rows are not independent: its patient, or its week in a time series.
         best: "max" or "min". By default "max" for a metric named `…_score`, and "min" for `…_loss` and `…_error`.
+            For marks it is "max".
         **keywords: Passed to the metric. One with a value for each row (`sample_weight`) is cut with the rows.
 
     Returns:
@@ -206,13 +249,52 @@ def score(
     Example:
         >>> hx.score(f1_score, labels, predictions, groups=patient, average="macro")
         0.8125
+        >>> hx.score([answer == label for answer, label in zip(answers, labels)], row=texts)
+        0.875
     """
-    return _score(metric, labels, predictions, groups, best, keywords, MOST_PARTS)
+    if labels is _NOT_GIVEN and not callable(metric):
+        return _score_of_marks(metric, row, groups, _direction(MEAN, "max" if best is None else best), keywords)
+    if predictions is _NOT_GIVEN:
+        raise SchemaError(f"hx.score takes a metric with labels and predictions, as in {_CALL}, or one column of marks")
+    if row is not None and _takes_row(metric):
+        keywords["row"] = row
+    return _score(metric, labels, predictions, groups, best, keywords, inputs=row)
+
+
+def _takes_row(metric: Any) -> bool:
+    """Up to release 0.5, `row=` was a keyword of the metric like any other."""
+    try:
+        return "row" in inspect.signature(metric).parameters
+    except (TypeError, ValueError):
+        return False
+
+
+def _score_of_marks(given: Any, row: Any, groups: Any, best: Direction, keywords: dict[str, Any]) -> Score | float:
+    if keywords:
+        raise SchemaError(f"a score of marks takes row=, groups= and best=, but not {min(keywords)}=; leave it out")
+    if (mark := one_mark(given)) is not None:
+        if row is None:
+            raise SchemaError(f"{brief(given)} is one mark; pass its input as row=, or all marks, as in {MARKS_CALL}")
+        return mark
+    if given is None or isinstance(given, str):
+        raise SchemaError(f"the mark is {brief(given)}; pass a number or a truth value, such as answer == label")
+    row, groups = as_column(row), as_column(groups)
+    marks = checked_marks(as_column(given), groups, row)
+    rows = ScoredRows(np.zeros(len(marks)), marks, groups, {}, row)  # the marks have used up the labels
+    value = _value_of_all(_mean, MEAN, rows)
+    details = _details(_mean, MEAN, best, rows, value, MOST_PARTS)
+    by_row = rows.with_marks(marks, has_labels=False)
+    result: Score = Score(value, *details, *limits_of_values(best, marks), by_row.to_bytes())
+    return result
+
+
+def _mean(labels: Any, marks: NDArray[np.float64]) -> float:
+    return float(np.sort(marks).mean())  # sorted, so that not even its last digit depends on the order
 
 
 def rough_score(metric: Metric, labels: Any, predictions: Any, groups: Any, best: Direction) -> Score:
     """Compute a metric with few parts, for a search. No verdict may rest on it."""
-    return _score(metric, labels, predictions, groups, best, {}, ROUGH_PARTS)
+    return _score(metric, labels, predictions, groups, best, {}, max_parts=ROUGH_PARTS, keeps_marks=False)
 
 
 def _score(
@@ -222,15 +304,32 @@ def _score(
     groups: Any,
     best: Direction | None,
     keywords: dict[str, Any],
-    max_parts: int,
+    *,
+    inputs: Any = None,
+    max_parts: int = MOST_PARTS,
+    keeps_marks: bool = True,
 ) -> Score:
     _check_metric(metric, (labels, predictions))
     name = _name(metric)
     direction = _direction(name, best)
     if isinstance(metric, partial):  # its keywords may have a value for each row, too
         keywords = metric.keywords | keywords
-    rows = ScoredRows(labels, predictions, groups, keywords)
+    rows = ScoredRows(labels, predictions, groups, keywords, as_column(inputs))
     value = _value_of_all(metric, name, rows)
+    details = _details(metric, name, direction, rows, value, max_parts)
+    with _quiet(), _without_validation():
+        perfect = _value_of_perfect(metric, rows, shift=0)
+        wrong = _value_of_perfect(metric, rows, shift=1)
+        marks = _marks_of(metric, direction, rows, value) if keeps_marks else None
+    by_row = () if marks is None else (rows.with_marks(marks).to_bytes(),)
+    result: Score = Score(value, *details, *limits_of_metric(direction, value, perfect, wrong), *by_row)
+    return result
+
+
+def _details(
+    metric: Metric, name: str, direction: Direction, rows: ScoredRows, value: float, max_parts: int
+) -> tuple[Any, ...]:
+    """Return the arguments of `Score` from its metric to its digest."""
     try:
         parts, why = _pseudo_values(metric, name, rows, value, max_parts), ""
     except _NoInterval as reason:
@@ -238,12 +337,37 @@ def _score(
     group_count = rows.unit_count if rows.grouped else None
     part_bytes = parts.astype("<f8").tobytes()
     fingerprints = rows.fingerprints().astype("<u4").tobytes()
-    details = name, direction, rows.count, group_count, part_bytes, why, fingerprints, rows.digest()
-    with _quiet(), _without_validation():
-        perfect = _value_of_perfect(metric, rows, shift=0)
-        wrong = _value_of_perfect(metric, rows, shift=1)
-    result: Score = Score(value, *details, *limits_of_metric(direction, value, perfect, wrong))
-    return result
+    return name, direction, rows.count, group_count, part_bytes, why, fingerprints, rows.digest()
+
+
+def _marks_of(metric: Metric, direction: Direction, rows: ScoredRows, value: float) -> NDArray[np.float64] | None:
+    """Return the terms of a metric that is a mean. For any other, such as F1, a row is right or wrong."""
+    if not (rows.has_classes or rows.has_inputs):
+        return None
+    hits = np.asarray(rows.hits() == (direction == "max"), np.float64)
+    if is_mean_of(hits, value) or not (rows.has_texts or rows.has_inputs):
+        return hits
+    terms = _values_of_single_rows(metric, rows)
+    if terms is not None and is_mean_of(terms, value):
+        return terms
+    distances = None if rows.has_classes else rows.distances()
+    if distances is None:
+        return hits
+    return distances if direction == "min" else -distances
+
+
+def _values_of_single_rows(metric: Metric, rows: ScoredRows) -> NDArray[np.float64] | None:
+    kinds = rows.equal_rows()
+    first_rows = np.unique(kinds, return_index=True)[1]
+    if len(first_rows) > MAX_SINGLE_ROWS:
+        return None
+    values = []
+    for position in first_rows:
+        value = _try(metric, *rows.select(np.arange(rows.count) == position))
+        if value is None:
+            return None
+        values.append(value)
+    return np.array(values)[kinds]
 
 
 def _check_metric(metric: Any, others: tuple[Any, ...]) -> None:
