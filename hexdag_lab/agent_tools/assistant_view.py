@@ -128,7 +128,7 @@ class AssistantView:
             previews={node: pair for node, pair in found.previews.items() if node not in self.hidden},
         )
         if self._rows:
-            return str(found.with_evidence(evidence))
+            return found.with_evidence(evidence).to_text()
         known = self.metrics()
         metrics = [c for c in found.metrics if c.name in known.get(c.node, ()) or _is_usual_metric(c.name)]
         previews = {}
@@ -139,7 +139,7 @@ class AssistantView:
         inputs = {key.rpartition(".")[2] for run in runs for version in run.versions for key in version.inputs}
         settings = tuple(c for c in found.settings if c.name.partition(".")[0] not in inputs)  # inputs are data
         found = found._replace(metrics=tuple(metrics), previews=previews, settings=settings)
-        return str(found.with_evidence(evidence))
+        return found.with_evidence(evidence).to_text()
 
     def question(self, node: str, text: str) -> str:
         """The text of a question. `hx.question` fills results into its text; without rows, it keeps the blanks."""

@@ -49,7 +49,8 @@ def check_file(options: argparse.Namespace) -> int:
     elif options.markdown:
         print(report.text.to_markdown(fix_command, history_command), end="")
     else:
-        print_report(screen(), report.text, commands, cells=report.cells, changes=changes_of(report))
+        changes = changes_of(report, is_screen_low=True)
+        print_report(screen(), report.text, commands, cells=report.cells, changes=changes)
     removed: tuple[Finding, ...] = ()
     if options.fix:
         sys.stdout.flush()

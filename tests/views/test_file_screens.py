@@ -14,6 +14,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.file_history import RecordedScore
+from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.lab.history.recording import record_score
@@ -331,3 +332,16 @@ def test_new_rows_get_a_word_but_rows_that_an_edit_has_lost_do_not(lab: hx.Lab, 
     assert describe_new_rows(check, history[-1], history) == ""  # the base has scored the same again
     comparison = replace(check.comparison, evidence=replace(check.comparison.evidence, holdout_before=0.75))
     assert "since v1 scored 0.700" in describe_new_rows(replace(check, comparison=comparison), history[-1], history)
+
+
+def test_the_history_names_the_failed_check_for_which_a_version_was_not_kept(lab: hx.Lab, path: Path) -> None:
+    known = Finding("metric_arguments", "failed", "Swapped", is_of_other_score=True)
+    new = Finding("used_as_trained", "failed", "The demo gets raw rows", is_of_other_score=True)
+    record(lab, path, 1, 0.7, findings=(known,))
+    history = record(lab, path, 2, 0.8, "better", findings=(known, new))
+    check = history[-1].check
+    rejected = replace(check, comparison=replace(check.comparison, keep_reason="failed_check"))
+    history.record_check(2, rejected, {}, is_accepted=False)
+    why = "The check used_as_trained fails: The demo gets raw rows"
+    assert f"v2: {why}" in str(history)
+    assert why in version_rows(history)[-1]["why"]

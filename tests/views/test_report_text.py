@@ -41,6 +41,7 @@ def test_without_problems_it_is_a_few_lines_with_the_answer_first():
     lines = on_screen(text._replace(silenced=0))
     assert len(lines) == 3
     assert all(part in lines[0] for part in ("0.912", "900", "95 % CI 0.890 to 0.930"))
+    assert lines[1].endswith("higher is better")
     assert on_screen(text)[-1] == "✓ 2 checks passed · 2 findings silenced"
 
 

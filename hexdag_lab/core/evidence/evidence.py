@@ -121,14 +121,15 @@ class Evidence(EvidenceFigures):
         :meta private:"""
         return next((str(finding) for finding in self.findings if finding.check == "new_columns"), "")
 
-    def lines(self, *, steps: bool = True, reader: Reader = "python") -> tuple[str, ...]:
+    def lines(self, *, steps: bool = True, reader: Reader = "python", with_texts: bool = False) -> tuple[str, ...]:
         """Return the evidence as lines of text.
 
         Args:
             steps: Whether to include the steps, which contain text written by agents.
             reader: How places and options are spelled: for "python", a "terminal", or an "agent".
+            with_texts: Whether to show the first changed rows, in place of their numbers.
         """
-        lines = evidence_lines(self, self.findings, reader)
+        lines = evidence_lines(self, self.findings, reader, with_texts=with_texts)
         if steps:
             lines += [f"  {step}" for step in steps_of(self)]
         return tuple(lines)
@@ -158,4 +159,4 @@ class Evidence(EvidenceFigures):
         return data
 
     def __str__(self) -> str:
-        return "\n".join(self.lines())
+        return "\n".join(self.lines(with_texts=True))

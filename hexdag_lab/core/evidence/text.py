@@ -3,23 +3,52 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Literal
 
 from ..base.safe_text import safe_line
 from ..base.wording import listed, span
 from ..runs.metrics import better
+from .cost_text import cost_line, price_advice, trade_off
 from .digits import margin_of, rounded_gain, rounded_interval, rounded_pair, rounded_score, rounded_share
 from .figures import EvidenceFigures
 from .finding import Finding, Reader, checklist
+from .row_text import row_lines
 
 MAX_IN_HEADLINE = 3  #: columns
 MAX_NEW_COLUMNS = 8  #: that a line names
 ONE_FOLD = "one of your folds, so not the mean that your file prints"
 
 
-def evidence_lines(evidence: EvidenceFigures, findings: tuple[Finding, ...], reader: Reader) -> list[str]:
-    """Return the verdict, the findings and the method, for a screen that has no fold."""
-    lines = [verdict_line(evidence), score_line(evidence), *checklist(findings, reader), *method_of(evidence)]
+def evidence_lines(
+    evidence: EvidenceFigures, findings: tuple[Finding, ...], reader: Reader, *, with_texts: bool = False
+) -> list[str]:
+    """Return the verdict, the changed rows, the findings and the method, for a screen that has no fold."""
+    lines = [verdict_line(evidence), score_line(evidence), *pass_lines(evidence, with_texts=with_texts)]
+    lines += [*checklist(findings, reader), *method_of(evidence), advice_on_price(evidence)]
     return [line for line in lines if line]
+
+
+def pass_lines(evidence: EvidenceFigures, *, with_texts: bool = False) -> list[str]:
+    """Return what a pass costs and which rows have changed; nothing for code that calls no model."""
+    changes = evidence.row_changes
+    if changes is None:
+        return []
+    lines = [cost_of_pass(evidence), trade_off(evidence)]
+    if changes.compared:
+        lines += row_lines(changes, with_texts=with_texts)
+    return [line for line in lines if line]
+
+
+def cost_of_pass(evidence: EvidenceFigures) -> str:
+    """Return the dollars and the seconds of both sides; "" if they are not known."""
+    changes = evidence.row_changes
+    return "" if changes is None else cost_line(changes.after, changes.before)
+
+
+def advice_on_price(evidence: EvidenceFigures) -> str:
+    """Return the line that sets an unknown price; "" if there is none."""
+    changes = evidence.row_changes
+    return "" if changes is None else price_advice(changes.after, changes.before)
 
 
 def verdict_line(evidence: EvidenceFigures) -> str:
@@ -60,13 +89,18 @@ def score_line(evidence: EvidenceFigures) -> str:
     if evidence.holdout_before is None:
         return ""
     name = evidence.style.score_name(evidence.objective, evidence.holdout)
-    rows = f" on {evidence.rows:,} test rows" if evidence.rows else ""
+    rows = f" on {evidence.rows:,} {rows_name(evidence)}" if evidence.rows else ""
     if evidence.is_cross_validated:
         rows += f" ({ONE_FOLD})"
     parts = [name + rows, f"{better(evidence.holdout_best or evidence.best)} is better"]
     if evidence.new_columns:
         parts.append(f"newly used: {listed(evidence.new_columns, most=MAX_NEW_COLUMNS)}")
     return safe_line("; ".join(parts))
+
+
+def rows_name(evidence: EvidenceFigures) -> Literal["rows", "test rows"]:
+    """Return what the scored rows are called. Two versions of a prompt are compared on all rows that there are."""
+    return "rows" if evidence.row_changes is not None and not evidence.study else "test rows"
 
 
 def method_of(evidence: EvidenceFigures) -> list[str]:
@@ -109,17 +143,22 @@ def uses_line(uses: int) -> str:
 
 def basis_of(evidence: EvidenceFigures) -> Iterator[str]:
     """Yield sentences that say what the verdict rests on, and that name a simpler alternative."""
+    calls_model = evidence.row_changes is not None
     if evidence.interval is not None and evidence.control is not None:
         yield _units(evidence)
-        if evidence.repeats == 1:
+        if evidence.repeats == 1 and calls_model:
+            yield "The verdict rests on one pass of each side."
+        elif evidence.repeats == 1:
             yield "Measured with one seed, so the verdict is about this one fit."
     if evidence.interval is not None and evidence.repeats > 1:
-        yield f"The code is random, so each side was fitted {evidence.repeats} times afresh."
+        repeated = "run" if calls_model else "fitted"
+        yield f"The code is random, so each side was {repeated} {evidence.repeats} times afresh."
     if evidence.holdout and evidence.looks > 1:
         stricter = "" if evidence.interval is None else " and the interval is stricter"
         yield f"This is proposal {evidence.looks} of its study, so {evidence.style.seen}{stricter}."
     if evidence.control == "random":
-        yield "The unchanged code gave other results each time, so the validation score varies from fit to fit."
+        how = "from pass to pass" if calls_model else "from fit to fit"
+        yield f"The unchanged code gave other results each time, so the validation score varies {how}."
     if evidence.control == "changed":
         yield "The unchanged code did not give the run's results in an experiment, so an approval computes them again."
     if (simpler := evidence.simpler) is not None:
@@ -143,7 +182,8 @@ def _other_figures(evidence: EvidenceFigures) -> str:
     changes = [f"{name} {before} → {after}" for name, before, after in other_figures(evidence)]
     if not changes:
         return ""
-    source = ", from one fit of each side" if evidence.random else ""
+    run = "fit" if evidence.row_changes is None else "pass"
+    source = f", from one {run} of each side" if evidence.random else ""
     return f"Other validation figures{source}: {', '.join(changes)}"
 
 

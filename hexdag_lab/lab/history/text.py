@@ -6,7 +6,7 @@ import time
 from collections.abc import Mapping, Sequence
 
 from ...core.base.safe_text import safe_line
-from ...core.base.wording import counted, shortened
+from ...core.base.wording import counted, dollars, shortened, span
 from ...core.evidence.digits import rounded_as_printed
 from .version import FileVersion
 
@@ -28,6 +28,7 @@ def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WI
         return [f"{name} has no versions yet. A check records the first."]
     shown = versions[-most:] if most else versions
     rows = _table(shown, scored_on_other_rows(versions), width)
+    rows += [shortened(f"v{one.number}: {why}", width) for one in shown if (why := failed_check_of(one, versions))]
     if earlier := len(versions) - len(shown):
         rows.insert(1, f"… {earlier} earlier, which --all lists")
     plot = plot_lines(versions, width)
@@ -75,6 +76,18 @@ def outcome_of(version: FileVersion) -> str:
     return "accepted" if version.is_accepted and version.verdict is not None else ""
 
 
+def failed_check_of(version: FileVersion, versions: Sequence[FileVersion]) -> str:
+    """Return the newly failed check for which a version was not to be kept; "" if it had another reason, or none."""
+    comparison = version.comparison if version.keep is False else None
+    if comparison is None or comparison.keep_reason != "failed_check" or (check := version.check) is None:
+        return ""
+    failed = [finding for finding in (*check.findings, *comparison.evidence.found) if finding.state == "failed"]
+    of_base = next((base.check for base in versions if base.number == comparison.version), None)
+    known = set() if of_base is None else {finding.check for finding in of_base.findings if finding.state == "failed"}
+    first = next((finding for finding in failed if finding.check not in known), next(iter(failed), None))
+    return "" if first is None else safe_line(f"The check {first.check} fails: {first.text}")
+
+
 def is_fix(version: FileVersion) -> bool:
     """Return whether a version mends a mistake. Its score cannot be compared, and need not be."""
     if version.verdict not in (None, "unchecked"):
@@ -109,8 +122,10 @@ def _table(versions: Sequence[FileVersion], on_other_rows: set[int], width: int)
     comparable = _on_latest_metric(versions)
     marks = {version.number: OTHER_ROWS for version in comparable if version.number in on_other_rows}
     marks |= {version.number: OTHER_METRIC for version in versions if version not in comparable}
-    rows = [("", "when", "who", "score", "verdict")]
+    rows: list[tuple[str, ...]] = [("", "when", "who", "score", "verdict")]
     rows += [_columns(version, marks.get(version.number, "")) for version in versions]
+    if any(costs := _costs(versions)):
+        rows = [(*row[:-1], cost, row[-1]) for row, cost in zip(rows, ["a pass", *costs], strict=True)]
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     room = max(MIN_TITLE_LENGTH, width - sum(widths) - len(_GAP) * len(widths))
     titles = ["change", *(shortened(safe_line(version.title), room) for version in versions)]
@@ -124,6 +139,21 @@ def _table(versions: Sequence[FileVersion], on_other_rows: set[int], width: int)
     if footnotes:
         lines.append(shortened(safe_line("; ".join(footnotes)), width))
     return lines
+
+
+def _costs(versions: Sequence[FileVersion]) -> list[str]:
+    """Return the dollars for a pass of each version, or else its time; nothing for a file that calls no model."""
+    latest = next((check for version in reversed(versions) if (check := version.check) is not None), None)
+    if latest is None or latest.score is None or latest.score.cost is None:  # each further check would be read in vain
+        return []
+    costs = []
+    for version in versions:
+        cost = version.cost
+        if cost is None:
+            costs.append("")
+        else:
+            costs.append(span(cost.seconds, digits=2) if cost.dollars is None else dollars(cost.dollars))
+    return costs
 
 
 def _columns(version: FileVersion, mark: str) -> tuple[str, str, str, str, str]:

@@ -9,6 +9,7 @@ from difflib import SequenceMatcher
 from typing import NamedTuple
 
 from ...core.base.safe_text import safe_line
+from ...core.base.word_diff import Stretch, compare_words
 from ...core.base.wording import listed, shortened
 from ...core.dag.code.syntax import attribute_chain
 from .code import FileCode, changed_modules, changed_settings, settings_texts
@@ -20,6 +21,8 @@ FIRST_TITLE = "First version"
 MAX_LENGTH = 60
 MAX_PART_LENGTH = 28  #: of each side of "… instead of …"
 _DISPLAYS = frozenset({"display", "print", "plt", "sns"})
+_SETTINGS_FILES = (".yaml", ".yml", ".toml", ".json", ".ini", ".cfg", ".conf", ".csv", ".tsv")
+_SENTENCE = re.compile(r"^[^#=\n]*?(?:[^\W\d_]{1,30},? ){3}[^\W\d_]", re.MULTILINE)  #: four words in a row
 #: A key with its value, in YAML, TOML, INI or JSON.
 _SETTING = re.compile(r"""(?<![\w.-])([\w.-]+)["']?[ \t]*[:=][ \t]*(\[[^\]]*\]|"[^"\n]*"|[^\s,{}#][^\r\n,{}#]*)""")
 
@@ -42,7 +45,8 @@ def title_of_edit(old: FileCode, new: FileCode) -> str:
         changes += [change._replace(words=f"{name}: {change.words}") for change in _changes(*sides)]
     texts = settings_texts(before, after)
     for name in changed_settings(before, after):
-        edits = [f"{name}: {words}" for words in _edits_of_settings(*texts.get(name, ("", "")))]
+        find_edits = _edits_of_prose if _is_prose(name, *texts.get(name, ("", ""))) else _edits_of_settings
+        edits = [f"{name}: {words}" for words in find_edits(*texts.get(name, ("", "")))]
         changes += [_Change(words, is_minor=False) for words in edits or [f"Change {spell_name(name)}"]]
     if not changes:
         return "Edit the code" if old.is_partial else "Change a secret"
@@ -50,6 +54,25 @@ def title_of_edit(old: FileCode, new: FileCode) -> str:
     words = list(dict.fromkeys(change.words for change in major))
     more = f", and {len(words) - 1} more" if len(words) > 1 else ""
     return shortened(safe_line(words[0]), MAX_LENGTH - len(more)) + more
+
+
+def _is_prose(name: str, old: str, new: str) -> bool:
+    """Whether a text file has sentences, as a prompt does, and no settings or list."""
+    return bool(old) and not name.lower().endswith(_SETTINGS_FILES) and bool(_SENTENCE.search(old + "\n" + new))
+
+
+def _edits_of_prose(old: str, new: str) -> Iterator[str]:
+    """Name the words that differ. A prompt is so long that its beginning would be the title of every edit."""
+    removed, added = map(_changed_words, compare_words(old, new))
+    if added and removed:
+        yield _instead("", removed, added)
+    elif added or removed:
+        yield f"Add {added}" if added else f"Remove {removed}"
+
+
+def _changed_words(stretches: Sequence[Stretch]) -> str:
+    words = " … ".join(" ".join(text.split()) for text, is_changed in stretches if is_changed and text)
+    return words and f"“{words}”"
 
 
 def _edits_of_settings(old: str, new: str) -> Iterator[str]:
@@ -61,7 +84,9 @@ def _edits_of_settings(old: str, new: str) -> Iterator[str]:
     if was != now and [key for key, _ in was] == [key for key, _ in now]:
         for (key, before), (_, after) in zip(was, now, strict=True):
             if before != after:
-                yield _instead(f"{key}=", before, after)
+                is_prose = len(after) > MAX_PART_LENGTH and _SENTENCE.search(after)
+                edits = [f"{key}: {words}" for words in _edits_of_prose(before, after)] if is_prose else []
+                yield from edits or [_instead(f"{key}=", before, after)]
         return
     old_lines = dict.fromkeys(filter(None, map(str.strip, old.splitlines())))
     new_lines = dict.fromkeys(filter(None, map(str.strip, new.splitlines())))
@@ -144,8 +169,33 @@ def _differences(old: ast.AST, new: ast.AST, name: str) -> Iterator[str]:
         case ast.Dict(), ast.Dict() if _texts(old.keys) == _texts(new.keys):
             for key, was, now in zip(_texts(new.keys), old.values, new.values, strict=True):
                 yield from _differences(was, now, f"{key}: ")
+        case ast.expr(), ast.expr() if _is_long_text(old, new):
+            place = name.rstrip("=: ")
+            edits = _edits_of_prose(_string_of(old), _string_of(new))
+            yield from (f"{place}: {words}" if place else words for words in edits)
         case ast.expr(), ast.expr():
             yield _instead(name, _text(old), _text(new))
+
+
+def _is_long_text(old: ast.expr, new: ast.expr) -> bool:
+    was, now = _string_of(old), _string_of(new)
+    return bool(was and now) and max(len(was), len(now)) > MAX_PART_LENGTH and bool(_SENTENCE.search(f"{was}\n{now}"))
+
+
+def _string_of(node: ast.expr) -> str:
+    """Return the text of a string, an f-string or a sum of them, with other values in braces; "" for anything else."""
+    match node:
+        case ast.Constant(value=str() as text):
+            return text
+        case ast.JoinedStr(values=parts):
+            return "".join(map(_string_of, parts))
+        case ast.FormattedValue(value=value):
+            return f"{{{ast.unparse(value)}}}"
+        case ast.BinOp(left, ast.Add(), right):
+            texts = _string_of(left), _string_of(right)
+            if any(texts):
+                return (texts[0] or f"{{{ast.unparse(left)}}}") + (texts[1] or f"{{{ast.unparse(right)}}}")
+    return ""
 
 
 def _differences_of_calls(old: ast.Call, new: ast.Call) -> Iterator[str]:

@@ -11,6 +11,7 @@ from ...core.base.secrets import masked_text
 from ...core.evidence.figures import HoldoutVerdict
 from ...core.evidence.file_check import BaseComparison, FileCheck
 from ...core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
+from ...core.evidence.row_changes import PassCost
 from .code import FileCode
 from .diffs import unified_diff
 from .settings import settings_of_release_05
@@ -143,6 +144,14 @@ class FileVersion:
         blobs = [event.check for event in self._scored if event.check]
         return self._load(blobs[-1]) if blobs else None
 
+    @property
+    def cost(self) -> PassCost | None:
+        """What a pass cost at its latest check; None if it calls no model, or was not checked.
+
+        :meta private:"""
+        check = self.check
+        return None if check is None or check.score is None else check.score.cost
+
     def _load(self, blob: str) -> FileCheck | None:
         try:
             return self._shelf.check(blob) if blob else None
@@ -193,6 +202,8 @@ class FileVersion:
         """Return it as plain data, for JSON, without the diff."""
         names = ("number", "at", "by", "title", "origin", "value", "verdict", "keep", "is_accepted")
         data = {name: getattr(self, name) for name in names}
+        if (cost := self.cost) is not None:
+            data["cost"] = cost.to_dict()
         return data | {"metric": self.score.metric or None, "runs": list(self.runs)}
 
     def __repr__(self) -> str:

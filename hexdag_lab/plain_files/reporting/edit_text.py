@@ -5,12 +5,14 @@ from __future__ import annotations
 from typing import Literal, NamedTuple
 
 from ...core.base.safe_text import safe_line
+from ...core.evidence.cost_text import price_change, trade_off
 from ...core.evidence.digits import rounded_change, rounded_interval
 from ...core.evidence.figures import HoldoutVerdict
 from ...core.evidence.file_check import BaseComparison, MainScore
 from ...core.evidence.finding import Finding, Reader, worst_first
 from ...core.evidence.keep_rule import KeepReason
-from ...core.evidence.text import uses_line
+from ...core.evidence.row_text import MIN_TELLING_ROWS
+from ...core.evidence.text import rows_name, uses_line
 from ...core.evidence.verdict_rule import CONFIDENCE
 from ...core.runs.metrics import better
 
@@ -32,16 +34,33 @@ _REASONS: dict[KeepReason, str] = {
     "failed_check": "a check fails",
     "only_seed": "only a seed has changed",
     "worse": "it is {verdict}",
-    "few_rows": "it changes too few predictions",
+    "few_rows": "it changes too few {units}",
     "no_gain": "it gains {amount}{where}",
     "unprobed": "a leak cannot be ruled out",
+}
+#: `keep` looks only at the score. Where the price has changed too, the answer has to weigh both.
+_ANSWERS_IF_CHEAPER: dict[KeepReason, str] = {
+    "better": "Keep it: it is better, and cheaper",
+    "gain": "Keep it: it is cheaper, though its gain is not proven",
+    "same": "Keep it: it scores the same, and is cheaper",
+    "worse": "Take it back: it is cheaper, but worse",
+    "few_rows": "Take it back, unless the saving is worth it",
+    "no_gain": "Take it back, unless the saving is worth it",
+}
+_ANSWERS_IF_DEARER: dict[KeepReason, str] = {
+    "better": "Keep it: it is better, but costs more",
+    "gain": "Keep it, if an unproven gain is worth the price",
+    "same": "It scores the same, but costs more",
+    "worse": "Take it back: it is worse, and costs more",
+    "few_rows": "Take it back: it costs more, and changes too few rows",
+    "no_gain": "Take it back: it costs more, without a clear gain",
 }
 
 
 class MeasuredInterval(NamedTuple):
     """The scores of the base and of the file on some rows, with the interval of their difference."""
 
-    rows: Literal["folds", "test rows"]
+    rows: Literal["folds", "test rows", "rows"]
     before: float
     after: float
     interval: tuple[float, float]
@@ -93,7 +112,34 @@ class EditText(NamedTuple):
             return "kept"
         if comparison.keep is None or comparison.keep_reason == "only_seed":
             return "open"
+        if self._has_no_proof_either_way and (self._is_cheaper or self._mends_more_of_few_rows):
+            return "open"
         return "rejected"
+
+    @property
+    def _has_no_proof_either_way(self) -> bool:
+        return self.comparison.keep_reason in ("few_rows", "no_gain")
+
+    @property
+    def _mends_more_of_few_rows(self) -> bool:
+        changes = self.comparison.evidence.row_changes
+        return changes is not None and changes.compared < MIN_TELLING_ROWS and changes.mended > changes.broken
+
+    @property
+    def _is_cheaper(self) -> bool:
+        return price_change(self.comparison.evidence.row_changes) == "cheaper"
+
+    def _answer_on_prompt(self, reason: KeepReason) -> str:
+        """Return the answer where the score alone does not settle it; else ""."""
+        if self._is_cheaper and reason in _ANSWERS_IF_CHEAPER:
+            return "Kept anyway: it is cheaper" if self.is_kept_anyway else _ANSWERS_IF_CHEAPER[reason]
+        if self.is_kept_anyway:
+            return ""
+        if self._has_no_proof_either_way and self._mends_more_of_few_rows:
+            return "Take it back, unless the changed rows convince you"
+        if price_change(self.comparison.evidence.row_changes) == "dearer":
+            return _ANSWERS_IF_DEARER.get(reason, "")
+        return ""
 
     @property
     def answer(self) -> str:
@@ -110,6 +156,8 @@ class EditText(NamedTuple):
             if comparison.returns_to == comparison.version:
                 return f"You are back at {comparison.base}"
             return f"You are back at v{comparison.returns_to}: {reason}"
+        if answer := self._answer_on_prompt(comparison.keep_reason):
+            return answer
         if self.is_kept_anyway:
             return f"Kept anyway, although {reason}"
         if comparison.keep_reason == "only_seed":  # the user may have added it on our own advice
@@ -138,6 +186,7 @@ class EditText(NamedTuple):
         return _REASONS[comparison.keep_reason].format(
             verdict=evidence.verdict_text,
             amount="too little" if has_gained else "nothing",
+            units="predictions" if evidence.row_changes is None else "rows",
             where="" if comparison.folds is None else " on the folds",
         )
 
@@ -166,6 +215,11 @@ class EditText(NamedTuple):
         return safe_line(f"v{self.version}, against {self.comparison.base}")
 
     @property
+    def versions_and_verdict(self) -> str:
+        """Both in a few words: "v3, against v2 · verdict: unclear"."""
+        return f"{self.against} · verdict: {self.verdict}"
+
+    @property
     def since(self) -> str:
         """What all kept edits have gained: "Since v1: better, 0.837 → 0.873"; empty if that is not known."""
         if self.comparison.total is None or self.outcome == "rejected":  # its score will not stay
@@ -181,15 +235,26 @@ class EditText(NamedTuple):
         return safe_line(self.comparison.evidence.why)
 
     @property
+    def lead(self) -> str:
+        """What must be read before the changed rows: why they prove nothing, or what the edit saves or costs."""
+        if self.comparison.evidence.row_changes is None:
+            return ""
+        return self._why_unchecked or trade_off(self.comparison.evidence)
+
+    @property
+    def _why_unchecked(self) -> str:
+        return self.why if self.verdict == "unchecked" and not self.comparison.removed else ""
+
+    @property
     def notes(self) -> list[str]:
         """What the answer cannot be understood without."""
         comparison = self.comparison
         notes = [safe_line(finding.text) for finding in comparison.remarks_on_rows]
         if comparison.returns_to is not None and not self._is_welcome_return:
             notes.append(f"This is the code of v{comparison.returns_to} again.")
-        if self.verdict == "unchecked" and self.why and not comparison.removed:
-            notes.append(self.why)
-        if comparison.keep_reason == "gain" and not self._has_gained_on_test_rows:
+        if self._why_unchecked and not self.lead:
+            notes.append(self._why_unchecked)
+        if comparison.keep_reason == "gain" and comparison.folds and not self._has_gained_on_test_rows:
             notes.append("It gains on folds of the training rows. Its loss on the test rows may be chance.")
         if comparison.keep_reason == "only_seed" and not self.is_kept_anyway:
             notes.append(SEED_ADVICE)
@@ -221,7 +286,7 @@ class EditText(NamedTuple):
         if comparison.folds is not None and comparison.folds_interval is not None:
             found.append(MeasuredInterval("folds", *comparison.folds, comparison.folds_interval, CONFIDENCE))
         if evidence.interval is not None:
-            found.append(MeasuredInterval("test rows", before, after, evidence.interval, evidence.confidence))
+            found.append(MeasuredInterval(rows_name(evidence), before, after, evidence.interval, evidence.confidence))
         return [one for one in found if one.interval[0] != one.interval[1]]
 
     def figures(self, score: MainScore) -> list[str]:
@@ -234,7 +299,8 @@ class EditText(NamedTuple):
             change = rounded_change(*comparison.folds) + _in_brackets(comparison.folds_interval)
             lines.append(f"On folds of the training rows: {change}.")
         fits = f", as means of {evidence.repeats} fits" if evidence.repeats > 1 else ""
-        lines.append(f"On {evidence.rows or score.rows:,} test rows{fits}: {self.change}, {evidence.verdict_text}.")
+        rows = f"{evidence.rows or score.rows:,} {rows_name(evidence)}"
+        lines.append(f"On {rows}{fits}: {self.change}, {evidence.verdict_text}.")
         return lines
 
     @property

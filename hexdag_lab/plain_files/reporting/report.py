@@ -68,6 +68,7 @@ class Report:
         self._checked = checked
         self._lab = lab
         self._judged = judged
+        self._is_unchanged = isinstance(checked, RunAgain)
 
     # -- what was found
 
@@ -332,7 +333,7 @@ class Report:
         remarks = (*result.remarks, *(() if self._judged is None else self._judged.remarks))
         name = self.request.file.name
         text = ReportText(name, result.score, result.findings, remarks, result.fixable, result.silenced)
-        return text._replace(edit=self._edit(), new_rows=self._describe_new_rows())
+        return text._replace(edit=self._edit(), new_rows=self._describe_new_rows(), is_unchanged=self._is_unchanged)
 
     def _describe_new_rows(self) -> str:
         judged = self._judged
@@ -362,12 +363,14 @@ class Report:
         """Return what `hexdag-lab check --json` prints.
 
         It has `label`, `value`, `interval`, `findings`, `errors` and `seconds`, and for the edit `verdict`, `keep`,
-        `go_back_to` and `total`. With a base, it also has the `comparison`."""
+        `go_back_to` and `total`. With a base, it also has the `comparison`, and for calls of a model the `cost`."""
         findings = [finding.to_dict() | {"honest_value": finite(finding.honest_value)} for finding in self.findings]
         interval = None if self.interval is None else list(self.interval)
         data: dict[str, Any] = {"label": self.label, "value": self.value, "interval": interval, "findings": findings}
         result = self.result
         data |= {"errors": result.errors_to_dict(), "seconds": result.seconds}
+        if result.score is not None and result.score.cost is not None:
+            data["cost"] = result.score.cost.to_dict()
         comparison = result.comparison
         if comparison is None:
             return data | {"verdict": None, "keep": None, "go_back_to": None, "total": None}
@@ -382,7 +385,7 @@ class Report:
     def __str__(self) -> str:
         file = json.dumps(os.path.relpath(self.request.path), ensure_ascii=False)
         history = f"hx.history({file})" if self._lab is None else f"hx.history({file}, lab=lab)"
-        return "\n".join(self.text.lines("python", "report.propose()", history))
+        return "\n".join(self.text.lines("python", "report.propose()", history, with_texts=True))
 
     def __repr__(self) -> str:
         return f"<Report of {self.request.file.name}. {self.text.headline}>"

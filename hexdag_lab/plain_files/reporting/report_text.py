@@ -8,16 +8,23 @@ from math import isfinite
 from typing import NamedTuple
 
 from ...core.base.safe_text import safe_line
+from ...core.base.word_diff import Stretch, excerpt, marked_lines
 from ...core.base.wording import counted
+from ...core.evidence.cost_text import cost_line, price_advice, spell_models
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.file_check import MainScore
 from ...core.evidence.finding import MARKS, Finding, FindingState, Reader, count_passed, first_mistake, spell_options
-from ...core.machine.explain.markdown import as_text, diff_fold, with_code
+from ...core.evidence.row_changes import PassCost, RowChanges
+from ...core.evidence.row_text import MIN_TELLING_ROWS, prove_little, row_lines
+from ...core.machine.explain.markdown import as_text, changed_words, diff_fold, with_code
 from ...core.runs.metrics import better
 from .edit_text import EditText
 
 MAX_MARKDOWN_BYTES = 1_000_000  #: GitHub drops the whole summary of a step if it passes 1 MiB
-_OPTIONS_OF_CHECK = {"score", "args", "in_place"}
+MAX_EXCERPTS = 6  #: of changed lines, in a printed report
+EXCERPT_LENGTH = 110  #: characters
+UNCHANGED = "Nothing has changed since the last check, so this is its result."
+_OPTIONS_OF_CHECK = {"score", "args", "in_place", "cost"}
 _BECAUSE = ", because "
 
 
@@ -32,6 +39,7 @@ class ReportText(NamedTuple):
         silenced: The number of findings that a comment in her code has silenced.
         edit: The verdict against its base; None without one.
         new_rows: Says that the test rows are others than at an earlier check; mostly empty.
+        is_unchanged: Whether it repeats the last check, without a run.
     """
 
     file: str
@@ -42,6 +50,7 @@ class ReportText(NamedTuple):
     silenced: int
     edit: EditText | None = None
     new_rows: str = ""
+    is_unchanged: bool = False
 
     def having(self, *states: FindingState) -> list[Finding]:
         """Return the findings in some states."""
@@ -108,7 +117,7 @@ class ReportText(NamedTuple):
     def _spell_score(self, score: MainScore) -> str:
         of_score = [finding for finding in self.findings if not finding.is_of_other_score]
         is_held_out = all(finding.state == "passed" for finding in of_score if finding.check == "held_out")
-        rows = "test row" if is_held_out else "row"
+        rows = "test row" if is_held_out and score.cost is None else "row"
         if score.rows != 1:
             rows += "s"
         text = f"{score.metric} {rounded_as_printed(score.value)} on {score.rows:,} {rows}"
@@ -120,6 +129,8 @@ class ReportText(NamedTuple):
     @property
     def subject(self) -> str:
         """Which model predicts which column; "" if the column is not known."""
+        if self.score is not None and self.score.cost is not None:
+            return _spell_question(self.score.cost, self.score.label)
         if self.score is None or not self.score.label:
             return ""
         model = f"`{self.score.model}`" if self.score.model else "The model"
@@ -130,8 +141,78 @@ class ReportText(NamedTuple):
         """The `subject`, the versions that are compared, and the verdict."""
         parts = [self.subject]
         if self.edit is not None:
-            parts += [self.edit.against, f"verdict: {self.edit.verdict}"]
+            parts.append(self.edit.versions_and_verdict)
         return " · ".join(filter(None, parts))
+
+    @property
+    def direction(self) -> str:
+        """Which way is better; "" if that is not known."""
+        best = None if self.score is None else self.score.best
+        if (edit := self.leading_edit) is not None:
+            best = edit.comparison.evidence.holdout_best
+        return "" if best is None else f"{better(best)} is better"
+
+    # -- of a file that calls a model
+
+    @property
+    def row_changes(self) -> RowChanges | None:
+        """The rows that the edit has mended and broken; None if no rows were compared."""
+        changes = None if self.leading_edit is None else self.leading_edit.comparison.evidence.row_changes
+        return changes if changes is not None and changes.compared else None
+
+    @property
+    def _passes(self) -> tuple[PassCost | None, PassCost | None]:
+        """Of the file, and of its base."""
+        own = None if self.score is None else self.score.cost
+        changes = None if self.leading_edit is None else self.leading_edit.comparison.evidence.row_changes
+        if changes is None:
+            return own, None
+        return changes.after or own, changes.before
+
+    @property
+    def cost(self) -> str:
+        """The dollars and the seconds of one pass; "" if it calls no model."""
+        return cost_line(*self._passes)
+
+    @property
+    def price_advice(self) -> str:
+        """The line that sets an unknown price; mostly empty."""
+        return price_advice(*self._passes)
+
+    @property
+    def lead(self) -> str:
+        """What must be read before the changed rows; mostly empty."""
+        return "" if self.leading_edit is None else self.leading_edit.lead
+
+    def pass_lines(self, *, with_texts: bool = False) -> list[str]:
+        """Return what a pass costs, and the changed rows: the first of them `with_texts`, and else their numbers."""
+        lines = [self.cost, self.lead]
+        if self.row_changes is not None:
+            lines += row_lines(self.row_changes, with_texts=with_texts)
+        return [line for line in lines if line]
+
+    @property
+    def _prompt_diff(self) -> tuple[str, ...]:
+        if self.edit is None or not self.cost:
+            return ()
+        return tuple(self.edit.diff.split("\n"))
+
+    def _changed_words(self) -> list[str]:
+        """Return the edited lines, with their words marked as by `git diff --word-diff`."""
+        lines = []
+        for line in [line for line in marked_lines(self._prompt_diff) if line.has_changed_words][:MAX_EXCERPTS]:
+            sign, form = ("+", "{{+{}+}}") if line.is_added else ("-", "[-{}-]")
+            lines.append(safe_line(f"  {sign} {_with_marks(excerpt(line.stretches, EXCERPT_LENGTH), form)}"))
+        return lines
+
+    def _doubt_few_rows(self) -> str:
+        """After an edit, the changed rows say so."""
+        score = self.score
+        if score is None or score.cost is None or score.rows >= MIN_TELLING_ROWS or self.edit is not None:
+            return ""
+        return f"{prove_little(score.rows)}. After an edit, judge by the rows that it mends and breaks."
+
+    # -- below the answer
 
     def notes(self, reader: Reader) -> list[str]:
         """Return what the answer cannot be understood without."""
@@ -142,7 +223,8 @@ class ReportText(NamedTuple):
             notes = [self._explain_unchecked(edit)]
         else:
             notes = [*edit.notes, *(f"Removed: {spell_problem(one, reader)}" for one in edit.comparison.removed)]
-        return [line for line in (*notes, self.new_rows) if line]
+        notes += [self.new_rows, self._doubt_few_rows(), UNCHANGED if self.is_unchanged else ""]
+        return [line for line in notes if line]
 
     def _explain_unchecked(self, edit: EditText) -> str:
         if self.score is None:
@@ -208,16 +290,17 @@ class ReportText(NamedTuple):
             by_reason.setdefault(spell_finding(finding, reader).split(_BECAUSE, 1)[-1], []).append(finding)
         return [_spell_not_run(findings, reason, reader) for reason, findings in by_reason.items()]
 
-    def lines(self, reader: Reader, how_to_fix: str, history: str = "") -> list[str]:
+    def lines(self, reader: Reader, how_to_fix: str, history: str = "", *, with_texts: bool = False) -> list[str]:
         """Return all of it, as lines of any length. `history` is the command or the call that opens the history."""
-        lines = [self.headline, self.about, *self.edit_lines(reader)]
+        lines = [self.headline, self.about, *self.pass_lines(with_texts=with_texts)]
+        lines += [*self.edit_lines(reader), *self._changed_words()]
         for finding in self.problems:
             lines.append(spell_problem(finding, reader))
             if advice := spell_advice(finding, reader):
                 lines.append(f"  {advice}")
         lines += self.not_checked(reader)
         lines += [spell_problem(finding, reader) for finding in self.remarks]
-        lines += [self.counts, self.fix_offer(how_to_fix)]
+        lines += [self.price_advice, self.counts, self.fix_offer(how_to_fix)]
         lines += [f"{purpose}: {command}" for purpose, command in self.commands(history, reader)]
         return [line for line in lines if line]
 
@@ -232,14 +315,25 @@ class ReportText(NamedTuple):
         items += [f"- {with_code(spell_problem(finding, 'terminal'))}" for finding in self.remarks]
         subject = as_text(self.about) if "<" in self.about else with_code(self.about)  # code is not escaped
         about = ": ".join(filter(None, (as_text(self.file), subject)))
-        parts = [f"## {as_text(self.headline)}", about, *map(with_code, self.edit_lines("terminal"))]
-        parts += [as_text(self.legend), "\n".join(items), as_text(self.counts), as_text(self.fix_offer(how_to_fix))]
+        parts = [f"## {as_text(self.headline)}", about]
+        parts += map(with_code, (*self.pass_lines(), *self.edit_lines("terminal")))
+        parts += [as_text(self.legend), changed_words(self._prompt_diff), "\n".join(items)]
+        parts += map(as_text, (self.price_advice, self.counts, self.fix_offer(how_to_fix)))
         parts += [as_text(f"{purpose}: {command}") for purpose, command in self.commands(history, "terminal")]
         if self.edit is not None and self.edit.diff:
             heading = f"The code against {self.edit.comparison.base}"
             room = MAX_MARKDOWN_BYTES - sum(len(part.encode(errors="replace")) for part in parts)
             parts.append(diff_fold(heading, self.edit.diff.splitlines(), room))
         return "\n\n".join(filter(None, parts)) + "\n"
+
+
+def _spell_question(cost: PassCost, label: str) -> str:
+    models = spell_models(cost) or "a model"
+    return safe_line(f"It asks {models} for `{label}`" if label else f"It asks {models}")
+
+
+def _with_marks(stretches: Sequence[Stretch], form: str) -> str:
+    return "".join(form.format(text) if is_changed and text else text for text, is_changed in stretches)
 
 
 def refusal_in_markdown(file: str, reason: str) -> str:

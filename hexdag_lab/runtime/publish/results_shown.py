@@ -119,6 +119,12 @@ class Comparison(NamedTuple):
         }  # fmt: skip
 
     def __str__(self) -> str:
+        return self.to_text(with_texts=True)
+
+    def to_text(self, *, with_texts: bool = False) -> str:
+        """Return it as text. Without `with_texts`, changed rows are only named by their numbers.
+
+        :meta private:"""
         lines = [f"{self.names[0]} -> {self.names[1]}"]
         lines += [f"  {change.node}.{change.name}: {_text(change)}" for change in (*self.metrics, *self.settings)]
         told = {change.node for change in self.metrics}
@@ -126,7 +132,7 @@ class Comparison(NamedTuple):
         graph = str(self.graph)
         lines += [f"  {line}" for line in graph.splitlines()]
         if self.shown_evidence is not None:
-            lines += self.shown_evidence.lines()
+            lines += self.shown_evidence.lines(with_texts=with_texts)
         return safe("\n".join(lines))
 
     def __repr__(self) -> str:

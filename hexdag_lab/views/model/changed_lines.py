@@ -2,42 +2,44 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
+from ...core.base.word_diff import MarkedLine, excerpt, marked_lines, text_of
 from .review_data import ChangedLine, ChangedLines
 
 MAX_LINES = 4
+MAX_LINES_BESIDE_ROWS = 2  #: on a low screen, the changed rows of a prompt need the room more
+MAX_LINE_LENGTH = 200  #: characters; a longer line keeps its differences, and some words around them
 _TABLES = (".csv", ".tsv")
-_HUNK = re.compile(r"@@ -\d+(?:,(\d+))? \+\d+(?:,(\d+))? @@")
 
 
-def changed_lines(diff: Sequence[str], file: str) -> ChangedLines:
+def changed_lines(diff: Sequence[str], file: str, most: int = MAX_LINES) -> ChangedLines:
     """Return the first added and removed lines of a unified diff. Only the first of each cell or module has a place."""
-    lines = [line for line in _all_changes(diff, file) if line["text"]]
+    lines = [line for line in marked_lines(tuple(diff)) if line.text.strip()]
     total = len(lines)
     # A joined table is part of a version, but its rows would crowd out the code.
-    lines = [line for line in lines if not line["place"].endswith(_TABLES)] or lines
-    added = [line for line in lines if line["is_added"]]
-    chosen = added if added and len(lines) > MAX_LINES else lines  # the new code says more than the old
-    shown: list[ChangedLine] = []
-    place = ""
-    for line in chosen[:MAX_LINES]:
-        shown.append({**line, "place": "" if line["place"] == place else line["place"]})
-        place = line["place"]
+    lines = [line for line in lines if not line.section.endswith(_TABLES)] or lines
+    shown = []
+    place_above = ""
+    for line in lines if len(lines) <= most else _most_telling(lines)[:most]:
+        place = line.section.partition("/")[2].removeprefix(f"{file}, ")
+        shown.append(_shown(line, "" if place == place_above else place))
+        place_above = place
     return {"lines": shown, "more": total - len(shown)}
 
 
-def _all_changes(diff: Sequence[str], file: str) -> Iterator[ChangedLine]:
-    place = ""
-    left = 0  # lines of the hunk, on both sides; a changed line of code may look like a header
-    for line in diff:
-        sign = line[:1]
-        if left > 0:
-            left -= 1 if sign in ("+", "-") else 2
-            if sign in ("+", "-"):
-                yield {"is_added": sign == "+", "text": line[1:].strip(), "place": place}
-        elif hunk := _HUNK.match(line):
-            left = sum(int(count or 1) for count in hunk.groups())
-        elif line.startswith(("--- ", "+++ ")) and line[4:] != "/dev/null":
-            place = line.partition("/")[2].removeprefix(f"{file}, ")
+def _most_telling(lines: list[MarkedLine]) -> list[MarkedLine]:
+    """The new code says more than the old. A line that has only lost words, or was broken anew, says nothing."""
+    telling = [line for line in lines if line.has_changed_words or not line.has_other_side] or lines
+    added = [line for line in telling if line.is_added]
+    return added or telling
+
+
+def _shown(line: MarkedLine, place: str) -> ChangedLine:
+    words = excerpt(line.stretches, MAX_LINE_LENGTH)
+    return {
+        "is_added": line.is_added,
+        "text": text_of(words),
+        "words": [{"text": text, "is_changed": is_changed} for text, is_changed in words],
+        "place": place,
+    }

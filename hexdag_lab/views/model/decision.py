@@ -33,8 +33,12 @@ LONGEST_VALUE = 400  #: characters of a parameter in it
 LONGEST_ROUTINE = 120  #: characters of a line of the diff, if the buttons are to stay in sight above it
 
 
-def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> dict[str, Any]:
-    """Everything that a voter needs, as `viewer` may see it: a `CardData`, to which screens add their fields."""
+def decision(
+    state: RunState, proposal: Proposal, now: float, viewer: str = "", *, with_texts: bool = False
+) -> dict[str, Any]:
+    """Everything that a voter needs, as `viewer` may see it: a `CardData`, to which screens add their fields.
+
+    The API and `run.report` have these cards too, so the texts of changed rows come only `with_texts`."""
     shown = card_model.card(state, proposal, now, viewer)
     risk, share = tally.risk(state, proposal), tally.share(state, proposal, viewer)
     votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
@@ -52,7 +56,7 @@ def decision(state: RunState, proposal: Proposal, now: float, viewer: str = "") 
         "why": wording.clean(proposal.why, 300) if proposal.terminal else "",
         "risk": risk.tier,
         "risk_why": risk.why,
-        "evidence": None if evidence is None else evidence_data(evidence),
+        "evidence": None if evidence is None else evidence_data(evidence, with_texts=with_texts),
         "handover": handover(state, proposal),
         "fix": None if proposal.fix is None else fix_data(proposal.fix),
         "file": wording.clean(_file_of(state, proposal, study), 80),

@@ -71,8 +71,8 @@ def metric_name(metric: str) -> str:
     return _SPOKEN_METRICS.get(words, words.capitalize())
 
 
-def evidence_data(evidence: Evidence) -> EvidenceData:
-    """Return the evidence without its steps."""
+def evidence_data(evidence: Evidence, *, with_texts: bool = False) -> EvidenceData:
+    """Return the evidence without its steps. Only a live screen gets the changed rows `with_texts`."""
     holdout = _holdout(evidence)
     # Two versions of a graph are compared without a study, so they have no validation score to show instead.
     scores = holdout or (_objective(evidence) if evidence.study else None)
@@ -86,7 +86,7 @@ def evidence_data(evidence: Evidence) -> EvidenceData:
         "holdout": holdout,
         "interval": evidence.interval,
         "verdict": evidence.verdict,
-        "card": card_of_evidence(evidence, scores),
+        "card": card_of_evidence(evidence, scores, with_texts=with_texts),
         "findings": findings_data(evidence.findings),
         "confidence": f"{100 * evidence.confidence:.10g} %",
         "interval_text": None if evidence.interval is None else rounded_interval(*evidence.interval),

@@ -8,12 +8,14 @@ from dataclasses import replace
 from ...core.base.safe_text import safe_line
 from ...core.dag.cells import Prompts, is_notebook, place
 from ...core.dag.code.display.text_diff import Differ
+from ...core.evidence.cost_text import cost_line
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.file_check import BaseComparison
 from ...core.evidence.finding import Finding
+from ...core.evidence.row_text import count_line
 from ...lab.history.code import FileCode, is_same_version, settings_texts
 from ...lab.history.diffs import cells_of_hers, pair_cells
-from ...lab.history.text import is_fix, outcome_of, rows_of_scores, scored_on_other_rows
+from ...lab.history.text import failed_check_of, is_fix, outcome_of, rows_of_scores, scored_on_other_rows
 from ...lab.history.version import FileVersion
 from ...plain_files.reporting.edit_text import EditText
 from . import wording
@@ -37,21 +39,20 @@ def version_rows(versions: Sequence[FileVersion]) -> list[FileVersionRow]:
     rows = []
     for version, comparison in comparisons.items():
         mistake = version.score.mistake or found_later.get(version.number, "")
-        rows.append(_row(version, comparison, mistake, is_of_other_rows=version.number in on_other_rows))
+        why = [mistake] if mistake else [*_explain_verdict(version, comparison), failed_check_of(version, versions)]
+        why.append(_describe_pass(version, comparison))
+        rows.append(_row(version, why, is_untrue=bool(mistake), is_of_other_rows=version.number in on_other_rows))
     _join_comparable(list(comparisons), rows)
     return rows
 
 
-def _row(
-    version: FileVersion, comparison: BaseComparison | None, mistake: str, *, is_of_other_rows: bool
-) -> FileVersionRow:
-    why = [mistake] if mistake else _explain_verdict(version, comparison)
+def _row(version: FileVersion, why: list[str], *, is_untrue: bool, is_of_other_rows: bool) -> FileVersionRow:
     return {
         "number": version.number,
         "at": version.at,
         "by": wording.clean(version.by, 80),
         "title": wording.clean(version.title, MAX_TITLE_LENGTH),
-        "score": _score(version, is_untrue=bool(mistake), is_of_other_rows=is_of_other_rows),
+        "score": _score(version, is_untrue=is_untrue, is_of_other_rows=is_of_other_rows),
         "verdict": "" if is_fix(version) else version.verdict or "",
         "outcome": outcome_of(version),
         "is_rejected": version.keep is False and not version.is_accepted,
@@ -75,6 +76,13 @@ def _explain_verdict(version: FileVersion, comparison: BaseComparison | None) ->
     if comparison.keep_reason in (None, "better", "worse"):  # the verdict says it
         return [f"Against {comparison.base}: {edit.change}", edit.why]
     return [f"Against {comparison.base}: {edit.change}; {edit.reason}"]
+
+
+def _describe_pass(version: FileVersion, comparison: BaseComparison | None) -> str:
+    changes = None if comparison is None else comparison.evidence.row_changes
+    if changes is None or not changes.compared:
+        return cost_line(version.cost)
+    return " · ".join(filter(None, (count_line(changes), cost_line(changes.after))))
 
 
 def _score(version: FileVersion, *, is_untrue: bool, is_of_other_rows: bool) -> PlottedScore | None:

@@ -93,12 +93,12 @@ def _answer(version: FileVersion, text: ReportText, history: FileHistory, presen
     if text.edit is not None and is_present and version is history[-1]:
         choices = {"go_back_to": text.edit.go_back_to, "accept": text.edit.to_accept}
     return {
-        "card": card_of_edit(text, _changes_from_base(text, version, history, present)),
+        "card": card_of_edit(text, _changes_from_base(text, version, history, present), with_texts=True),
         "choices": choices,
         "headline": text.headline,
         "subject": text.about,
         "remark": "" if is_present else f"This is about v{version.number}. The code has changed since.",
-        "why": text.notes("python"),
+        "why": [line for line in (text.cost, *text.notes("python"), text.price_advice) if line],
         "findings": shown,
         "counts": counts_with_notes(text),
     }

@@ -9,7 +9,7 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted
 from ...plain_files.reporting.report import Report
 from ...plain_files.reporting.report_text import ReportText, spell_advice
-from .changed_lines import changed_lines
+from .changed_lines import MAX_LINES, MAX_LINES_BESIDE_ROWS, changed_lines
 from .evidence import findings_data, metric_name
 from .file_history import code_diff
 from .review_data import ChangedLines, DiffData
@@ -34,6 +34,8 @@ def report_data(report: Report) -> ReportData:
         "headline": text.headline,
         "notes": text.notes("python"),
         "subject": text.subject,
+        "cost": text.cost,
+        "price_advice": text.price_advice,
         "version": None if report.version is None else report.version.number,
         "edit": _edit_data(report, text),
         "findings": findings,
@@ -60,7 +62,7 @@ def _edit_data(report: Report, text: ReportText) -> EditData | None:
         "verdict": edit.verdict,
         "base": safe_line(edit.comparison.base),
         "against": edit.against,
-        "card": card_of_edit(text, changes_of(report)),
+        "card": card_of_edit(text, changes_of(report), with_texts=True),
         "method": _method(text),
         "go_back_to": edit.go_back_to,
         "accept": edit.to_accept,
@@ -87,11 +89,14 @@ def diff_from_base(report: Report) -> DiffData:
     return _DIFFS[report]
 
 
-def changes_of(report: Report) -> ChangedLines | None:
+def changes_of(report: Report, *, is_screen_low: bool = False) -> ChangedLines | None:
     """Return the first lines that differ from the base; None without one."""
-    if report.result.comparison is None or report.base is None:
+    comparison = report.result.comparison
+    if comparison is None or report.base is None:
         return None
-    return changed_lines(diff_from_base(report)["source"] or (), safe_line(report.code.path.name))
+    changes = comparison.evidence.row_changes
+    most = MAX_LINES_BESIDE_ROWS if is_screen_low and changes is not None and changes.rows else MAX_LINES
+    return changed_lines(diff_from_base(report)["source"] or (), safe_line(report.code.path.name), most)
 
 
 def counts_with_notes(text: ReportText) -> str:

@@ -21,7 +21,10 @@ def review_data(
     state: RunState, proposal: Proposal, now: float, viewer: str = "", *, renewal: Proposal | None = None
 ) -> ReviewData:
     """Return the review of a proposal as `viewer` may see it. `renewal`: its copy, if it has expired and still fits."""
-    card = decision(state, proposal, now, viewer) if renewal is None else expired(state, renewal, viewer)
+    if renewal is None:
+        card = decision(state, proposal, now, viewer, with_texts=True)
+    else:
+        card = expired(state, renewal, viewer)
     later = (other.id for other in state.proposals.values() if proposal.id in (other.in_reply_to, other.renews))
     markdown = pull_request(state, proposal, card["source"], card["unseen"], viewer)
     return {

@@ -19,11 +19,21 @@ class DiffData(TypedDict):
     unseen: Sequence[str]
 
 
+class LineStretch(TypedDict):
+    """Some words of a line. They are changed if the other side of the diff lacks them."""
+
+    text: str
+    is_changed: bool
+
+
 class ChangedLine(TypedDict):
-    """An added or removed line. `place` names its cell or file, unless the line above has the same."""
+    """An added or removed line, as `text` and in `words`. A long one lacks some of what is unchanged.
+
+    `place` names its cell or file, unless the line above has the same."""
 
     is_added: bool
     text: str
+    words: Sequence[LineStretch]
     place: str
 
 
@@ -32,6 +42,39 @@ class ChangedLines(TypedDict):
 
     lines: Sequence[ChangedLine]
     more: int
+
+
+class ShownRow(TypedDict):
+    """A row that a change has mended or broken, with its input and both answers. Its texts are the user's."""
+
+    number: int
+    is_mended: bool
+    is_in_view: bool
+    row: str
+    label: str
+    before: str
+    after: str
+
+
+class ChangedRowsData(TypedDict):
+    """What a change of a prompt has done to the rows. Only a live screen gets `rows`; the others show `numbers`.
+
+    `limits` say that the rows are few, or that some are left out. `rest` tells of those that are not in `rows`."""
+
+    count: str
+    limits: Sequence[str]
+    numbers: Sequence[str]
+    rows: Sequence[ShownRow]
+    rest: str
+
+
+class PassData(TypedDict):
+    """What the card of code that calls a model has besides. `lead` completes the answer, and stands above the rows."""
+
+    cost: str
+    lead: str
+    rows: ChangedRowsData | None
+    price_advice: str
 
 
 class ShownScores(TypedDict):
@@ -79,6 +122,7 @@ class VerdictCardData(TypedDict):
     picture: IntervalPicture | None
     notes: Sequence[str]
     changes: ChangedLines | None
+    passes: NotRequired[PassData]
 
 
 class ScoreChange(ShownScores):

@@ -232,11 +232,14 @@ class EditData(EditChoices):
 class ReportData(TypedDict):
     """What `hx.check` has found. `subject` names the model and its label. `refusal`: why no study fits the file.
 
-    `edit` is its comparison with a base, if it has one. Its card replaces `headline`, `subject` and `notes`."""
+    `edit` is its comparison with a base, if it has one. Its card replaces `headline`, `subject`, `notes`, and for a
+    file that calls a model, the `cost` of a pass and the `price_advice`."""
 
     headline: str
     notes: Sequence[str]
     subject: str
+    cost: str
+    price_advice: str
     version: int | None
     edit: EditData | None
     findings: Sequence[FindingData]

@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...core.base.safe_text import safe_line
+from ...core.evidence.cost_text import trade_off
 from ...core.evidence.digits import rounded_as_printed, rounded_interval, rounded_scores, rounded_share
 from ...core.evidence.evidence import Evidence
 from ...core.evidence.figures import HoldoutVerdict
 from ...core.evidence.file_check import MainScore
-from ...core.evidence.text import condition_of, how_chosen, score_line
+from ...core.evidence.text import advice_on_price, condition_of, cost_of_pass, how_chosen, rows_name, score_line
 from ...core.evidence.verdict_rule import verdict_of
 from ...core.runs.metrics import Direction, better
 from ...plain_files.reporting.edit_text import OUTCOME_MARKS, EditOutcome, EditText, MeasuredInterval
 from ...plain_files.reporting.report_text import ReportText
+from .changed_rows import changed_rows
 from .review_data import ChangedLines, IntervalPicture, IntervalRow, ScoreChange, ShownScores, Tone, VerdictCardData
 
 MIN_SIDE = 0.45  #: of the intervals' span, on each side of zero, so that there is room for its label
@@ -21,7 +23,7 @@ _VERDICT_TONES: dict[HoldoutVerdict, Tone] = {"better": "ok", "worse": "bad", "u
 _OUTCOME_TONES: dict[EditOutcome, Tone] = {"proven": "ok", "kept": "", "rejected": "bad", "open": "warn"}
 
 
-def card_of_evidence(evidence: Evidence, scores: ScoreChange | None) -> VerdictCardData:
+def card_of_evidence(evidence: Evidence, scores: ScoreChange | None, *, with_texts: bool = False) -> VerdictCardData:
     """Return the card of a proposal or of two versions of a graph. Its verdict is its answer."""
     before, after = evidence.holdout_before, evidence.holdout_after
     title, caption = "Test score", score_line(evidence)
@@ -30,9 +32,9 @@ def card_of_evidence(evidence: Evidence, scores: ScoreChange | None) -> VerdictC
         title = "Validation score"
         caption = safe_line(f"{evidence.objective}; {better(evidence.best)} is better{how_chosen(evidence)}")
     elif evidence.interval is not None:
-        intervals.append(MeasuredInterval("test rows", before, after, evidence.interval, evidence.confidence))
+        intervals.append(MeasuredInterval(rows_name(evidence), before, after, evidence.interval, evidence.confidence))
     condition = condition_of(evidence)
-    return {
+    card: VerdictCardData = {
         "answer": condition and f"Better, {condition}",
         "tone": "",
         "against": "",
@@ -44,9 +46,17 @@ def card_of_evidence(evidence: Evidence, scores: ScoreChange | None) -> VerdictC
         "notes": [],
         "changes": None,
     }
+    if evidence.row_changes is not None:
+        card["passes"] = {
+            "cost": cost_of_pass(evidence),
+            "lead": trade_off(evidence),
+            "rows": changed_rows(evidence.row_changes, with_texts=with_texts),
+            "price_advice": advice_on_price(evidence),
+        }
+    return card
 
 
-def card_of_edit(text: ReportText, changes: ChangedLines | None) -> VerdictCardData | None:
+def card_of_edit(text: ReportText, changes: ChangedLines | None, *, with_texts: bool = False) -> VerdictCardData | None:
     """Return the card of a report, which answers whether to keep the edit; None if its answer is another."""
     edit, score = text.leading_edit, text.score
     if edit is None or score is None:
@@ -56,10 +66,10 @@ def card_of_edit(text: ReportText, changes: ChangedLines | None) -> VerdictCardD
     is_beside_the_point = bool(comparison.removed) or comparison.keep_reason == "same"
     caption = []
     if edit.verdict != "unchecked":  # else the two scores may be of other rows
-        caption.append(f"on {evidence.rows or score.rows:,} test rows")
+        caption.append(f"on {evidence.rows or score.rows:,} {rows_name(evidence)}")
     if evidence.holdout_best is not None:
         caption.append(f"{better(evidence.holdout_best)} is better")
-    return {
+    card: VerdictCardData = {
         "answer": f"{OUTCOME_MARKS[edit.outcome]} {edit.answer}",
         "tone": _OUTCOME_TONES[edit.outcome],
         "against": edit.against,
@@ -71,6 +81,14 @@ def card_of_edit(text: ReportText, changes: ChangedLines | None) -> VerdictCardD
         "notes": [line for line in (*text.notes("python"), edit.since) if line],
         "changes": changes if changes is not None and changes["lines"] else None,
     }
+    if text.cost or text.row_changes is not None:
+        card["passes"] = {
+            "cost": text.cost,
+            "lead": text.lead,
+            "rows": changed_rows(text.row_changes, with_texts=with_texts),
+            "price_advice": text.price_advice,
+        }
+    return card
 
 
 def _shown(scores: ScoreChange) -> ShownScores:
@@ -117,7 +135,7 @@ def interval_picture(
             "end": place(one.interval[1]),
             "text": " to ".join(rounded_interval(*one.interval)),
             "level": f"{100 * one.confidence:.10g} %",
-            "tone": _VERDICT_TONES[verdict if one.rows == "test rows" else verdict_of(best, one.interval)],
+            "tone": _VERDICT_TONES[verdict_of(best, one.interval) if one.rows == "folds" else verdict],
         }
         for one in intervals
     ]

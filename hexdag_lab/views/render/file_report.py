@@ -14,7 +14,7 @@ from ...core.dag.code.secrets import masked_code
 from ...core.dag.regions import region_name, tidied_regions
 from ...core.evidence.evidence import Evidence
 from ...core.evidence.finding import MARKS, count_passed
-from ...core.evidence.text import method_of, score_line, verdict_line
+from ...core.evidence.text import method_of, pass_lines, score_line, verdict_line
 from ...core.machine.explain import checklist
 from ...core.machine.explain.title import title_of
 from ...core.machine.state import RunState
@@ -79,6 +79,7 @@ def _verdict(evidence: Evidence) -> str:
     parts = [
         _tag("p", verdict_line(evidence), f"verdict {evidence.verdict}"),
         _tag("p", score_line(evidence), "dim"),
+        *(_tag("p", line) for line in pass_lines(evidence)),
         _list(finding.marked("terminal") for finding in evidence.findings if not finding.is_routine),
         _fold(f"{MARKS['passed']} {count_passed(len(routine))}", routine) if routine else "",
     ]

@@ -12,6 +12,7 @@ from dataclasses import replace
 from html import escape
 from typing import Any
 
+from ...core.base.word_diff import LONG_LINE, Stretch, marked_lines
 from ...core.base.wording import counted, dots_more, first_few, shortened
 from ...core.dag.code.source.text_nodes import is_text, own_params
 from ...core.dag.dag import Dag
@@ -65,9 +66,17 @@ def pictures_of(value: Any) -> dict[str, str]:
 def listing(lines: Sequence[str], warnings: Sequence[str]) -> str:
     """A whole diff and its warnings as an output that needs no script, so that a saved notebook keeps it."""
     tints = {"+": f"{FRAMES[ADDED]}24", "-": f"{FRAMES[REMOVED]}24"}
-    rows = (f'<div style="background:{tints.get(line[:1], "none")}">{escape(line) or " "}</div>' for line in lines)
+    marked = {line.position: line.stretches for line in marked_lines(tuple(lines)) if len(line.text) > LONG_LINE}
+    rows = []
+    for position, line in enumerate(lines):
+        html = line[0] + "".join(map(_marked, marked[position])) if position in marked else escape(line)
+        rows.append(f'<div style="background:{tints.get(line[:1], "none")}">{html or " "}</div>')
     notes = "".join(f"<p><b>⚠ {escape(text)}</b></p>" for text in warnings)
     return f'<pre style="white-space:break-spaces;overflow-wrap:anywhere">{"".join(rows)}</pre>{notes}'
+
+
+def _marked(stretch: Stretch) -> str:
+    return f"<b>{escape(stretch.text)}</b>" if stretch.is_changed and stretch.text else escape(stretch.text)
 
 
 def _bundle(title: str, svg: str, table: str) -> dict[str, str]:

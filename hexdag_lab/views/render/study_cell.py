@@ -66,7 +66,8 @@ def _report_html(report: Report, data: ReportData) -> str:
         parts = [verdict_card_html(edit["card"])]
     else:
         about = " · ".join(filter(None, (data["subject"], edit and edit["against"])))
-        parts = [f'<b style="font-size:15px">{prose_html(data["headline"])}</b>', lines_html([about, *data["notes"]])]
+        parts = [f'<b style="font-size:15px">{prose_html(data["headline"])}</b>']
+        parts.append(lines_html([about, data["cost"], *data["notes"], data["price_advice"]]))
     parts.append(findings_html(data["findings"], data["counts"]))
     if edit is not None:
         diff = edit["diff"]["source"]

@@ -10,6 +10,7 @@ import io
 import re
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import accumulate
 from typing import Any, TextIO
 
 from rich.cells import cell_len, chop_cells
@@ -21,6 +22,7 @@ from rich.table import Table
 from rich.text import Text
 
 from ...core.base.safe_text import UNSAFE, safe, safe_line
+from ...core.base.word_diff import LONG_LINE, marked_lines
 from ...core.base.wording import dots_more, duration
 from ...core.evidence.finding import Reader
 from ...core.evidence.text import verdict_line
@@ -35,6 +37,7 @@ from ..model.calls import money_line
 from ..model.questions import question_card
 from ..model.review_data import CheckData
 from ..model.shown_diff import review
+from .terminal_rows import marked_text
 
 STYLES = {
     NodeState.RUNNING: "bold cyan",
@@ -74,7 +77,7 @@ class SafeConsole(Console):
 def say(console: Console, text: Text | str) -> None:
     """Print a sentence. On a screen, its lines end between words; into a file or a pipe, it goes as one line."""
     line = text if isinstance(text, Text) else Text(text)
-    if console.is_terminal:
+    if console.is_terminal and line.cell_len > console.width:
         line = Text("\n".join(rows_of(line.plain, console.width)), line.style)
     console.print(line, soft_wrap=True)
 
@@ -246,7 +249,7 @@ def card(
     """A proposal's card with its whole diff; or without it, if `diff_is` says where it is instead."""
     shown = card_model.card(state, proposal, now, viewer)
     reason, source, objective = shown["reason"], shown["source"], shown["objective"]
-    lines = study_lines(state, proposal) + [Text(line, "dim") for line in shown["thread"]]
+    lines = study_lines(state, proposal, with_texts=True) + [Text(line, "dim") for line in shown["thread"]]
     lines += [Text(f'"{reason}"  — {wording.clean(proposal.byline, 80)}', "italic")] if reason else []
     for line in card_model.changes(proposal.changeset, state.dag, card_model.MOST_CHANGES - bool(diff_is)):
         lines.append(Text("  " + line, SIGNS.get(line[:1], "dim"), overflow="ellipsis", no_wrap=True))
@@ -281,13 +284,16 @@ def card(
     )  # fmt: skip
 
 
-def study_lines(state: RunState, proposal: Proposal, reader: Reader = "terminal") -> list[Text]:
+def study_lines(
+    state: RunState, proposal: Proposal, reader: Reader = "terminal", *, with_texts: bool = False
+) -> list[Text]:
     """The terms of the study that a proposal opens, the evidence of the study that has made it, or its fix."""
     styles = {UNCONFINED: "bold red"}
     if (terms := study_terms_in(state, proposal)) is not None:
         lines = list(terms.lines(reader=reader))
     elif (evidence := evidence_now(state, proposal)) is not None:
-        lines = [*evidence.lines(steps=not evidence.is_of_file, reader=reader), handover(state, proposal)]
+        lines = list(evidence.lines(steps=not evidence.is_of_file, reader=reader, with_texts=with_texts))
+        lines.append(handover(state, proposal))
         styles = {finding.marked(reader): "yellow" for finding in evidence.findings if finding.is_problem}
         styles[verdict_line(evidence)] = VERDICT_STYLES.get(evidence.verdict, "bold yellow")
     elif proposal.fix is not None:
@@ -319,10 +325,16 @@ def print_diff(console: Console, state: RunState, proposal: Proposal) -> None:
 
 def diff(lines: Iterable[str], width: int | None) -> Text:
     """A diff in colour. Lines that are wider than `width` continue after a mark, and lose no character."""
+    shown = tuple(line if width is None else line[:1] + line[1:].expandtabs(8) for line in lines)
+    marked = {line.position: line.stretches for line in marked_lines(shown) if len(line.text) > LONG_LINE}
     text = Text(no_wrap=True)
-    for line in lines:
-        rows = [line] if width is None else _wrapped(line[:1] + line[1:].expandtabs(8), width)
-        text.append("\n" * bool(text) + f"\n{WRAPPED}".join(rows), SIGNS.get(line[:1]))
+    for position, line in enumerate(shown):
+        style = SIGNS.get(line[:1], "")
+        whole = Text.assemble(line[:1], marked_text(marked[position])) if position in marked else Text(line)
+        rows = [line] if width is None else _wrapped(line, width)
+        parts = whole.divide(accumulate(map(len, rows[:-1])))
+        text.append("\n" * bool(text))
+        text.append(Text(f"\n{WRAPPED}", style).join(parts))
     return text
 
 

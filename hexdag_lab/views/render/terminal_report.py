@@ -9,6 +9,7 @@ from rich.console import Console
 from rich.text import Text
 
 from ...core.base.safe_text import safe_line
+from ...core.base.word_diff import Stretch, excerpt
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.finding import MARKS
 from ...plain_files.reporting.edit_text import OUTCOME_MARKS, EditText
@@ -18,6 +19,7 @@ from ...plain_files.source.waves.marks import MarkedCells
 from ..model.review_data import ChangedLines
 from ..model.verdict_card import interval_picture
 from .terminal import rows_of
+from .terminal_rows import marked_text, row_heading, row_table
 
 MAX_WIDTH = 100
 PROMPT_ROWS = 2  #: for her command, and for the next prompt
@@ -54,22 +56,25 @@ def print_report(
 ) -> None:
     """Print a report. After an edit, its `changes` take the place of its `cells`."""
     width = min(console.width, MAX_WIDTH)
-    head = _head(text, width)
+    answer = _answer_rows(text, width)
+    details = _detail_rows(text, width)
     foot = _rows(text.counts, width, "dim")
     if changes is not None and changes["lines"]:
-        head += _change_rows(changes, width)
+        details += _change_rows(changes, width)
     elif cells is not None:
         foot = _rows(cells.line(width), width, "dim", most=1) + foot
     foot += _rows(text.fix_offer(commands.fix), width)
     # A command is never broken or cut, so that it can be copied.
     foot += [Text(f"{purpose}: {command}") for purpose, command in text.commands(commands.history, "terminal")]
     entries = _entries(text, width)
-    gap = [Text()] if text.having("failed", "warned") else []
-    room = console.height - PROMPT_ROWS - len(head) - len(foot) - 2 * len(gap)
+    gap = [Text()] if text.having("failed", "warned") and text.row_changes is None else []
+    room = console.height - PROMPT_ROWS - len(answer) - len(details) - len(foot) - 2 * len(gap)
     body = [row for entry in entries for row in entry.whole]
+    table = [] if text.row_changes is None else row_table(text.row_changes, width, room - len(body))
+    room -= len(table)
     if body and len(body) > room:  # in a low terminal, even the other rows may not fit
         body = _fit(entries, room, width, commands.full)
-    for row in (*head, *gap, *body, *gap, *foot):
+    for row in (*answer, *table, *details, *gap, *body, *gap, *foot):
         console.print(row, soft_wrap=True)
 
 
@@ -85,15 +90,32 @@ def first_answer_rows(console: Console, answer: FirstAnswer) -> list[Text]:
     return [*head, *body]
 
 
-def _head(text: ReportText, width: int) -> list[Text]:
+def _answer_rows(text: ReportText, width: int) -> list[Text]:
     edit = text.leading_edit
     if edit is None:
         worst = next(iter(text.problems), None)
         rows = _rows(text.headline, width, f"bold {'' if worst is None else _STYLES[worst.state]}")
     else:
         rows = _rows(f"{OUTCOME_MARKS[edit.outcome]} {text.headline}", width, f"bold {_OUTCOME_STYLES[edit.outcome]}")
-    rows += _rows(text.about, width, "dim")
-    if edit is not None:
+    rows += _rows(_about(text, width), width, "dim")
+    rows += _rows(text.cost, width)
+    rows += _rows(text.lead, width)
+    if text.row_changes is not None:
+        rows += _rows(row_heading(text.row_changes), width)
+    return rows
+
+
+def _about(text: ReportText, width: int) -> str:
+    """After an edit, the user knows what the file is about, so that gives way on a narrow screen."""
+    whole = " · ".join(filter(None, (text.about, text.direction)))
+    if text.edit is None or cell_len(whole) <= width:
+        return whole
+    return " · ".join(filter(None, (text.edit.versions_and_verdict, text.direction)))
+
+
+def _detail_rows(text: ReportText, width: int) -> list[Text]:
+    rows = []
+    if (edit := text.leading_edit) is not None:
         rows += _interval_rows(edit)
         rows += _rows(edit.since, width)
     for line in [*text.notes("terminal"), *text.lines_of_edit_findings("terminal")][:MAX_NOTES]:
@@ -127,9 +149,10 @@ def _change_rows(changes: ChangedLines, width: int) -> list[Text]:
         place = Text(line["place"] and f"  {safe_line(line['place'])}", "dim")
         place.truncate(width // 3, overflow="ellipsis")
         sign, style = ("+", "green") if line["is_added"] else ("-", "red")
-        code = Text(f"  {sign} {safe_line(line['text'])}", style)
-        code.truncate(width - place.cell_len, overflow="ellipsis")
-        rows.append(Text.assemble(code, place))
+        start = Text(f"  {sign} ", style)
+        words = [Stretch(safe_line(part["text"]).replace("\t", " "), part["is_changed"]) for part in line["words"]]
+        code = marked_text(excerpt(words, width - start.cell_len - place.cell_len, cell_len), style)
+        rows.append(Text.assemble(start, code, place))
     if changes["more"]:
         rows.append(Text(f"  … and {changes['more']:,} more", "dim"))
     return rows
@@ -149,7 +172,7 @@ def _entries(text: ReportText, width: int) -> list[_ReportEntry]:
         entries.append(_ReportEntry(whole, _rows(short, width, style, most=1)))
     remarks = [spell_problem(finding, "terminal") for finding in text.remarks]
     doubts = [] if text.leading_edit is None else text.leading_edit.doubts
-    for line in filter(None, (*text.not_checked("terminal"), *remarks, " ".join(doubts))):
+    for line in filter(None, (*text.not_checked("terminal"), *remarks, " ".join(doubts), text.price_advice)):
         entries.append(_ReportEntry(_rows(line, width, "dim"), _rows(line, width, "dim", most=1)))
     return entries
 

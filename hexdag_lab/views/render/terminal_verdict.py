@@ -8,7 +8,8 @@ from rich.console import Console
 from rich.text import Text
 
 from ...core.base.wording import shortened
-from ...core.evidence.text import score_line, validation_line, verdict_line
+from ...core.evidence.cost_text import trade_off
+from ...core.evidence.text import advice_on_price, cost_of_pass, score_line, validation_line, verdict_line
 from ...core.machine.explain import checklist
 from ...core.machine.explain.title import title_of
 from ...core.machine.state import RunState
@@ -18,8 +19,10 @@ from ...core.votes.ballot import Choice
 from ..model import card_model
 from ..model.shown_diff import review
 from .terminal import VERDICT_STYLES, print_diff, rows_of, say
+from .terminal_rows import row_heading, row_table
 
 QUESTION_ROWS = 4  #: of the question below, and of the line that counts the warnings above
+ROW_TABLE_HEIGHT = 9  #: lines for the changed rows of a prompt
 MAX_ADVICE, MAX_ADVICE_LENGTH = 5, 150  #: that stay in sight with the verdict
 
 
@@ -37,6 +40,11 @@ def print_verdict(console: Console, state: RunState, proposal: Proposal, viewer:
         Text(verdict_line(evidence), VERDICT_STYLES.get(evidence.verdict, "bold yellow")),
         Text(score_line(evidence) or validation_line(evidence), "dim"),
     ]
+    headline += [Text(line) for line in (cost_of_pass(evidence), trade_off(evidence)) if line]
+    if (changes := evidence.row_changes) is not None and changes.compared:
+        headline += [Text(row_heading(changes)), *row_table(changes, console.width, ROW_TABLE_HEIGHT)]
+    if price_advice := advice_on_price(evidence):
+        passed.append(Text(price_advice, "dim"))
     advice = [*_vote_texts(state, proposal, viewer), *map(_advice_text, checklist.advice_lines(proposal))]
     headline += advice[:MAX_ADVICE]
     warnings += advice[MAX_ADVICE:]

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from html import escape
 
 from ...core.evidence.finding import MARKS
-from ..model.review_data import ChangedLines, FindingData, IntervalPicture, Tone, VerdictCardData
+from ..model.review_data import ChangedLines, FindingData, IntervalPicture, LineStretch, PassData, Tone, VerdictCardData
 from .prose import prose_html
 
 FRAME = "font:13px/1.45 system-ui,sans-serif;border:1px solid #8886;border-radius:8px;padding:8px 14px"
@@ -32,12 +32,24 @@ def verdict_card_html(card: VerdictCardData) -> str:
         before = scores["before_text"] and f"{escape(scores['before_text'])} → "
         after = f'<b style="font-size:20px">{escape(scores["after_text"])}</b>'
         parts.append(_line(f"{verdict}{escape(card['title'])} {before}{after} {_dim(card['caption'])}"))
+    if "passes" in card:
+        parts.append(_passes(card["passes"]))
     if card["picture"] is not None:
         parts.append(_picture(card["picture"]))
     parts.append(lines_html(card["notes"]))
     if card["changes"] is not None:
         parts.append(_changes(card["changes"]))
+    if "passes" in card and card["passes"]["price_advice"]:
+        parts.append(_line(_dim(card["passes"]["price_advice"])))
     return "".join(parts)
+
+
+def _passes(passes: PassData) -> str:
+    """A notebook is passed on and committed, so it gets no text of a row."""
+    lines = [passes["cost"], passes["lead"]]
+    if (rows := passes["rows"]) is not None:
+        lines += [" ".join([f"{rows['count']}.", *rows["limits"]]), *rows["numbers"]]
+    return lines_html(lines)
 
 
 def findings_html(findings: Iterable[FindingData], counts: str) -> str:
@@ -81,12 +93,18 @@ def _dim(text: str) -> str:
 def _changes(changes: ChangedLines) -> str:
     rows = []
     for line in changes["lines"]:
-        sign, tint = ("+", "#1a8f5a20") if line["is_added"] else ("-", "#d9453a20")
-        code = f'<span style="font-family:monospace">{sign} {escape(line["text"])}</span>'
-        rows.append(f'<div style="padding:0 6px;background:{tint}">{code} &nbsp; {_dim(line["place"])}</div>')
+        sign, colour = ("+", _COLOURS["ok"]) if line["is_added"] else ("-", _COLOURS["bad"])
+        words = "".join(_words(stretch, colour) for stretch in line["words"])
+        code = f'<span style="font-family:monospace">{sign} {words}</span>'
+        rows.append(f'<div style="padding:0 6px;background:{colour}20">{code} &nbsp; {_dim(line["place"])}</div>')
     if changes["more"]:
         rows.append(_dim(f"and {changes['more']:,} more"))
     return _line("".join(rows))
+
+
+def _words(stretch: LineStretch, colour: str) -> str:
+    text = escape(stretch["text"])
+    return f'<span style="background:{colour}50">{text}</span>' if stretch["is_changed"] and text else text
 
 
 def _picture(picture: IntervalPicture) -> str:

@@ -120,7 +120,7 @@ class LabPages:
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
             "graph": found.as_data()["graph"][:MOST_COMPARED * 5] if found.graph else [],
             "picture": picture and {**picture, "cost": ""}, "diff": diff, "cost": str(found.cost or ""),
-            "evidence": found.shown_evidence and evidence_data(found.shown_evidence),
+            "evidence": found.shown_evidence and evidence_data(found.shown_evidence, with_texts=True),
             "is_of_file": all(map(is_of_file, sides if isinstance(new, Run) else [run])),
         }  # fmt: skip
 

@@ -220,7 +220,7 @@ class RunScreen:
         about = proposal, state.trials.get(proposal.id)
         if proposal.terminal and (made := self._decided.get(proposal.id)) is not None and all(map(is_, made[0], about)):
             return made[1]
-        card = decision(state, proposal, now, self._viewer)
+        card = decision(state, proposal, now, self._viewer, with_texts=not proposal.terminal)
         if proposal.terminal:
             self._decided[proposal.id] = about, card
         return card

@@ -971,6 +971,7 @@ export interface VerdictCardData {
   picture: IntervalPicture | null;
   notes: string[];
   changes: ChangedLines | null;
+  passes?: PassData;
 }
 /**
  * Two scores as text, with their difference in percent. Only a confirmed gain has the tone "ok".
@@ -1010,12 +1011,55 @@ export interface ChangedLines {
   more: number;
 }
 /**
- * An added or removed line. `place` names its cell or file, unless the line above has the same.
+ * An added or removed line, as `text` and in `words`. A long one lacks some of what is unchanged.
+ *
+ * `place` names its cell or file, unless the line above has the same.
  */
 export interface ChangedLine {
   is_added: boolean;
   text: string;
+  words: LineStretch[];
   place: string;
+}
+/**
+ * Some words of a line. They are changed if the other side of the diff lacks them.
+ */
+export interface LineStretch {
+  text: string;
+  is_changed: boolean;
+}
+/**
+ * What the card of code that calls a model has besides. `lead` completes the answer, and stands above the rows.
+ */
+export interface PassData {
+  cost: string;
+  lead: string;
+  rows: ChangedRowsData | null;
+  price_advice: string;
+}
+/**
+ * What a change of a prompt has done to the rows. Only a live screen gets `rows`; the others show `numbers`.
+ *
+ * `limits` say that the rows are few, or that some are left out. `rest` tells of those that are not in `rows`.
+ */
+export interface ChangedRowsData {
+  count: string;
+  limits: string[];
+  numbers: string[];
+  rows: ShownRow[];
+  rest: string;
+}
+/**
+ * A row that a change has mended or broken, with its input and both answers. Its texts are the user's.
+ */
+export interface ShownRow {
+  number: number;
+  is_mended: boolean;
+  is_in_view: boolean;
+  row: string;
+  label: string;
+  before: string;
+  after: string;
 }
 /**
  * What a check has found. `fix` also says what the mistake is worth. A routine one has simply passed.
@@ -1242,12 +1286,15 @@ export interface PlanData {
 /**
  * What `hx.check` has found. `subject` names the model and its label. `refusal`: why no study fits the file.
  *
- * `edit` is its comparison with a base, if it has one. Its card replaces `headline`, `subject` and `notes`.
+ * `edit` is its comparison with a base, if it has one. Its card replaces `headline`, `subject`, `notes`, and for a
+ * file that calls a model, the `cost` of a pass and the `price_advice`.
  */
 export interface ReportData {
   headline: string;
   notes: string[];
   subject: string;
+  cost: string;
+  price_advice: string;
   version: number | null;
   edit: EditData | null;
   findings: FindingData[];

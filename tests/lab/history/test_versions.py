@@ -105,6 +105,12 @@ def test_a_title_names_what_she_has_changed(old, new, title):
     assert title_of_edit(notebook(CELLS), notebook([cell.replace(old, new) for cell in CELLS])) == title
 
 
+@pytest.mark.parametrize("form", ['P = "{}"', 'P = f"{} {{text}}"', 'P = "{} " + text', 'P = """{}""".strip()'])
+def test_the_title_of_a_prompt_has_the_words_that_differ(form):
+    old, new = (notebook([form.format("Sort this message into a queue. " * 5 + end)]) for end in ("", "Be brief"))
+    assert title_of_edit(old, new).endswith("Add “Be brief”")
+
+
 def test_a_title_names_the_module_and_stays_one_short_line():
     old, new = (notebook(CELLS, {"steps.py": f"def f():\n    return scale(x, by={by})"}) for by in (1, 2))
     assert title_of_edit(old, new) == "steps.py: by=2 instead of 1"

@@ -9,10 +9,11 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from ...base.safe_text import safe, safe_line
+from ...base.word_diff import LONG_LINE, Stretch, excerpt, marked_lines
 from ...evidence.evidence import Evidence
 from ...evidence.finding import count_passed
 from ...evidence.fix_summary import NO_VERDICT
-from ...evidence.text import column_question, method_of, score_line, steps_of, verdict_line
+from ...evidence.text import advice_on_price, column_question, method_of, pass_lines, score_line, steps_of, verdict_line
 from ...proposals.proposal import Proposal
 from ..state import RunState
 from ..studies.opening import evidence_now
@@ -24,6 +25,8 @@ from .title import title_of
 #: An underscore inside a word is no markup, so names stay readable.
 _MARKUP = re.compile(r"[\\`*\[\]|~#$]|(?<![^\W_])_|_(?![^\W_])|^[-+=]")
 _CODE = re.compile(r"(`[^`]+`)")
+MAX_EXCERPTS = 8  #: of changed lines
+EXCERPT_LENGTH = 240  #: characters
 
 
 class PullRequest(NamedTuple):
@@ -60,6 +63,8 @@ def pull_request(
         above += ["### Questions", questions, "An approval means yes."]
     if len(parts := proposal.parts) > 1:
         above += ["### Parts", _list(as_text(str(part)) for part in parts)]
+    if evidence is not None and evidence.row_changes is not None:
+        above.append(changed_words(diff))
     below = ["### Votes", _list(_votes(state, proposal, viewer))]
     if evidence is not None:
         below += ["### Experiments that led to it", _list(map(as_text, steps_of(evidence)))]
@@ -100,8 +105,25 @@ def diff_fold(heading: str, diff: Sequence[str], max_bytes: int) -> str:
     return f"<details><summary>{escape(safe_line(heading))}</summary>\n\n{block}\n\n</details>"
 
 
+def changed_words(diff: Sequence[str]) -> str:
+    """Return the words that differ in the long lines of a diff, which a forge shows only behind a scroll bar."""
+    lines = [line for line in marked_lines(tuple(diff)) if line.has_changed_words and len(line.text) > LONG_LINE]
+    items = []
+    for line in lines[:MAX_EXCERPTS]:
+        side, tag = ("Now", "ins") if line.is_added else ("Before", "del")
+        words = "".join(_with_tag(stretch, tag) for stretch in excerpt(line.stretches, EXCERPT_LENGTH))
+        items.append(f"{side}: {words}")
+    return f"The changed words of long lines:\n\n{_list(items)}" if items else ""
+
+
+def _with_tag(stretch: Stretch, tag: str) -> str:
+    text = escape(_MARKUP.sub(r"\\\g<0>", safe_line(stretch.text)), quote=False)
+    return f"<{tag}>{text}</{tag}>" if stretch.is_changed and text else text
+
+
 def _verdict(evidence: Evidence) -> str:
     lines = [f"**{with_code(verdict_line(evidence))}**", as_text(score_line(evidence))]
+    lines += [*map(with_code, pass_lines(evidence)), as_text(advice_on_price(evidence))]
     return "\n\n".join(filter(None, lines))
 
 

@@ -85,7 +85,7 @@ function Found({ data }) {
   const results = previews.filter((each) => each.shown.some(isVisible));
   const values = [
     evidence && html`<div class="hx-part"><${Evidence} of=${evidence} /></div>`,
-    html`<${PassCost} text=${cost} />`,
+    !evidence?.card.passes?.cost && html`<${PassCost} text=${cost} />`,
     html`<${Values} title="Metrics" head="metric" names=${names} changes=${metrics} />`,
     html`<${Values} title="Parameters" head="parameter" names=${names} changes=${params} />`,
   ];

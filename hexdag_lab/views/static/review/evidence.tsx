@@ -70,6 +70,8 @@ export const FixScores = ({ of }: { of: FixData }) => (
   </div>
 );
 
+const READ_THE_DIFF = "No check sees labels that are pasted into the code, so read the diff.";
+
 const chosen = ({ tried, is_best: isBest }: EvidenceData) =>
   tried > 1 ? `, ${isBest ? "the best" : "one"} of ${counted(tried, "experiment")}, so probably too optimistic` : "";
 
@@ -90,7 +92,7 @@ const Method = ({ of }: { of: EvidenceData }) => (
       </p>
     )}
     <p>
-      <Prose text={of.basis.join(" ")} /> No check sees labels that are pasted into the code, so read the diff.
+      <Prose text={of.basis.join(" ")} /> {!cardOf(of).passes && READ_THE_DIFF}
     </p>
     <p class="side-effects">
       {of.side_effects.length > 0 && "In validation: "}

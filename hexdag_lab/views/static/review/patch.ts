@@ -8,9 +8,10 @@ export type Section = { name: string; sides: [string, string]; hunks: Hunk[]; ad
 export type Span = [start: number, end: number];
 
 const HUNK = /^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@/;
-const WORD = /\d+\.\d+|[\p{L}\p{N}_]+|\s+|./gsu;
+const WORD = /\\[nt]|\d+\.\d+|[\p{L}\p{N}_]+|\s+|./gsu;
 const MOST_COMPARED = 10_000; // pairs of removed and added lines in one block
-const LONGEST_MARKED = 1000; // characters of a line whose changed words are looked for
+const LONGEST_MARKED = 50_000; // characters of a line whose changed words are looked for; a prompt may be one line
+const MOST_EDITS = 1000; // words; of more, the line is as good as new
 
 /** The counts in a hunk's header say where it ends, so that code which looks like a header stays code. */
 export function sectionsOf(source: readonly string[]): Section[] {
@@ -115,7 +116,8 @@ function areAlike(one: Set<string>, two: Set<string>): boolean {
 export function changedWords({ sign, text, partner }: Line): Span[] {
   if (!partner || Math.max(text.length, partner.text.length) > LONGEST_MARKED) return [];
   const [own = [], other = []] = [text, partner.text].map((each) => [...(each.match(WORD) ?? [])]);
-  const changes = sign === "-" ? diffArrays(own, other) : diffArrays(other, own);
+  const limit = { maxEditLength: MOST_EDITS };
+  const changes = (sign === "-" ? diffArrays(own, other, limit) : diffArrays(other, own, limit)) ?? [];
   const spans: Span[] = [];
   let at = 0;
   for (const { value: words, added, removed } of changes) {

@@ -3,10 +3,11 @@
 import TABLE from "../table/table.css";
 import BASE from "./base.css";
 import CARD from "./card.css";
+import ROWS from "./changed_rows.css";
 import DIFF from "./diff.css";
 import REVIEW from "./review.css";
 
 export const DIFF_STYLE = BASE + DIFF;
 export const TABLE_STYLE = DIFF_STYLE + TABLE;
-export const CARD_STYLE = TABLE_STYLE + CARD;
+export const CARD_STYLE = TABLE_STYLE + CARD + ROWS;
 export const REVIEW_STYLE = CARD_STYLE + REVIEW;

@@ -3,7 +3,9 @@
 
 import { Check, CircleHelp, Equal, X } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import type { ChangedLines, IntervalPicture, IntervalRow, ShownScores, VerdictCardData } from "../messages.d.ts";
+import type { ChangedLine, ChangedLines, IntervalPicture, IntervalRow } from "../messages.d.ts";
+import type { ShownScores, VerdictCardData } from "../messages.d.ts";
+import { ChangedRows } from "./changed_rows.tsx";
 import { Badge, Figure, Prose } from "./controls.tsx";
 
 const VERDICTS = {
@@ -26,6 +28,7 @@ export function Verdict({ of, prefix = "" }: { of: keyof typeof VERDICTS; prefix
 
 /** `children` are its findings and its folds. */
 export function VerdictCard({ of, children }: { of: VerdictCardData; children?: ComponentChildren }) {
+  const { passes } = of;
   return (
     <div class="evidence" role="group" aria-label="Evidence">
       {of.answer && (
@@ -47,15 +50,27 @@ export function VerdictCard({ of, children }: { of: VerdictCardData; children?: 
               <Prose text={of.caption} />
             </p>
           )}
+          {passes?.cost && (
+            <p>
+              <Prose text={passes.cost} />
+            </p>
+          )}
         </div>
         {of.picture && <Intervals of={of.picture} />}
       </div>
+      {passes?.lead && (
+        <p class="note">
+          <Prose text={passes.lead} />
+        </p>
+      )}
+      {passes?.rows && <ChangedRows of={passes.rows} />}
       {of.notes.map((text) => (
         <p key={text} class="note">
           <Prose text={text} />
         </p>
       ))}
       {of.changes && <FirstChanges of={of.changes} />}
+      {passes?.price_advice && <p class="note dim">{passes.price_advice}</p>}
       {children}
     </div>
   );
@@ -114,13 +129,16 @@ const Interval = ({ of, zero }: { of: IntervalRow; zero: number }) => (
   </>
 );
 
+const withMark = ({ text, is_changed: isChanged }: ChangedLine["words"][number]) =>
+  isChanged && text ? <mark>{text}</mark> : text;
+
 function FirstChanges({ of: { lines, more } }: { of: ChangedLines }) {
   return (
     <ul class="first-changes" aria-label="Changed lines">
-      {lines.map(({ is_added: isAdded, text, place }, index) => (
+      {lines.map(({ is_added: isAdded, words, place }, index) => (
         <li key={index} class={isAdded ? "is-added" : "is-removed"}>
           <code>
-            {isAdded ? "+" : "−"} {text}
+            {isAdded ? "+" : "−"} {words.map(withMark)}
           </code>
           <span class="dim">{place}</span>
         </li>

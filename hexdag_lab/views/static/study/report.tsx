@@ -30,7 +30,8 @@ export function Answer({ of }: { of: ReportData }) {
         </span>
         {edit && <span>{edit.against}</span>}
       </p>
-      <Sentences of={of.notes} />
+      <Sentences of={[of.cost, ...of.notes].filter(Boolean)} />
+      {of.price_advice && <p class="dim">{of.price_advice}</p>}
     </header>
   );
 }

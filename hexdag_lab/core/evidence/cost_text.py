@@ -1,0 +1,123 @@
+"""What a pass over the rows costs, in words, and what a cheaper or a dearer version trades for that."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from ..base.safe_text import safe_line
+from ..base.wording import counted, dollars, listed, shortened, span
+from ..runs.model_calls import advise_price
+from .digits import rounded_interval
+from .figures import EvidenceFigures
+from .row_changes import PassCost, RowChanges
+
+PriceChange = Literal["cheaper", "dearer"]
+
+NOTABLE_RATIO = 1.25  #: of two prices or times; a few more words in a prompt stay below it
+MAX_MODELS = 3  #: that a sentence names
+MAX_MODEL_LENGTH = 60
+
+
+def cost_line(after: PassCost | None, before: PassCost | None = None) -> str:
+    """Return "One pass: $0.12 → $0.03, 90 s → 41 s, 300 calls"; "" if that is not known."""
+    if after is None:
+        return ""
+    passes = [after] if before is None else [before, after]
+    prices = ["price unknown" if one.dollars is None else dollars(one.dollars) for one in passes]
+    times = [span(one.seconds, digits=2) for one in passes]
+    calls = [counted(one.calls, "call") for one in passes]
+    return "One pass: " + ", ".join(" → ".join(dict.fromkeys(pair)) for pair in (prices, times, calls))
+
+
+def price_advice(after: PassCost | None, before: PassCost | None = None) -> str:
+    """Return the line that sets an unknown price; "" if all are known."""
+    passes = [one for one in (after, before) if one is not None]
+    priced = {model for one in passes if one.dollars is not None for model in one.models}
+    models = [model for one in passes if one.dollars is None for model in one.models if model not in priced]
+    if not models:
+        return ""
+    model = shortened(safe_line(models[0]), MAX_MODEL_LENGTH).removesuffix("…")  # a prefix of its name is enough
+    return f"To set a price, in dollars for a million tokens in and out, use lab={advise_price(model)}"
+
+
+def spell_models(cost: PassCost) -> str:
+    """Return "`small` and `judge`"; "" if no name is known."""
+    names = [shortened(safe_line(model), MAX_MODEL_LENGTH).replace("`", "'") for model in cost.models if model]
+    return listed([f"`{name}`" for name in names], most=MAX_MODELS)
+
+
+def price_change(changes: RowChanges | None) -> PriceChange | None:
+    """Return whether a pass costs notably less or more than before; None if not, or if a price is unknown."""
+    if changes is None or changes.before is None or changes.after is None:
+        return None
+    before, after = changes.before.dollars, changes.after.dollars
+    if before is None or after is None or not _differ_notably(before, after):
+        return None
+    return "cheaper" if after < before else "dearer"
+
+
+def trade_off(evidence: EvidenceFigures) -> str:
+    """Return what a change saves or costs, and how far its score may move; "" unless price or model have changed."""
+    changes = evidence.row_changes
+    if changes is None or changes.before is None or changes.after is None:
+        return ""
+    if evidence.verdict == "unchecked" or evidence.interval is None:
+        return ""
+    before, after = changes.before, changes.after
+    has_other_model = set(before.models) != set(after.models)
+    price = _spell_price(before, after)
+    if not price and not has_other_model:
+        return ""
+    subject = f"With {spell_models(after)} it" if has_other_model and any(after.models) else "It"
+    effect = _spell_effect(evidence, evidence.interval, is_dearer=price_change(changes) == "dearer")
+    if expense := price or _spell_time(before, after):
+        return f"{subject} {expense}, and {effect}."
+    return f"{subject} {effect}."
+
+
+def _differ_notably(one: float, other: float) -> bool:
+    return one != other and max(one, other) >= NOTABLE_RATIO * min(one, other)
+
+
+def _spell_price(before: PassCost, after: PassCost) -> str:
+    old, new = before.dollars, after.dollars
+    if old is None or new is None or not _differ_notably(old, new):
+        return ""
+    if new < old:
+        return f"saves {dollars(old - new)} a pass ({_share(old, new)})"
+    more = f"costs {dollars(new - old)} more a pass"
+    return f"{more} ({round(new / old, 1):,g} times as much)" if old else more
+
+
+def _spell_time(before: PassCost, after: PassCost) -> str:
+    old, new = before.seconds, after.seconds
+    if abs(new - old) < 1 or not _differ_notably(old, new):
+        return ""
+    if new < old:
+        return f"saves {span(old - new, digits=2)} a pass ({_share(old, new)})"
+    return f"takes {span(new - old, digits=2)} more a pass"
+
+
+def _share(old: float, new: float) -> str:
+    saved = round(100 * (1 - new / old))
+    return f"{min(saved, 99) if new else saved} %"
+
+
+def _spell_effect(evidence: EvidenceFigures, interval: tuple[float, float], *, is_dearer: bool) -> str:
+    """Who saves wants to know the worst case. Who pays more wants to know the best one too."""
+    low, high = (end.lstrip("+-") for end in rounded_interval(*interval))
+    if (evidence.holdout_best or evidence.best) == "max":
+        (worst, worst_text), (best, best_text) = (interval[0], low), (interval[1], high)
+    else:
+        (worst, worst_text), (best, best_text) = (-interval[1], high), (-interval[0], low)
+    if worst == best == 0:
+        return "scores the same on these rows"
+    if evidence.verdict == "better":
+        return f"scores at least {worst_text} better"
+    if evidence.verdict == "worse":
+        return f"scores {best_text} to {worst_text} worse"
+    if is_dearer and best > 0:
+        return f"may score up to {best_text} better, or no better at all"
+    if worst < 0:
+        return f"may score up to {worst_text} worse"
+    return "scores no worse on these rows"
