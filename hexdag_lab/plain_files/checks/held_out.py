@@ -95,6 +95,7 @@ def _judge_side_score(checked: CheckedRun, sides: Sides) -> Iterator[Finding]:
         return
     call = evaluation.score.call
     is_any_mean = call.source == "formula" and not needs_probabilities(call)  # any such mean counts as a score
+    is_any_mean |= call.source == "loss"
     if not sides.is_main and (is_any_mean or _validates(sides)):
         return
     place = checked.locate(evaluation.score.moment.site)

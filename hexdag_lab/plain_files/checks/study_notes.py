@@ -6,15 +6,23 @@ from collections.abc import Iterator
 
 from ...core.base.wording import counted
 from ...core.dag.cells import Place
+from ...core.evidence.digits import rounded_pair
 from ...core.evidence.finding import Finding, caution, not_run, remark
 from ..facts.checked_run import CheckedRun
+from ..facts.saved_output import printed_instead
 from ..running.execution.running import NestedImprove, passed_over
 from ..running.first_run.late_stops import find_stops
 from ..running.first_run.plain_run import PlainRun, error_text
+from ..running.first_run.unfit import why_score_is_lost
 
 
 def check_metric(checked: CheckedRun) -> Iterator[Finding]:
-    """Does the chosen metric reward what she wants?"""
+    """Does the chosen metric reward what she wants? And if the file seems to score but does not, why not?"""
+    if (lost := why_score_is_lost(checked.run)) is not None:
+        yield not_run("metric", f"No score was found: {lost.message}", lost.fix)
+    if checked.main is not None and (near := printed_instead(checked.main)) is not None:
+        printed, exact = rounded_pair(near.value, checked.main.score.call.score, None)
+        yield remark("metric", f"The file prints {printed}, which is {near.reason}. The exact score is {exact}")
     if checked.chosen is None:
         return
     call = checked.chosen.seen.call

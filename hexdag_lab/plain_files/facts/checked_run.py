@@ -6,21 +6,21 @@ from bisect import bisect
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from ...core.dag.cells import Place
 from ...core.dag.code.slicing import leading_to
-from ..rows.labels import Array, are_equal, as_array, determines, length, take
+from ..rows.labels import Array, are_equal, as_array, length, take
 from ..running.first_run.choosing import ScoreCandidate, ScoreChoice
 from ..running.first_run.plain_run import PlainRun
 from ..running.tracing.data_flow import OUT_OF_FOLD, SeenFit, SeenUse
 from ..running.tracing.hooks import CallSite
+from ..running.tracing.outputs import MAX_COMPARED_ROWS, follows_from, is_output
 from ..running.tracing.trace import SeenScore, Trace
 
 MAX_RIVAL_USES = 12
-MAX_COMPARED_ROWS = 2_000
 
 
 class SeenEvaluation(NamedTuple):
@@ -105,7 +105,7 @@ class CheckedRun:
         last = rivals[-1]
         if last.fit is None:
             return last
-        return next(rival for rival in rivals if rival.fit is last.fit and are_equal(rival.labels, last.labels))
+        return next(rival for rival in rivals if _has_same_model_and_rows(rival, last))
 
     def is_main(self, evaluation: SeenEvaluation) -> bool:
         """Return whether a score is the main one, or one of its folds."""
@@ -165,13 +165,21 @@ def leads_to(checked: CheckedRun, earlier: int, later: int) -> bool:
     return earlier < later and source in leading_to([statement.node for statement in checked.run.statements], target)
 
 
+def _has_same_model_and_rows(one: SeenEvaluation, other: SeenEvaluation) -> bool:
+    """A network has one fit for all of its epochs, so a test after an earlier epoch is that of another model."""
+    is_earlier_epoch = one.fit is not None and one.fit.method == "backward" and one.use is not other.use
+    return one.fit is other.fit and not is_earlier_epoch and are_equal(one.labels, other.labels)
+
+
 def _rank(evaluation: SeenEvaluation) -> tuple[bool, ...]:
     """The reasons against taking a score for the main one, the strongest first. The lowest rank wins."""
     fit = evaluation.fit
     is_of_training = fit is not None and length(fit.labels) == len(evaluation.labels)
     has_no_model = evaluation.use is None and evaluation.score.validation is None
     score = evaluation.score
-    return is_of_training, bool(score.framework), has_no_model, score.call.is_implied, bool(score.route.numbers)
+    call = score.call
+    is_loss = call.source == "loss"
+    return is_of_training, bool(score.framework), has_no_model, call.is_implied, is_loss, bool(score.route.numbers)
 
 
 def _count_rows(use: SeenUse) -> int:
@@ -189,26 +197,3 @@ def _labels_position(score: SeenScore, use: SeenUse | None) -> int:
         if first or second:
             return int(not second)
     return 0
-
-
-def _readings(output: Any) -> list[Array]:
-    """A model's output, and of probabilities also the last column and the likeliest class."""
-    with suppress(TypeError, ValueError):  # her model may return anything
-        whole = as_array(output)
-        is_matrix = whole.ndim == 2 and whole.dtype.kind == "f"
-        return [whole, whole[:, -1], whole.argmax(axis=1)] if is_matrix else [whole]
-    return []
-
-
-def is_output(values: Array, output: Any) -> bool:
-    """Return whether some values are what a model has returned."""
-    return any(are_equal(reading, values) for reading in _readings(output))
-
-
-def follows_from(values: Array, output: Any) -> bool:
-    """Return whether some values can be a model's output after a threshold, a decoding or a change of units."""
-    values = values[:MAX_COMPARED_ROWS]
-    if values.ndim > 1 or not len(values) or (values == values[0]).all():
-        return False
-    vectors = (reading[:MAX_COMPARED_ROWS] for reading in _readings(output) if reading.ndim == 1)
-    return any(determines(vector, values) for vector in vectors)

@@ -12,7 +12,7 @@ from ..rows.labels import Array, are_equal, as_array, codes_of, length, take
 from ..rows.rows import frame_of, numbers_of, spread_rows
 from ..rows.tables import as_frame
 from ..running.tracing.models import wrapped_by
-from .checked_run import is_output
+from ..running.tracing.outputs import is_output
 from .sides import Sides
 
 MAX_SAMPLE_ROWS = 5_000

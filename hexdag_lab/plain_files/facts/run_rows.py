@@ -14,8 +14,9 @@ from ..rows.tables import is_table, tables_in
 from ..running.first_run.planner import split_tables
 from ..running.splitters.backtest import BacktestSplitter
 from ..running.tracing.data_flow import OUT_OF_FOLD, SeenUse
+from ..running.tracing.outputs import follows_from, is_output
 from ..running.tracing.trace import Division, RunMoment, Trace
-from .checked_run import CheckedRun, SeenEvaluation, follows_from, is_output
+from .checked_run import CheckedRun, SeenEvaluation
 from .sides import Side, Sides, has_labels
 
 MAX_SIDES = 40

@@ -11,7 +11,8 @@ from ...core.dag.cells import is_notebook
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.finding import Finding, caution
 from ..running.confinement.child import printed_so_far
-from ..source.printed_lines import without_numbers
+from ..running.tracing.watching import NearValue
+from ..source.printed_lines import printed_lines, without_numbers
 from ..source.saved_outputs import NUMBER, output_without_score, shows_value
 from .checked_run import CheckedRun, SeenEvaluation
 
@@ -27,6 +28,8 @@ def contradicted_output(checked: CheckedRun, main: SeenEvaluation) -> Finding | 
         return None
     checked.has_read_saved_output = True
     score = main.score.call.score if main.candidate is None else main.candidate.value
+    if (near := printed_instead(main)) is not None:
+        score = near.value
     output = output_without_score(run.path, run.file, statement.cell, score)
     if output is None:
         return None
@@ -40,6 +43,16 @@ def contradicted_output(checked: CheckedRun, main: SeenEvaluation) -> Finding | 
     text = f"The saved notebook shows the score {shown}, but a clean run gives {rounded_as_printed(score)}"
     finding = caution("repeatable", text, "restart the kernel, run all cells, and save the notebook")
     return finding.at(run.file.locate(statement.cell, statement.first))
+
+
+def printed_instead(main: SeenEvaluation) -> NearValue | None:
+    """Return the number that the run has printed in place of its exact score; None if it has printed that."""
+    near = main.score.call.near_value
+    if near is None:
+        return None
+    output = printed_so_far()
+    is_printed = printed_lines(output, near.value).with_score
+    return near if is_printed and not printed_lines(output, main.score.call.score).with_score else None
 
 
 def _is_nearly_equal(number: str, value: float) -> bool:

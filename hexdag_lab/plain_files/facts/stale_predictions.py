@@ -9,8 +9,9 @@ from ...core.evidence.digits import rounded_as_printed
 from ..rows.labels import Array, are_alike, as_array, length
 from ..running.tracing.data_flow import SeenFit
 from ..running.tracing.models import predictor_of
+from ..running.tracing.outputs import is_output
 from ..running.tracing.trace import SeenScore
-from .checked_run import CheckedRun, SeenEvaluation, is_output
+from .checked_run import CheckedRun, SeenEvaluation
 from .mismatches import ArgumentMistake, is_repeat, metric_of
 from .model_outputs import ModelOutputs, are_same, is_of_model, predict_with
 from .scoring import Scoring

@@ -10,7 +10,8 @@ import numpy as np
 
 from ...core.evidence.digits import rounded_as_printed
 from ..rows.labels import Array, are_alike, as_array, codes_of
-from .checked_run import CheckedRun, SeenEvaluation, follows_from, is_output
+from ..running.tracing.outputs import follows_from, is_output
+from .checked_run import CheckedRun, SeenEvaluation
 from .mismatches import CERTAIN, ArgumentMistake, agreement, splits_before, whole_columns
 from .model_outputs import ModelOutputs, are_same
 from .origins import Origins, ends_at

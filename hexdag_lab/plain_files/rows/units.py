@@ -45,14 +45,15 @@ def names_metric(start: str, label: str) -> bool:
 
 
 @lru_cache(maxsize=64)  # a loop scores again and again
-def units_of(metric: str, source: str, end: tuple[int, int]) -> Units:
-    """Return the units of the call that ends at a line and column of a cell or module."""
+def units_of(metric: str, source: str, end: tuple[int, int], *, of_quotient: bool = False) -> Units:
+    """Return the units of the call, or also the division, that ends at a line and column of a cell or module."""
     try:
         tree = ast.Module(statements_of(source), [])
     except SyntaxError:
         return Units()
     parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
-    calls = (node for node in parents if isinstance(node, ast.Call) and (node.end_lineno, node.end_col_offset) == end)
+    ending = (node for node in parents if isinstance(node, ast.expr) and (node.end_lineno, node.end_col_offset) == end)
+    calls = (node for node in ending if isinstance(node, ast.Call) or (of_quotient and _is_division(node)))
     call = next(calls, None)
     if call is None:
         return Units()
@@ -60,6 +61,10 @@ def units_of(metric: str, source: str, end: tuple[int, int]) -> Units:
     if metric.endswith("_error") and any(_takes_root(*use) for use in uses):
         return Units(is_root=True)
     return Units(is_percent=bool(uses) and all(_takes_percent(*use) for use in uses))
+
+
+def _is_division(node: ast.AST) -> bool:
+    return isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div)
 
 
 def _uses(call: ast.AST, parents: dict[ast.AST, ast.AST]) -> list[ast.AST]:

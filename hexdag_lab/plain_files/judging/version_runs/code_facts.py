@@ -15,14 +15,16 @@ import numpy as np
 from ....core.dag.cells import statements_of
 from ....core.dag.code.own_code import is_own
 from ....core.dag.code.syntax import first_line, name_nodes
-from ...facts.checked_run import CheckedRun, SeenEvaluation, is_output
+from ...facts.checked_run import CheckedRun, SeenEvaluation
 from ...facts.main_score import main_score
 from ...facts.saved_inputs import describe_saved_inputs
+from ...facts.saved_output import printed_instead
 from ...rows.labels import Array, columns_like, length
 from ...rows.rows import hash_rows
 from ...running.confinement.child import printed_so_far
 from ...running.replay.saved_model import describe_saves
 from ...running.tracing.hooks import CallSite
+from ...running.tracing.outputs import is_output
 from ...source.printed_lines import printed_lines
 from .scored_run import CodeFacts
 
@@ -36,6 +38,8 @@ def code_facts(checked: CheckedRun, main: SeenEvaluation, all_labels: Array) -> 
     own = main.score.call.own
     model = main.score.model
     value = main.score.call.score if main.candidate is None else main.candidate.value
+    if (near := printed_instead(main)) is not None:
+        value = near.value
     printed = printed_lines(printed_so_far(), value)
     saves = describe_saves(checked.trace.models, model)
     return CodeFacts(

@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 
 from ....core.dag.code.slicing import bound_by, changed_by, leading_to
-from ...facts.checked_run import CheckedRun, SeenEvaluation, is_output
+from ...facts.checked_run import CheckedRun, SeenEvaluation
 from ...facts.run_rows import rows_of, split_moment
 from ...facts.scoring import class_indicators
 from ...rows.labels import Array, as_array, length, take
@@ -23,6 +23,7 @@ from ...rows.tables import ValuePath, column_names, hash_values, read_column, ta
 from ...running.first_run.choosing import ScoreCandidate, is_of_same_model
 from ...running.first_run.statement_facts import StatementFacts
 from ...running.splitters import Splitter
+from ...running.tracing.outputs import is_output
 from ...running.tracing.trace import SeenScore
 from ...running.tracing.watching import Pair
 from ..folds.hiding import LabelLayout, Tables

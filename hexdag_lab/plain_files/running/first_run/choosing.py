@@ -191,7 +191,8 @@ class ScoreChoice:
             is_shipped = bool(shipped)
             is_itself = any(map(state.is_itself, shipped))
         is_holdout = not candidate.splitter.is_cross_validation
-        return is_saved, is_shipped, is_itself, is_holdout, not candidate.is_repeated
+        is_metric = candidate.seen.call.source != "loss"  # a network's loss is its score only if it has no other
+        return is_saved, is_shipped, is_itself, is_holdout, is_metric, not candidate.is_repeated
 
     def _default(self) -> ScoreCandidate:
         """The model that the file goes on to use, else the best, by its first metric."""
@@ -267,7 +268,7 @@ class ScoreChoice:
         """Return a score as a plan lists it."""
         seen = candidate.seen
         text = seen.call.text if len(candidate.calls) == 1 else f"the mean of {seen.call.text}"
-        if seen.call.source in ("search", "report"):  # these name no metric
+        if seen.call.source in ("search", "report", "evaluate", "loss"):  # these name no metric
             text = f"{candidate.scorer.name} of {text}"
         if names := [name for name in seen.route.names if name in candidate.calls[0].route.names]:
             text += f" for {', '.join(names)[:60]}"

@@ -5,23 +5,25 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from ....core.dag.code.own_code import package_of
-from ...rows.labels import length
+from ...rows.labels import length, take
 from ...rows.tables import is_table, keep
 from ..tracing.data_flow import OUT_OF_FOLD, DataFlow, SeenFilter, SeenFit, SeenUse
 from ..tracing.following import OwnerCall, her_frames
 from ..tracing.hooks import AnyFunction
+from ..tracing.keras_scores import KERAS
+from ..tracing.loaders import Sampling
+from ..tracing.passes import JoinedRows
 from ..tracing.snapshots import MAX_COPIED_BYTES, size_of
 from .partial_fits import MAX_BATCHES, PartialFits
 
 MAX_DATA_SETS = 20
 MAX_FILTERS = 40
 _BOOSTERS = ("catboost", "lightgbm", "xgboost")
-_KERAS = ("keras", "tensorflow", "tf_keras")
 _DATA_SETS = ("DMatrix", "Dataset", "Pool", "QuantileDMatrix")
 _FILTERS = {"pandas": ("drop", "query"), "polars": ("filter", "remove")}
 _FEATURES = ("X", "x", "data", "exog", "raw_documents")
@@ -30,6 +32,14 @@ _FEATURES = ("X", "x", "data", "exog", "raw_documents")
 def _is_transformer(kind: type) -> bool:
     """Her own class may lack `fit_transform`. A frame's `transform` is something else."""
     return hasattr(kind, "fit_transform") or (hasattr(kind, "fit") and hasattr(kind, "transform"))
+
+
+class _Batch(NamedTuple):
+    """A call of a network that it may learn from."""
+
+    forward: OwnerCall
+    labels: Any
+    sampling: Sampling | None
 
 
 class FlowRecorder:
@@ -43,8 +53,8 @@ class FlowRecorder:
         self._flow = flow
         self._tick = tick
         self._data_sets: list[tuple[Any, Any, Any]] = []
-        self._depth = 0
-        self._batch: tuple[OwnerCall, Any] | None = None
+        self._batch: _Batch | None = None
+        self._joined: JoinedRows | None = None
         self._epochs: dict[int, _Epoch] = {}
         self._partial_fits: dict[int, PartialFits] = {}
 
@@ -54,8 +64,6 @@ class FlowRecorder:
             is_data_set = function.__name__ in _DATA_SETS and package_of(function.__module__) in _BOOSTERS
             return self._on_data_set if is_data_set else None
         kind = type(function)
-        if hasattr(kind, "forward") and hasattr(kind, "named_parameters"):
-            return self._on_module
         if kind.__name__ not in ("function", "method"):
             return None
         name = getattr(function, "__name__", "")
@@ -63,9 +71,7 @@ class FlowRecorder:
         owner = getattr(function, "__self__", None)
         if name == "train" and package in _BOOSTERS:
             return self._on_train
-        if name == "backward" and package == "torch":
-            return self._on_backward
-        if name in ("load_model", "load_weights") and package in _KERAS:
+        if name in ("load_model", "load_weights") and package in KERAS:
             return self._on_checkpoint_load
         if name == "partial_fit" and owner is not None:
             return self._on_partial_fit
@@ -187,31 +193,40 @@ class FlowRecorder:
 
     # -- torch: rows are training rows if their output gets a loss, and `backward` follows
 
-    def _on_module(self, call: OwnerCall) -> Any:
-        self._depth += 1
-        try:
-            result = call.run()
-        finally:
-            self._depth -= 1
-        if self._depth or not call.args or not hasattr(result, "detach"):  # a layer within her module
-            return result
-        is_loss = len(call.args) == 2 and not length(result)  # `criterion(output, labels)` gives one number
-        if is_loss and self._batch is not None:
-            self._batch = self._batch[0], call.args[1]
-        elif length(result):
-            self._batch = call, None
-            if not (call.function.training and result.requires_grad):
-                self._note_use(call, call.function, "forward", self._take(call.args[0]), self._take(result))
-        return result
+    def note_forward(self, call: OwnerCall, output: Any, sampling: Sampling | None) -> None:
+        """Note a call of a network."""
+        if output.requires_grad:
+            self._batch = _Batch(call, None, sampling)
+        if not (call.function.training and output.requires_grad):
+            self._note_use(call, call.function, "forward", self._take(call.args[0]), self._take(output))
 
-    def _on_backward(self, call: OwnerCall) -> Any:
-        if self._batch is not None:
-            forward, labels = self._batch
-            epoch = self._epochs.setdefault(id(forward.function), _Epoch(forward, self._tick()))
-            if not epoch.is_complete:
-                epoch.add(self._take(forward.args[0]), self._take(labels))
+    def note_training_labels(self, labels: Any) -> None:
+        """Note the labels that the last output with gradients is compared with."""
+        if self._batch is not None and self._batch.labels is None:  # a second loss is more likely a penalty
+            self._batch = self._batch._replace(labels=labels)
+
+    def note_backward(self) -> None:
+        """Note that a network learns from its last batch."""
+        if self._batch is None:
+            return
+        forward, labels, _ = self._batch
+        if id(forward.function) not in self._epochs:
+            self._epochs[id(forward.function)] = _Epoch(self._batch, self._tick())
+        epoch = self._epochs[id(forward.function)]
+        if not epoch.is_complete:
+            epoch.add(self._take(forward.args[0]), self._take(labels))
         self._batch = None
-        return call.run()
+
+    def note_joined(self, rows: JoinedRows) -> None:
+        """Note the batches of a pass as one call."""
+        if self._joined is rows:  # a further metric of the same predictions
+            return
+        self._joined = rows
+        call = rows.call
+        output = rows.output if rows.order is None else rows.output[rows.order]
+        clock, statement = self._tick()
+        use = SeenUse(clock, call.site, call.model, call.method, rows.features, output)
+        self._flow.add(use, statement, is_joined=True)
 
     def end_statement(self) -> None:
         """Let the batches of each module or estimator in a statement be one fit."""
@@ -241,9 +256,11 @@ class FlowRecorder:
 class _Epoch:
     """The batches that a module is trained on, until they repeat."""
 
-    def __init__(self, forward: OwnerCall, moment: tuple[int, int]) -> None:
-        self._site = forward.site
-        self._module = forward.function
+    def __init__(self, first: _Batch, moment: tuple[int, int]) -> None:
+        self._site = first.forward.site
+        self._module = first.forward.function
+        self._sampling = first.sampling
+        self._count = 0
         self._clock, self.statement = moment
         self._batches: list[tuple[Any, Any]] = []
         self._rows: set[int] = set()
@@ -253,13 +270,21 @@ class _Epoch:
     def add(self, features: Any, labels: Any) -> None:
         rows = {hash(row.tobytes()) for row in features} if isinstance(features, np.ndarray) else set()
         is_full = self._bytes > MAX_COPIED_BYTES or len(self._batches) >= MAX_BATCHES
-        self.is_complete = is_full or rows <= self._rows
+        # With few distinct rows, a batch may have nothing new. A loader tells where its epoch ends.
+        is_first_epoch = self._sampling is not None and self._count < len(self._sampling.drawn)
+        self.is_complete = is_full or not rows or (rows <= self._rows and not is_first_epoch)
         if not self.is_complete:
+            self._count += len(features)
             self._batches.append((features, labels))
             self._rows |= rows
             self._bytes += size_of(features)
 
     def as_fit(self) -> SeenFit:
-        features, labels = zip(*self._batches, strict=True)
-        joined = None if labels[0] is None else np.concatenate(labels)
-        return SeenFit(self._clock, self._site, self._module, "backward", np.concatenate(features), joined, {})
+        inputs, targets = zip(*self._batches, strict=True)
+        features = np.concatenate(inputs)
+        labels = None if targets[0] is None else np.concatenate([np.atleast_1d(part) for part in targets])
+        # Only in the order of the data set can they be recognised as a side of the split.
+        order = self._sampling.original_order(len(features)) if self._sampling else None
+        if order is not None and length(labels) == len(features):
+            features, labels = features[order], take(labels, order)
+        return SeenFit(self._clock, self._site, self._module, "backward", features, labels, {})

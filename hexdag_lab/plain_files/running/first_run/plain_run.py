@@ -149,6 +149,7 @@ class PlainRun:
         for tables in (self._names, self.snapshots, self.trace.divisions, self.trace.selections, self.trace.results):
             tables.clear()
         self.trace.flow.clear()
+        self._recorder.release()
         self.loads.clear()
 
     def _run_one(self, index: int) -> BaseException | None:

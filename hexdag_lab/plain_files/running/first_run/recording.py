@@ -23,6 +23,7 @@ from ...rows.units import Units
 from ..execution.generators import generator_states
 from ..execution.namespace import PickledValue
 from ..execution.waiting import EndlessWait, WaitKind
+from ..tracing.assembling import LostScore
 from ..tracing.cross_validation import CrossValidation
 from ..tracing.following import CodeFollower, OwnerCall, frames_above, her_frames, her_variables, plain_options
 from ..tracing.hooks import AnyFunction, CallSite, RawSite
@@ -110,10 +111,11 @@ class Recorder(CodeFollower):
         """Return what is called in place of a function."""
         if inspect.ismethod(function) and function.__name__ == "query" and is_table(function.__self__):
             self.trace.evaluators.append((self._now(site), "query"))
+        followed = super().wrap(site, function)
         if (handler := self._flow.handler(function)) is not None:
             # These are no calls that lead to a score, so they do not join `calls`.
             return lambda *args, **keywords: handler(OwnerCall(CallSite(*site), function, args, keywords))
-        return super().wrap(site, function)
+        return followed
 
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
@@ -215,6 +217,11 @@ class Recorder(CodeFollower):
     def _note_evaluation(self, call: OwnerCall) -> None:
         if call.function.__name__ == "evaluate" and hasattr(type(call.receiver), "predict"):
             self._flow.note_scoring(call)
+
+    def on_hidden_evaluation(self, call: OwnerCall) -> None:
+        """Note its rows, which the checks can still look at."""
+        self.on_lost_score("evaluate", call.site)
+        self._flow.note_scoring(call)
 
     # -- dividing rows
 
@@ -325,6 +332,19 @@ class Recorder(CodeFollower):
         self.trace.models.note_prediction(call, self.statement, length(result), result)
         return result
 
+    def on_forward(self, call: OwnerCall, output: Any) -> None:
+        """Note what a network gets and returns."""
+        latest = self.passes.latest
+        self._flow.note_forward(call, output, None if latest is None else latest.sampling)
+
+    def on_training_labels(self, labels: Any) -> None:
+        """Note what a network is to learn."""
+        self._flow.note_training_labels(labels)
+
+    def on_backward(self) -> None:
+        """Note that it learns."""
+        self._flow.note_backward()
+
     def _on_save(self, call: OwnerCall) -> Any:
         self.trace.models.note_save(call, self.statement)
         return call.run()
@@ -360,12 +380,28 @@ class Recorder(CodeFollower):
         scores = self.trace.scores
         sites = tuple(self.calls)
         if not self._has_room_at(sites, MAX_SCORES_AT_SITE):
-            scores.remove(next(score for score in scores if score.sites == sites))
+            at_site = [score for score in scores if score.sites == sites]
+            if len(at_site) >= MAX_SCORES_AT_SITE:  # unless some were retracted
+                scores.remove(at_site[0])
         if self.loop_items:
             self.trace.scoring_loops.add(self.statement)
         models = self.trace.models
         model = models.behind(call.arguments, sites)
-        scores.append(SeenScore(call, self._now(), sites, self.route(), model, models.last_rows, _framework()))
+        predicted_rows = models.last_rows
+        if (rows := self.rows_behind) is not None:
+            self._flow.note_joined(rows)
+            predicted_rows = len(rows.output)
+            if rows.call.is_network:  # and not a baseline that has predicted before it
+                model = None
+        scores.append(SeenScore(call, self._now(), sites, self.route(), model, predicted_rows, _framework()))
+
+    def on_retraction(self, call: MetricCall) -> None:
+        """Forget a score."""
+        self.trace.scores[:] = [score for score in self.trace.scores if score.call.arguments is not call.arguments]
+
+    def on_lost_score(self, kind: LostScore, site: RawSite) -> None:
+        """Note a place that gives no score."""
+        self.trace.lost_scores[kind] = self.statement, CallSite(*site)
 
     def on_root(self, value: Any) -> None:
         """Let an error whose root she takes, also in a later cell, be that root."""
@@ -375,7 +411,8 @@ class Recorder(CodeFollower):
             call = score.call
             if "squared" not in call.metric or call.own or call.units != Units():
                 continue
-            if np.ndim(value) == 0 and np.isclose(value, call.value, rtol=1e-12, atol=0):
+            tolerance = 1e-6 if call.source in ("loss", "evaluate") else 1e-12  # networks compute in float32
+            if np.ndim(value) == 0 and np.isclose(value, call.value, rtol=tolerance, atol=0):
                 score.call = call._replace(units=Units(is_root=True), text=f"sqrt({call.text})")
             elif score.fold_values is not None and np.array_equal(value, score.fold_values):
                 sign = "-" if call.is_negated else ""

@@ -14,11 +14,35 @@ from ....core.dag.code.secrets import masked_code
 from ....core.dag.code.slicing import bound_by, changed_by, leading_to, read_by
 from ...rows.labels import codes_of
 from ..splitters import Splitter
+from ..tracing.assembling import LostScore
 from ..tracing.trace import SeenScore
 from .plain_run import PlainRun
 
 AS_NODES = 'write the steps as @hx.node functions, and call run.improve (see "Studies" in the manual)'
 _SPLIT = "X_train, X_test, y_train, y_test = train_test_split(X, y, random_state=0)"
+#: The reason and the fix, the most telling first.
+_LOST_SCORES: dict[LostScore, tuple[str, str]] = {
+    "evaluate": (
+        "returns no number that a known metric gives for the model's predictions",
+        'pass it arrays, without `steps` or weights, and compile the model with metrics=["accuracy"] or ["mae"]',
+    ),
+    "batch": (
+        "scores one batch, and not all test rows",
+        "collect the labels and the predictions of all batches, and pass them to a metric of scikit-learn",
+    ),
+    "loss": (
+        "is no loss that a metric of scikit-learn reproduces",
+        "collect the labels and the predictions of all test rows, and pass them to a metric of scikit-learn",
+    ),
+    "count": (
+        "may be counted, but its sum for one trained model is never divided by its number of rows",
+        "count on the test rows, and divide by their number, as in `correct / len(y_test)`",
+    ),
+    "training": (
+        "is computed only in training mode",
+        "call `model.eval()` after the training, and then score the test rows",
+    ),
+}
 
 
 def in_objective(score: SeenScore) -> Refused:
@@ -53,7 +77,23 @@ def _feeds_features(run: PlainRun, source: int, target: int) -> bool:
 
 def why_no_score(run: PlainRun) -> Refused:
     """Return the refusal of a file that has run, and has no metric on held-out labels."""
-    return _one_label(run) or _not_followed(run) or _no_metric(run)
+    return _one_label(run) or _not_followed(run) or why_score_is_lost(run) or _no_metric(run)
+
+
+def why_score_is_lost(run: PlainRun) -> Refused | None:
+    """Return why what looks like the score of a file is none; None if the file has a score, or nothing like one."""
+    trace = run.trace
+    if trace.scores:
+        return None
+    for kind, (text, fix) in _LOST_SCORES.items():
+        if kind in trace.lost_scores:
+            statement, site = trace.lost_scores[kind]
+            return Refused(f"in {run.where(statement)}, `{masked_code(site.text)}` {text}", rule="no-score", fix=fix)
+    for fit in reversed(trace.flow.fits):
+        if fit.keywords.get("validation_data") is not None or fit.keywords.get("validation_split"):
+            text = f"{run.file.name} has its scores only from the history of `fit`, which hides the predictions"
+            return Refused(text, rule="no-score", fix="add `model.evaluate(X_test, y_test)`, with your own names")
+    return None
 
 
 def _one_label(run: PlainRun) -> Refused | None:

@@ -133,6 +133,7 @@ class ProgramReplay(Dealer):
 
     def release(self) -> None:
         """Free her tables and models now. They are part of cycles, so the next run would start beside them."""
+        super().release()
         self.names.clear()
         self.fitted.clear()
         if self.backtest is not None:

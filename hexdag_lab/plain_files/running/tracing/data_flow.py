@@ -82,11 +82,13 @@ class DataFlow:
     _at_site: dict[object, deque[tuple[int, int]]] = field(default_factory=dict)
     _forgotten: dict[int, tuple[int, int]] = field(default_factory=dict)
 
-    def add(self, record: SeenFit | SeenUse, statement: int) -> None:
-        """Add a record, and forget the oldest of its call if they are too many or too large."""
+    def add(self, record: SeenFit | SeenUse, statement: int, *, is_joined: bool = False) -> None:
+        """Add a record, and forget the oldest of its call if they are too many or too large.
+
+        One that `is_joined` from batches is not displaced by later batches."""
         records: list[Any] = self.fits if isinstance(record, SeenFit) else self.uses
         records.append(record)
-        kept = self._at_site.setdefault((type(record), record.site, statement), deque())
+        kept = self._at_site.setdefault((type(record), record.site, statement, is_joined), deque())
         kept.append((record.clock, size_of(record.features) + size_of(record.output)))
         # A function may predict the training rows and the test rows with the same call.
         while len(kept) > 2 and (len(kept) > MAX_RECORDS_AT_SITE or sum(size for _, size in kept) > MAX_BYTES_AT_SITE):

@@ -14,22 +14,27 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ....core.dag.code.own_code import package_of
+from ....core.dag.code.own_code import is_own, package_of
 from ...rows.labels import RowNumbers, as_array, length
 from ...rows.scorers import OwnCall
 from ...rows.tables import is_table
+from ..execution.generators import generator_states, restore_some_generators
 from ..execution.running import PLOTTING, Names
 from ..execution.waiting import WaitKind, wait_of
 from . import hooks
+from .assembling import ScoreAssembler
 from .hooks import AnyFunction, CallSite, CodeListener, RawSite
+from .keras_scores import KERAS, evaluated_rows, reproduced_metrics
+from .networks import has_weights, is_loss_function, is_module, losses_of, rows_of_call
 from .own_scores import deviance_options
+from .passes import ModelCall
 from .readers import is_reader
 from .watching import MetricCall, Pair, is_metric, units_at, watcher
 
 CROSS_VALIDATIONS = ("cross_val_score", "cross_validate", "cross_val_predict")
 PREDICTIONS = ("predict", "predict_proba", "decision_function", "score", "forecast")
-MAX_ITEM_PARTS = 10
 MAX_RECENT_CURVES = 20
+_COMPARISONS = {"eq": "accuracy_score", "ne": "zero_one_loss"}
 _CURVES = ("precision_recall_curve", "roc_curve")
 
 
@@ -93,22 +98,18 @@ class _FunctionListener(CodeListener):
         self._outer.on_function(file, name)
 
 
-class CodeFollower(CodeListener):
-    """Has a method for each kind of call. Here, each makes the call as she wrote it.
-
-    Attributes:
-        calls: The calls that are under way, the outermost first.
-    """
+class CodeFollower(ScoreAssembler):
+    """Has a method for each kind of call. Here, each makes the call as she wrote it."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.calls: list[CallSite] = []
+        self._is_in_network = False
         self._curves: deque[tuple[OwnerCall, Any]] = deque(maxlen=MAX_RECENT_CURVES)
 
     @contextmanager
     def following(self) -> Iterator[None]:
         """Get what her code does in this block."""
-        with hooks.listening(self), watcher().reporting(self.on_metric, self.on_split):
+        with hooks.listening(self), watcher().reporting(self.note_metric, self.on_split):
             yield
 
     def unheard(self, function: AnyFunction, *args: Any) -> Any:
@@ -128,20 +129,38 @@ class CodeFollower(CodeListener):
             is_followed = hasattr(function, "predict") or is_hers(inspect.getattr_static(function, "__init__"))
             return self.on_creation if is_followed else None
         if not inspect.isroutine(function):
+            if is_module(function):
+                return None if self._is_in_network else self._call_module
             return self.on_plot if type(function).__name__ == "PlotAccessor" else None
         name = getattr(function, "__name__", "")
         receiver = getattr(function, "__self__", None)
+        if name in ("fit", "partial_fit"):
+            self.passes.note_training()
         if name == "fit" and hasattr(type(receiver), "predict"):
             return self.on_fit
         if name in PREDICTIONS and hasattr(type(receiver), "predict"):
-            return self._call_score if name == "score" else self.on_prediction
+            return self._call_score if name == "score" else self._call_prediction
         if name == "split" and hasattr(receiver, "get_n_splits"):
             return self.on_splitter
+        module = getattr(function, "__module__", None) or ""
+        if (handler := self._network_handler(module, name, receiver)) is not None:
+            return handler
         if is_hers(function):
             return self._call_her_function
         if (wait := wait_of(function, name)) is not None:
             return partial(self.on_wait, wait)
-        return self.library_handler(getattr(function, "__module__", None) or "", name)
+        return self.library_handler(module, name)
+
+    def _network_handler(self, module: str, name: str, receiver: Any) -> AnyFunction | None:
+        if name == "forward" and is_module(receiver) and not self._is_in_network:
+            return self._call_module
+        if name == "backward" and package_of(module) == "torch":
+            return self._call_backward
+        if name == "evaluate" and package_of(module) in KERAS:
+            return self._call_evaluate
+        if name in _COMPARISONS and not is_own(module or "builtins"):
+            return self._call_comparison
+        return self._call_loss_function if is_loss_function(module, name) else None
 
     def library_handler(self, module: str, name: str) -> AnyFunction | None:
         """Return the method for a library's function; None if it needs none."""
@@ -176,7 +195,7 @@ class CodeFollower(CodeListener):
         names: list[str] = []
         numbers: list[float] = []
         for index, item in self.loop_items.values():
-            parts = list(_parts_of(item))
+            parts = list(hooks.parts_of(item))
             if any(isinstance(part, np.ndarray) and part.dtype.kind == "i" for part in parts) and not _names(parts):
                 continue  # a fold, of which an experiment gets only one
             counters = [float(part) for part in parts if isinstance(part, int | float | np.number)]
@@ -186,6 +205,94 @@ class CodeFollower(CodeListener):
             elif len(counters) < len(parts):
                 names += _names(parts) or [f"item {index + 1}"]
         return CallRoute(tuple(site.outline for site in self.calls), tuple(names), tuple(numbers))
+
+    # -- models
+
+    def _call_prediction(self, call: OwnerCall) -> Any:
+        result = self.on_prediction(call)
+        method = call.function.__name__
+        self.note_model_call(ModelCall(call.receiver, method, call.site, length(result), call.argument(0, "X")))
+        self.note_output(result)
+        return result
+
+    def _call_module(self, call: OwnerCall) -> Any:
+        module = call.function if is_module(call.function) else call.receiver
+        self._is_in_network = True  # its layers are modules too
+        try:
+            result = call.run()
+        finally:
+            self._is_in_network = False
+        if len(call.args) == 2 and hasattr(result, "detach") and (not result.ndim or not has_weights(module)):
+            self._note_loss(call, module, result)
+            return result
+        features = next(iter([*call.args, *call.keywords.values()]), None)
+        if (rows := rows_of_call(features, result)) is not None and has_weights(module):
+            features, output = rows
+            learns = bool(module.training and output.requires_grad)
+            self.note_model_call(ModelCall(module, "forward", call.site, length(output), features, is_training=learns))
+            self.passes.note_output(output.detach())
+            self.on_forward(call._replace(function=module, args=(features,)), output)
+        return result
+
+    def _call_backward(self, call: OwnerCall) -> Any:
+        self.on_backward()
+        self.note_step()
+        return call.run()
+
+    def _call_loss_function(self, call: OwnerCall) -> Any:
+        result = call.run()
+        self._note_loss(call, call.function, result)
+        return result
+
+    def _note_loss(self, call: OwnerCall, criterion: Any, result: Any) -> None:
+        """The mean loss of some rows is a metric. A sum becomes one when it is divided."""
+        output, labels = call.argument(0, "input"), call.argument(1, "target")
+        if getattr(labels, "requires_grad", False) and not getattr(output, "requires_grad", False):
+            output, labels = labels, output
+        if result.requires_grad:
+            self.on_training_labels(labels)
+        latest = self.passes.latest
+        if latest is None or not latest.last.is_network:
+            return
+        if latest.last.is_training:
+            self.on_lost_score("training", call.site)
+            return
+        losses = losses_of(criterion, output, labels)
+        value = float(as_array(result).sum())
+        if losses is not None and not result.ndim and losses.has_mean(value):
+            arrays = losses.labels, losses.predictions
+            self._report(call.site, MetricCall(losses.metric, arrays, losses.keywords, value, "", source="loss"))
+        if losses is not None and losses.has_sum(value):
+            self.note_summed_loss(call.site, losses)
+        elif losses is None or not losses.has_mean(value):
+            self.on_lost_score("loss", call.site)
+
+    def _call_evaluate(self, call: OwnerCall) -> Any:
+        result = call.run()
+        before = generator_states()
+        try:
+            metrics = self._repeat_evaluation(call)
+        except Exception:  # the user's model and data set, which may have several inputs or outputs
+            metrics = []
+        # Keras draws a seed for each loader, and the file has to go on as it would without us.
+        restore_some_generators(before, seeded=True, unseeded=True)
+        for metric in metrics:
+            self._report(call.site, metric)
+        if not metrics:
+            self.on_hidden_evaluation(call)
+        return result
+
+    def _repeat_evaluation(self, call: OwnerCall) -> list[MetricCall]:
+        model = call.receiver
+        results = model.get_metrics_result()
+        arguments = call.by_name()
+        rows = evaluated_rows(arguments)
+        if rows is None:
+            return []
+        features, labels = rows
+        options = {"batch_size": arguments.get("batch_size"), "verbose": 0}
+        output = self._call_prediction(OwnerCall(call.site, model.predict, (features,), options))
+        return list(reproduced_metrics(results, as_array(labels), as_array(output)))
 
     # -- scores that call no metric of scikit-learn
 
@@ -197,11 +304,12 @@ class CodeFollower(CodeListener):
         result = self.on_own_function(call)
         if isinstance(result, int | float | np.number) and not isinstance(result, bool):
             name = call.function.__name__.replace("<lambda>", "own_metric")
-            self.on_metric(MetricCall(name, arrays, own.settings(), float(result), call.site.text, own=own))
+            self.note_metric(MetricCall(name, arrays, own.settings(), float(result), call.site.text, own=own))
         return result
 
     def _call_score(self, call: OwnerCall) -> Any:
         """The `score` of a generalised linear model computes D² by itself."""
+        self.note_model_call(ModelCall(call.receiver, "score", call.site, length(call.argument(0, "X")), None))
         result = self.on_prediction(call)
         options = deviance_options(call.receiver)
         if options is not None:
@@ -247,9 +355,19 @@ class CodeFollower(CodeListener):
             self._report(call.site, metric._replace(has_weights=_has_weights(call)))
         return result
 
+    def _call_comparison(self, call: OwnerCall) -> Any:
+        """`pred.eq(target)` and `torch.eq(pred, target)` are counted as `pred == target` is."""
+        result = call.run()
+        if len(call.args) in (1, 2):
+            *_, left, right = call.receiver, *call.args
+            self.on_terms(call.site, _COMPARISONS[call.function.__name__], left, right, result)
+        return result
+
     def on_formula(self, site: RawSite, metric: str, left: Any, right: Any, result: Any) -> None:
         """Get the operands of a formula that spells out a metric, and their difference or comparison."""
-        if length(left) == length(right) > 1:
+        if getattr(result, "requires_grad", False):  # a loss that the user has written out
+            self.on_training_labels(right if getattr(left, "requires_grad", False) else left)
+        if length(left) == length(right) and (length(left) > 1 or self.is_in_batch(1)):
             self._handle(lambda call: self._imply(call.site, metric, left, right, result), site, None)
 
     def _imply(self, site: CallSite, metric: str, left: Any, right: Any, result: Any) -> None:
@@ -263,7 +381,7 @@ class CodeFollower(CodeListener):
 
     def _report(self, site: CallSite, call: MetricCall) -> None:
         units = units_at(call.metric, site.file, site.end)
-        self.on_metric(call._replace(text=units.wrap(site.text), units=units))
+        self.note_metric(call._replace(text=units.wrap(site.text), units=units))
 
     def _call_head_or_tail(self, call: OwnerCall) -> Any:
         count = call.argument(0, "n")
@@ -274,8 +392,17 @@ class CodeFollower(CodeListener):
 
     # -- the kinds of calls
 
-    def on_metric(self, call: MetricCall) -> None:
-        """Get a score."""
+    def on_forward(self, call: OwnerCall, output: Any) -> None:
+        """Get a call of a network, with its rows as the only argument."""
+
+    def on_training_labels(self, labels: Any) -> None:
+        """Get the labels of a loss that has gradients."""
+
+    def on_backward(self) -> None:
+        """Hear that a network is about to learn from its last loss."""
+
+    def on_hidden_evaluation(self, call: OwnerCall) -> None:
+        """Get a call of Keras' `evaluate` whose results could not be computed again."""
 
     def on_split(self, arrays: list[Any], options: dict[str, Any], split: AnyFunction) -> Pair:
         """Return the rows of both sides of a `train_test_split`. `split()` gives hers, and `arrays` may be changed."""
@@ -330,14 +457,6 @@ def her_variables() -> dict[tuple[str, str], Any]:
         if frame.f_code.co_name != "<module>":
             scopes.append((frame.f_code.co_name, dict(frame.f_locals)))
     return {(scope, name): value for scope, names in scopes for name, value in names.items() if name[:2] != "__"}
-
-
-def _parts_of(item: Any) -> Iterator[Any]:
-    if isinstance(item, tuple | list) and len(item) <= MAX_ITEM_PARTS:
-        for part in item:
-            yield from _parts_of(part)
-    else:
-        yield item
 
 
 def _names(parts: list[Any]) -> list[str]:

@@ -7,11 +7,14 @@ import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from numbers import Integral
 from types import FrameType
 from typing import Any, NamedTuple
 
 from ..execution.waiting import EndlessWait
+from .loaders import Sampling
 
+MAX_ITEM_PARTS = 10
 NAME = "__hexdag__"  #: of this module among her globals
 AnyFunction = Callable[..., Any]
 RawSite = tuple[str, str, str, int, tuple[int, int], bool]
@@ -38,10 +41,11 @@ class CallSite(NamedTuple):
 
 
 class CodeListener:
-    """Gets what her code does. This one only keeps the items of her loops."""
+    """Gets what her code does. This one only keeps the items of her loops, and the last slice with both bounds."""
 
     def __init__(self) -> None:
         self.loop_items: dict[object, tuple[int, Any]] = {}
+        self.last_slice: slice | None = None
 
     def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
         """Return what is called in place of a function."""
@@ -56,6 +60,21 @@ class CodeListener:
 
     def on_formula(self, site: RawSite, metric: str, left: Any, right: Any, result: Any) -> None:
         """Get the operands of a formula that spells out a metric, and their difference or comparison."""
+
+    def on_terms(self, site: RawSite, metric: str, left: Any, right: Any, terms: Any) -> None:
+        """Get the operands of a comparison or a difference that may be counted, and its result."""
+
+    def on_quotient(self, site: RawSite, total: Any, rows: Any) -> None:
+        """Get the operands of a division."""
+
+    def on_mean(self, site: RawSite, values: Any) -> None:
+        """Get the values whose mean is taken."""
+
+    def on_loop_end(self, loop: object) -> None:
+        """Get the key that a loop had in `loop_items`, when it has run to its end."""
+
+    def on_batch(self, sampling: Sampling) -> None:
+        """Get the loader that has just drawn a batch."""
 
     def on_root(self, value: Any) -> None:
         """Get a value whose square root is taken."""
@@ -85,6 +104,20 @@ def listening(listener: CodeListener) -> Iterator[None]:
         _current.listener = outer
 
 
+def batch_drawn(sampling: Sampling) -> None:
+    """torch's loaders call this for each batch."""
+    _current.listener.on_batch(sampling)
+
+
+def parts_of(item: Any) -> Iterator[Any]:
+    """Yield the values into which a loop may unpack its item."""
+    if isinstance(item, tuple | list) and len(item) <= MAX_ITEM_PARTS:
+        for part in item:
+            yield from parts_of(part)
+    else:
+        yield item
+
+
 def is_in_loop() -> bool:
     """Return whether a loop of her code is under way."""
     return bool(_current.listener.loop_items)
@@ -107,7 +140,11 @@ class Selecting:
     def __getitem__(self, key: Any) -> Any:
         if type(key) in (int, str):
             return self._source[key]
-        return _current.listener.select(self._site, self._source, key)
+        listener = _current.listener
+        rows = key[0] if type(key) is tuple and key else key
+        if type(rows) is slice and isinstance(rows.start, Integral) and isinstance(rows.stop, Integral):
+            listener.last_slice = rows
+        return listener.select(self._site, self._source, key)
 
 
 def compare(operation: str, left: Any, right: Any) -> Any:
@@ -125,6 +162,31 @@ def formula(site: RawSite, metric: str, operation: str, left: Any, right: Any) -
     return result
 
 
+def terms(site: RawSite, metric: str, operation: str, left: Any, right: Any) -> Any:
+    """`hits += p == y` becomes `hits += terms(site, "accuracy_score", "eq", p, y)`."""
+    result = getattr(operator, operation)(left, right)
+    _current.listener.on_terms(site, metric, left, right, result)
+    return result
+
+
+def quotient(site: RawSite, operation: str, total: Any, rows: Any) -> Any:
+    """`hits / n` becomes `quotient(site, "truediv", hits, n)`."""
+    _current.listener.on_quotient(site, total, rows)  # first, since `/=` changes a tensor in place
+    return getattr(operator, operation)(total, rows)
+
+
+def out_of(site: RawSite, total: Any, rows: Any) -> Any:
+    """`f"{hits}/{n}"` becomes `f"{hits}/{out_of(site, hits, n)}"`."""
+    _current.listener.on_quotient(site, total, rows)
+    return rows
+
+
+def averaged(site: RawSite, values: Any) -> Any:
+    """`mean(marks)` becomes `mean(averaged(site, marks))`, and `marks.mean()` likewise."""
+    _current.listener.on_mean(site, values)
+    return values
+
+
 def root(value: Any) -> Any:
     """`sqrt(x)` becomes `sqrt(root(x))`, and `x ** 0.5` likewise."""
     _current.listener.on_root(value)
@@ -133,7 +195,8 @@ def root(value: Any) -> Any:
 
 def loop(items: Iterable[Any]) -> Iterator[Any]:
     """`for item in items` becomes `for item in loop(items)`."""
-    current = _current.listener.loop_items
+    listener = _current.listener
+    current = listener.loop_items
     token = object()
     try:
         for numbered in enumerate(items):
@@ -141,6 +204,7 @@ def loop(items: Iterable[Any]) -> Iterator[Any]:
             yield numbered[1]
     finally:
         current.pop(token, None)
+    listener.on_loop_end(token)
 
 
 def function_starts(file: str, name: str) -> None:

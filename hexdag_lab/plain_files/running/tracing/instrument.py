@@ -13,6 +13,19 @@ from ....core.dag.code.syntax import attribute_chain
 from ...rows.units import is_half
 from ...source.cells import CellStatement
 from . import hooks
+from .spellings import (
+    MEANS,
+    callee_name,
+    counted_comparison,
+    errors_within_sum,
+    may_be_rows,
+    may_count,
+    operand_of,
+    operand_of_mean,
+    spelled_metric,
+    summed_errors,
+    written_fractions,
+)
 
 MAX_CALL_LENGTH = 90
 MAX_CACHED_STATEMENTS = 2_000
@@ -21,6 +34,7 @@ Tree = TypeVar("Tree", bound=ast.AST)
 _COMPILING_DECORATOR = re.compile(r"\b(n?jit|(gu)?vectorize|jitclass|cfunc|script|compile|tf\.function)\b")
 _PLAIN_BUILTINS = {"abs", "float", "int", "isinstance", "len", "max", "min", "print", "range", "str", "super"}
 _ORDERINGS = {ast.Lt: "lt", ast.LtE: "le", ast.Gt: "gt", ast.GtE: "ge"}
+_DIVISIONS = {ast.Div: "truediv", ast.FloorDiv: "floordiv"}
 
 
 @lru_cache(MAX_CACHED_STATEMENTS)  # each fold runs the same ones
@@ -53,6 +67,8 @@ class _Instrumenter(ast.NodeTransformer):
         self._scopes: list[str] = []
         self._unused: ast.expr | None = None
         self._formulas: dict[ast.expr, tuple[ast.expr, str, str]] = {}
+        self._summed: dict[ast.expr, str] = {}
+        self._conditions: set[ast.AST] = set()
 
     def _site(self, node: ast.expr | ast.stmt) -> ast.expr:
         end = (node.end_lineno or 0, node.end_col_offset or 0)
@@ -97,6 +113,30 @@ class _Instrumenter(ast.NodeTransformer):
 
     visit_comprehension = visit_For
 
+    def visit_If(self, node: ast.If | ast.While | ast.Assert) -> ast.AST:
+        if not (isinstance(node, ast.If) and any(map(may_count, [*node.body, *node.orelse]))):
+            self._conditions.update(ast.walk(node.test))
+        return self.generic_visit(node)
+
+    visit_While = visit_Assert = visit_If
+
+    def visit_AugAssign(self, node: ast.AugAssign) -> ast.AST:
+        if isinstance(node.op, ast.Add):
+            self._summed.update(summed_errors(node.value))
+        if not (isinstance(node.op, ast.Div) and isinstance(node.target, ast.Name) and may_be_rows(node.value)):
+            return self.generic_visit(node)
+        site = self._site(node)
+        total = ast.copy_location(ast.Name(node.target.id, ast.Load()), node.target)
+        divided = _hook("quotient", node, site, _constant("itruediv"), total, self.visit(node.value))
+        return ast.copy_location(ast.Assign([node.target], divided), node)
+
+    def visit_JoinedStr(self, node: ast.JoinedStr) -> ast.AST:
+        fractions = [(self._site(node), total, rows) for total, rows in written_fractions(node)]
+        self.generic_visit(node)
+        for site, total, rows in fractions:
+            rows.value = _hook("out_of", rows.value, site, copy.copy(total), rows.value)
+        return node
+
     def visit_ExceptHandler(self, node: ast.ExceptHandler) -> ast.AST:
         catches_all = node.type is None or "BaseException" in ast.unparse(node.type)
         self.generic_visit(node)
@@ -106,13 +146,19 @@ class _Instrumenter(ast.NodeTransformer):
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
         site = self._site(node)
-        takes_root = _callee_name(node) == "sqrt" and len(node.args) == 1
-        self._find_formula(node)
+        takes_root = callee_name(node) == "sqrt" and len(node.args) == 1
+        is_formula = self._find_formula(node)
+        self._summed.update(errors_within_sum(node))
+        takes_mean = not is_formula and operand_of(node, *MEANS) is not None
         self.generic_visit(node)
+        if takes_mean and node.args:
+            node.args = [_hook("averaged", node, site, *node.args)]
+        elif takes_mean and isinstance(node.func, ast.Attribute):
+            node.func.value = _hook("averaged", node, site, node.func.value)
         if takes_root:
             node.args = [_hook("root", node, *node.args)]
         is_builtin = isinstance(node.func, ast.Name) and node.func.id in _PLAIN_BUILTINS
-        if not is_builtin and _callee_name(node) not in ("Lab", "improve"):  # `attempt` must still see ours
+        if not is_builtin and callee_name(node) not in ("Lab", "improve"):  # `attempt` must still see ours
             node.func = _hook("call", node, site, node.func)
         return node
 
@@ -125,27 +171,38 @@ class _Instrumenter(ast.NodeTransformer):
         return node
 
     def visit_Compare(self, node: ast.Compare) -> ast.AST:
+        counted = None if node in self._conditions or node in self._formulas else counted_comparison(node)
+        site = self._site(node) if counted else None
         self.generic_visit(node)
         if node in self._formulas:
             return self._formula(node, node.left, node.comparators[0])
+        if counted and site:
+            return _hook("terms", node, site, *map(_constant, counted), node.left, node.comparators[0])
         if len(node.ops) == 1 and type(node.ops[0]) in _ORDERINGS:
             return _hook("compare", node, _constant(_ORDERINGS[type(node.ops[0])]), node.left, node.comparators[0])
         return node
 
     def visit_BinOp(self, node: ast.BinOp) -> ast.AST:
-        self._find_formula(node)
+        divides = not self._find_formula(node) and type(node.op) in _DIVISIONS and may_be_rows(node.right)
+        site = self._site(node) if divides or node in self._summed else None
         self.generic_visit(node)
         if node in self._formulas:
             return self._formula(node, node.left, node.right)
+        if site and divides:
+            return _hook("quotient", node, site, _constant(_DIVISIONS[type(node.op)]), node.left, node.right)
+        if site:
+            return _hook("terms", node, site, _constant(self._summed[node]), _constant("sub"), node.left, node.right)
         if isinstance(node.op, ast.Pow) and is_half(node.right):
             node.left = _hook("root", node, node.left)
         return node
 
-    def _find_formula(self, node: ast.expr) -> None:
-        averaged = _operand_of_mean(node)
-        if averaged is not None and (spelled := _spelled_metric(averaged)):
+    def _find_formula(self, node: ast.expr) -> bool:
+        averaged = operand_of_mean(node)
+        spelled = None if averaged is None else spelled_metric(averaged)
+        if spelled is not None:
             operands, metric, operation = spelled
             self._formulas[operands] = (self._site(node), metric, operation)
+        return spelled is not None
 
     def _formula(self, node: ast.expr, left: ast.expr, right: ast.expr) -> ast.expr:
         site, metric, operation = self._formulas[node]
@@ -161,47 +218,10 @@ def _hook(name: str, place: ast.AST, *arguments: ast.expr) -> ast.expr:
     return ast.copy_location(ast.Call(function, list(arguments), []), place)
 
 
-def _callee_name(node: ast.Call) -> str:
-    return str(getattr(node.func, "attr", None) or getattr(node.func, "id", ""))
-
-
-def _operand(node: ast.expr, *functions: str) -> ast.expr | None:
-    """Return `x` of `f(x)`, `np.f(x)` or `x.f()`."""
-    if not isinstance(node, ast.Call) or _callee_name(node) not in functions or node.keywords or len(node.args) > 1:
-        return None
-    return node.args[0] if node.args else getattr(node.func, "value", None)
-
-
-def _operand_of_mean(node: ast.expr) -> ast.expr | None:
-    match node:
-        case ast.BinOp(left=total, op=ast.Div(), right=ast.Call(func=ast.Name(id="len"))):
-            return _operand(total, "sum")
-    return _operand(node, "mean")
-
-
-def _spelled_metric(node: ast.expr) -> tuple[ast.expr, str, str] | None:
-    """Return the operation on labels and predictions within what is averaged, the metric, and the operator."""
-    difference = _operand(node, "square")
-    metric = "mean_squared_error"
-    match _operand(node, "float") or node:
-        case ast.Compare(ops=[ast.Eq()]) as comparison:
-            return comparison, "accuracy_score", "eq"
-        case ast.Compare(ops=[ast.NotEq()]) as comparison:
-            return comparison, "zero_one_loss", "ne"
-        case ast.BinOp(left=base, op=ast.Pow(), right=ast.Constant(value=2)):
-            difference = base
-        case _ if difference is None:
-            difference = _operand(node, "abs", "absolute")
-            metric = "mean_absolute_error"
-    if isinstance(difference, ast.BinOp) and isinstance(difference.op, ast.Sub):
-        return difference, metric, "sub"
-    return None
-
-
 def _outline(node: ast.AST) -> str:
     if not isinstance(node, ast.Call):
         return "…"
-    function = ".".join(attribute_chain(node.func)) or f"….{_callee_name(node)}"
+    function = ".".join(attribute_chain(node.func)) or f"….{callee_name(node)}"
     arguments = [_outline_of_argument(argument) for argument in node.args]
     return f"{function}({', '.join(arguments)})"
 

@@ -9,6 +9,7 @@ from ...rows.labels import Array, RowNumbers
 from ..execution.generators import GeneratorStates
 from ..execution.namespace import PickledValue
 from ..execution.waiting import WaitKind
+from .assembling import LostScore
 from .cross_validation import FoldRepeat
 from .data_flow import DataFlow
 from .following import CallRoute
@@ -143,6 +144,7 @@ class Trace:
         resamplings: The calls that have drawn rows.
         samples: Those that have drawn each row at most once.
         evaluators: The calls that divide or score in a way that we cannot follow, such as `query`.
+        lost_scores: The last place of each kind that gives no score, with the index of its statement.
         waits: What statements have waited for after the first score, by their index.
         scoring_loops: The statements that have scored within a `for` loop.
         reading_seconds: How long the readers have taken, with the copies of their results.
@@ -161,6 +163,7 @@ class Trace:
     resamplings: list[Resampling] = field(default_factory=list)
     samples: list[Resampling] = field(default_factory=list)
     evaluators: list[tuple[RunMoment, str]] = field(default_factory=list)
+    lost_scores: dict[LostScore, tuple[int, CallSite]] = field(default_factory=dict)
     waits: dict[int, WaitKind] = field(default_factory=dict)
     scoring_loops: set[int] = field(default_factory=set)
     reading_seconds: float = 0.0

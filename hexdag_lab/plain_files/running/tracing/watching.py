@@ -21,21 +21,31 @@ from ....import_hooks import on_import
 from ...rows.labels import Array, RowNumbers, as_array, length, take
 from ...rows.scorers import DIRECTIONS, OwnCall
 from ...rows.units import Units, units_of
+from .hooks import batch_drawn
 from .instrument import MAX_CALL_LENGTH
+from .loaders import watch_loaders
 
 Pair = tuple[RowNumbers, RowNumbers]
 """The training rows and the test rows of a split."""
-MetricSource = Literal["call", "formula", "report", "search"]
+MetricSource = Literal["call", "formula", "report", "search", "evaluate", "loss"]
 SplitHandler = Callable[[list[Any], dict[str, Any], Callable[[], Pair]], Pair]
 #: The methods that stand between her call and the library's function.
 _RELAYS = ("_handle", "_call_score", "as_written", "on_prediction", "run")
+
+
+class NearValue(NamedTuple):
+    """A number that is nearly a score, and what it is: "the mean of its batches"."""
+
+    value: float
+    reason: str
 
 
 class MetricCall(NamedTuple):
     """A call of a metric: its first two arguments, its other ones unless they are the defaults, and its text.
 
     `own` is the call of her own function. A negated metric is that of a scorer for which lower is better.
-    `has_weights`: her value may be of weighted rows, although the keywords have no weights."""
+    `has_weights`: her value may be of weighted rows, although the keywords have no weights.
+    `near_value`: what the file may print in place of the score."""
 
     metric: str
     arguments: tuple[Array, Array]
@@ -47,11 +57,12 @@ class MetricCall(NamedTuple):
     source: MetricSource = "call"
     is_negated: bool = False
     has_weights: bool = False
+    near_value: NearValue | None = None
 
     @property
     def is_implied(self) -> bool:
         """Whether her code computes it without calling the metric."""
-        return self.source in ("formula", "report")
+        return self.source not in ("call", "search")
 
     @property
     def keywords_text(self) -> str:
@@ -153,6 +164,7 @@ def watcher() -> CallWatcher:
     import sklearn.model_selection
 
     calls = CallWatcher()
+    watch_loaders(batch_drawn)
     _wrap(sklearn.model_selection, ["train_test_split"], calls.splitting)
     _wrap(sklearn.metrics, list(filter(is_metric, sklearn.metrics.__all__)), calls.scoring)
     # A search scores with these, which have taken their metrics before we wrapped them.
@@ -208,9 +220,9 @@ def _call_units(frame: FrameType, metric: str) -> Units:
     return units_at(metric, frame.f_code.co_filename, (last or 0, end or 0))
 
 
-def units_at(metric: str, file: str, end: tuple[int, int]) -> Units:
+def units_at(metric: str, file: str, end: tuple[int, int], *, of_quotient: bool = False) -> Units:
     """Return the units of the score whose code ends at a line and column of a cell, script or module."""
-    return units_of(metric, "".join(linecache.getlines(file)), end)
+    return units_of(metric, "".join(linecache.getlines(file)), end, of_quotient=of_quotient)
 
 
 def _call_text(frame: FrameType) -> str:
