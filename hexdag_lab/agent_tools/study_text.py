@@ -163,6 +163,8 @@ def control_text(study: StudyState) -> str:
     """Return what the control has found, and what follows from that for an agent."""
     if study.control is None:
         return "not known yet"
+    if study.control.answers_vary:
+        return f"only the model's answers vary. {_ADVICE['random']}"
     if study.control.outcome == "faithful":
         return "the unchanged code gives the run's results"
     finding = framed_lines(control_finding(study), CONTROL, INPUT)

@@ -26,7 +26,7 @@ from ..lab.lab import connection_of
 from ..lab.study.builders import Submission
 from ..lab.study.experiment import Experiment
 from ..lab.study.study import Study
-from . import study_text
+from . import row_text, study_text
 from .fixes import problem_of
 from .pages import WHOLE, Wait
 from .source_text import experiment_text
@@ -62,6 +62,7 @@ def study(toolbox: Toolbox, run: str = "", study: str = "", tokens: int = STUDY_
     answer = study_text.overview(found)
     answer["code"] = experiment_text(found, best, "", connection_of(toolbox.lab).shipping)
     answer["inputs"] = study_text.inputs_text(found, best)
+    answer |= row_text.wrong_rows(found, best, toolbox.agent)
     answer |= study_text.checks(found) | study_text.history(found) | study_text.notes(found)
     toolbox.notes_read[found.id] = len(found.notes)
     return answer | {"next": "try new ideas with `experiment`, then call `leave_study`" if found.open else _ENDED}
@@ -208,7 +209,9 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
     if not experiment:
         tried = study_text.tried_text(found.experiments)
         return {"study": found.id, "best": found.best.id, "tried": tried} | study_text.notes(found, in_full=True)
-    answer = study_text.details(found, found.experiment(experiment), connection_of(toolbox.lab).shipping)
+    named = found.experiment(experiment)
+    answer = study_text.details(found, named, connection_of(toolbox.lab).shipping)
+    answer |= row_text.wrong_rows(found, named, toolbox.agent, in_full=True)
     return answer | first_images(answer["images"])
 
 

@@ -29,7 +29,7 @@ from ..core.proposals.proposal import ProposalState
 from ..core.runs.sandbox import Sandbox
 from ..core.studies.file_plan import SHORT_SEARCH, FilePlan
 from ..core.studies.plan_text import finding_rows, format_rows
-from ..core.studies.terms import DEFAULT_EXPERIMENTS, UNLIMITED, describe_count
+from ..core.studies.terms import DEFAULT_EXPERIMENTS, DEFAULT_REPEATS, UNLIMITED, describe_count
 from ..core.votes.ballot import Choice
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.connection.blob_users import sqlite_path
@@ -159,7 +159,7 @@ def _study_options(options: argparse.Namespace, sandbox: Sandbox | bool) -> Stud
         is_short_search=is_short_search(options),
         timeout=options.timeout,
         sandbox=sandbox,
-        repeats=options.repeats,
+        repeats=DEFAULT_REPEATS if options.repeats is None else options.repeats,
         by=options.by,
         in_place=options.in_place,
         again=options.again,

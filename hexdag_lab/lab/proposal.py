@@ -132,7 +132,12 @@ class ProposalHandle(ProposalView):
     @property
     def evidence(self) -> Evidence | None:
         """What a study has measured about the change. While it is open, this compares the run's files with the disk."""
-        return evidence_now(self.run_state, self._proposal)
+        evidence = evidence_now(self.run_state, self._proposal)
+        if evidence is None or evidence.row_changes is None:
+            return evidence
+        from .scored_rows.of_studies import with_row_texts  # NumPy is slow to load
+
+        return with_row_texts(self._connection, evidence)
 
     @property
     def parts(self) -> list[ProposedPart]:

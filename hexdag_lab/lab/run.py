@@ -666,8 +666,9 @@ class Run:
         seconds: float = 8 * 3600,
         timeout: float = 600,
         sandbox: Sandbox | bool = True,
-        repeats: int = 5,
+        repeats: int | None = None,
         cost: Amount = DEFAULT_COST,
+        rows: bool = False,
         by: Agent | str | None = None,
     ) -> Study:
         """Propose a study: agents try code and parameters beside the run, in a sandbox and without a vote.
@@ -691,8 +692,11 @@ class Run:
             timeout: The time limit for one experiment, in seconds of work.
             sandbox: What the code may access. With False it runs unconfined, and every card says so. So it
                 does where nothing can confine it, unless an agent could send code.
-            repeats: How often each side is fitted afresh for the verdict, if the code is random.
+            repeats: How often each side is fitted afresh for the verdict, if the code is random. The default is 5,
+                or one pass if only a model's answers to single rows vary.
             cost: The dollars that the experiments' calls of models may cost. They also count in the run's budget.
+            rows: Whether all agents may read the objective's wrong rows with their labels. The built-in ones always
+                may, and nobody gets those of the holdout.
             by: The person who proposes it. Defaults to the lab's owner.
 
         Returns:
@@ -723,6 +727,7 @@ class Run:
             sandbox=Sandbox() if sandbox is True else sandbox or None,
             repeats=repeats,
             cost=exact(cost, "cost"),
+            shares_rows=rows,
         )
         return open_study(self._connection, self.id, asked, name_of(by or self._connection.owner))
 

@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 from ..core.base.errors import HexdagError, SchemaError
 from ..core.base.safe_text import safe_line
-from ..core.base.wording import shortened
+from ..core.base.wording import counted, shortened
 from ..core.dag.cells import CELLS, has_regions
 from ..core.dag.changeset import Changeset
 from ..core.evidence.evidence import Evidence
-from ..core.evidence.finding import not_run, remark
+from ..core.evidence.finding import Finding, caution, not_run, remark
 from ..core.evidence.verdict_rule import MeasuredChange, confidence_for, rule_on
 from ..core.machine.execution.pruning import PRUNED, is_pruned
 from ..core.machine.explain.work import current_results, ended_in, objective_in, records_in, scored_in
@@ -25,16 +25,20 @@ from ..core.runs.run import NodeRecord, NodeState
 from ..core.runs.value import Kept
 from ..runtime.publish.run_view import RunView, preview_in
 from ..worker.scores.measure import LONGEST_WHY, numbers_of
-from ..worker.scores.paired import measure_pair
+from ..worker.scores.paired import PairedMeasure, measure_pair
 from ..worker.scores.score import Score
 from .connection.connection import Connection
 from .results import LAZY, read_result
+from .scored_rows.of_versions import PairedPasses, VersionPass
 
 SAME_VALUE = 1e-6  #: the share by which rounding may move the score of the same predictions
 KEEP_METRIC = "Keep the old metric, and return the new one beside it."
 NO_LEAK_CHECK = not_run("label_leak", "No leak was looked for, because nothing was run")
 ONE_RESULT = remark(
     "control", "Each version was scored once, so with random code the verdict holds only for these fits"
+)
+ONE_PASS = remark(
+    "control", "Each version has asked the model once, and the interval covers the noise of each row's answer"
 )
 SEARCHED = remark(
     "fresh_holdout",
@@ -97,8 +101,15 @@ def version_evidence(
     elif why := _mismatch(before.score, after.score, old, new) or _other_direction(before, after, old, new):
         evidence = replace(evidence, why=safe_line(why))
     else:
+        passes = None
+        if state.ledger.totals.calls:
+            one = VersionPass(connection, view, old, before.node, before.score)
+            two = VersionPass(connection, view, new, after.node, after.score)
+            passes = PairedPasses(one, two, evidence.best) if one.calls or two.calls else None
+        is_by_row = passes is not None and passes.is_asked_by_row
+        evidence = replace(evidence, found=(*evidence.found, ONE_PASS if is_by_row else ONE_RESULT))
         evidence = _with_uses(evidence, scores, objective, before.score, after.score, max(old, new))
-        evidence = _with_verdict(evidence, before.score, after.score, _differ_in_seeds(view, old, new))
+        evidence = _with_verdict(evidence, before.score, after.score, passes, _differ_in_seeds(view, old, new))
     return VersionEvidence(evidence, before.is_private or after.is_private)
 
 
@@ -229,6 +240,8 @@ def _mismatch(one: Score, two: Score, old: int, new: int) -> str:
     """Return why two scores cannot be paired; "" if they can."""
     if one.rows != two.rows:
         return f"v{old} has scored {one.rows:,} rows, and v{new} {two.rows:,}. Score the same rows in both versions."
+    if one.digest != two.digest and any(score.by_row and len(score.by_row.inputs) for score in (one, two)):
+        return f"v{old} and v{new} have scored other inputs, labels or groups. Score the same rows, with row=, in both."
     if (one.digest, one.groups, len(one.parts), type(one)) != (two.digest, two.groups, len(two.parts), type(two)):
         return (
             f"v{old} and v{new} have scored other labels, groups or weights. "
@@ -285,7 +298,7 @@ def _with_uses(
         for of_study in studied
         if terms_of(scores.state, of_study.study).objective in objective.nodes
     )
-    found = (*evidence.found, ONE_RESULT, *([SEARCHED] if experiments else []))
+    found = (*evidence.found, *([SEARCHED] if experiments else []))
     return replace(evidence, holdout_uses=uses + experiments, found=found)
 
 
@@ -294,12 +307,45 @@ def _differ_in_seeds(view: RunView, old: int, new: int) -> bool:
     return one.inputs == two.inputs and only_seeds(one.dag, Changeset.between(one.dag, two.dag))
 
 
-def _with_verdict(evidence: Evidence, before: Score, after: Score, is_only_seeds: bool) -> Evidence:
+def _with_verdict(
+    evidence: Evidence, before: Score, after: Score, passes: PairedPasses | None, is_only_seeds: bool
+) -> Evidence:
     uses = evidence.holdout_uses
     confidence = confidence_for(uses, folds=None)
-    pair = measure_pair([before], [after], confidence, evidence.best)
+    if passes is None:
+        pair = measure_pair([before], [after], confidence, evidence.best)
+    else:
+        evidence = replace(evidence, row_changes=passes.row_changes())
+        if why := passes.why_unchecked():
+            return replace(evidence, why=safe_line(why))
+        pair = passes.measure(confidence)
+        evidence = _on_compared_rows(evidence, pair, passes)
     if pair.why:
         return replace(evidence, why=f"The score has no interval: {pair.why}.")
     ruling = rule_on(MeasuredChange(evidence.best, pair.baseline, pair.change, uses=uses, only_seeds=is_only_seeds))
     interval = pair.change.interval
     return replace(evidence, verdict=ruling.verdict, why=ruling.why, interval=interval, confidence=confidence)
+
+
+def _on_compared_rows(evidence: Evidence, pair: PairedMeasure, passes: PairedPasses) -> Evidence:
+    """Both scores leave out the rows whose calls have failed, and rows that share a call are a group."""
+    return replace(
+        evidence,
+        before=pair.before,
+        after=pair.after,
+        holdout_before=pair.before,
+        holdout_after=pair.after,
+        rows=pair.baseline.rows or evidence.rows,
+        groups=pair.baseline.groups,
+        found=(*evidence.found, *_failed_calls(passes)),
+    )
+
+
+def _failed_calls(passes: PairedPasses) -> Iterator[Finding]:
+    cause = "a 429, a 5xx or a lost connection"
+    if passes.left_out:
+        yield remark("failed_calls", f"Both scores leave out {counted(len(passes.left_out), 'row')}, after {cause}")
+    if passes.unknown_failures:
+        rows = counted(passes.unknown_failures, "row")
+        text = f"Up to {rows} got no answer after {cause}, so the interval is wider"
+        yield caution("failed_calls", text, "let the client retry, or ask for each row with each= and score a mean")

@@ -13,6 +13,7 @@ from .prices import price_of
 from .recorder import CallEnd
 from .request import ModelRequest
 
+TOO_MANY_REQUESTS, SERVER_ERROR = 429, 500
 MAX_NAME = 200  #: characters of a model's name in the journal
 
 
@@ -48,7 +49,14 @@ def receipt_for(id_: str, request: ModelRequest, end: CallEnd, models: Models, s
         seconds=seconds,
         error=error,
         is_cut=answer.is_cut,
+        is_transient=_is_transient(end),
     )
+
+
+def _is_transient(end: CallEnd) -> bool:
+    if end.response is None or end.fault:
+        return True
+    return end.response.status == TOO_MANY_REQUESTS or end.response.status >= SERVER_ERROR
 
 
 def _price(models: Models, request: ModelRequest, answer: ModelAnswer, usage: TokenUsage) -> Fraction | None:

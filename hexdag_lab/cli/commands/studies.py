@@ -114,11 +114,12 @@ def _add_terms(group: argparse._ArgumentGroup) -> None:
     add("--seconds", type=float, help="default: 3 minutes; with other agents or limits, 8 h")
     add("--experiments", type=int, metavar="N", help=f"default: {DEFAULT_EXPERIMENTS}, or no limit with --seconds")
     add("--timeout", type=float, default=600, metavar="SECONDS", help="for one experiment; default: %(default)s")
-    text = "fits of random code for the verdict; default: %(default)s"
-    add("--repeats", type=int, default=5, metavar="N", help=text)
+    text = "fits of random code for the verdict; default: 5"
+    add("--repeats", type=int, metavar="N", help=text)
     add("objective", nargs="?", metavar="OBJECTIVE", help="for a run: the node with the score, or NODE.KEY")
     add("--holdout", metavar="NODE[.KEY]", help="for a run: a node like the objective, on other data")
     add("--best", choices=["min", "max"], help="for a run: which is better; default: from the node")
+    add("--rows", action="store_true", help="for a run: all agents may read the objective's wrong rows")
 
 
 def _add_sandbox_options(group: argparse._ArgumentGroup) -> None:
@@ -185,7 +186,7 @@ def _improve_file(options: argparse.Namespace, sandbox: Sandbox | bool) -> int:
     options.continues = ""
     from ..improve_file import improve_file
 
-    if flags := [name for name in ("best", "holdout") if getattr(options, name)]:
+    if flags := [name for name in ("best", "holdout", "rows") if getattr(options, name)]:
         options.usage_error(f"--{flags[0]} is for a run, with an objective and --may-change")
     with redirect_stdout(sys.stderr) if options.json else nullcontext():
         code, data = improve_file(options, sandbox, _ask_to_go_unconfined, _as_data)
@@ -210,6 +211,7 @@ def _open(run: Run, options: argparse.Namespace, sandbox: Sandbox | bool) -> Stu
             sandbox=sandbox,
             repeats=options.repeats,
             cost=DEFAULT_COST if options.cost is None else options.cost,
+            rows=options.rows,
             by=options.by,
         )
 

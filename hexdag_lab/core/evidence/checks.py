@@ -94,6 +94,8 @@ def control(evidence: EvidenceFigures) -> Iterator[Finding]:
         yield not_run("control", "The unchanged code was not run again, because an early release made this proposal")
     elif evidence.control == "changed":
         yield caution("control", "Your unchanged code gave other results as an experiment than in your own run.")
+    elif evidence.is_one_pass:
+        yield passed("control", "Your unchanged code gives the same result again from the same answers")
     elif evidence.control == "faithful":
         yield passed("control", "Your unchanged code gives the same result again")
 

@@ -74,6 +74,7 @@ class Evidence(EvidenceFigures):
         found: The `findings` that the study has recorded. The others follow from the figures here.
         row_changes: For code that calls a model, the number of `mended` and `broken` rows, and what a pass costs
             `before` and `after`; else None.
+        is_one_pass: Whether a study's verdict rests on one pass of each side, because only a model's answers can vary.
     """
 
     @property

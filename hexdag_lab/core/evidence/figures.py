@@ -124,6 +124,7 @@ class EvidenceFigures:
     denied_columns: tuple[str, ...] = ()
     predictions: str = ""
     row_changes: RowChanges | None = None
+    is_one_pass: bool = False
 
     @property
     def asked_columns(self) -> tuple[str, ...]:

@@ -147,6 +147,8 @@ class Control:
     outcome  "faithful": it gave the run's results. "random": its two runs differ. "changed": the sandbox changes it
     scores   of each of its runs;  node  the first one whose result differed
     denied   what the sandbox denied it, even if that had no effect
+    answers_vary  it is "faithful" as far as anybody can tell: a model has answered otherwise than in the run, and the
+             same answers gave the same results
     """
 
     outcome: ControlOutcome
@@ -154,6 +156,7 @@ class Control:
     scores: tuple[float, ...] = ()
     node: str = ""
     denied: tuple[Denial, ...] = ()
+    answers_vary: bool = False
 
 
 # -- `Fingerprint`: enough of a result to tell whether another run of its node gave the same.

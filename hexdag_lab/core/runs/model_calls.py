@@ -21,6 +21,7 @@ from ..dag.options import exact
 from .value import Kept
 
 FREE = Fraction(0)
+AGAIN = " again"  #: ends the name of a study's fit that gets the recorded answers of the fit with the rest of that name
 MAX_ROUTE_OPTIONS = 200  #: an option such as `user` may differ in every call
 
 
@@ -176,6 +177,7 @@ class CallReceipt:
         is_cut: Whether the answer has hit its token limit.
         is_replayable: Whether the text has the whole response.
         is_private: Whether its node has `preview=False`.
+        is_transient: Whether its error is a 429, a 5xx or a lost connection, which say nothing about the request.
     """
 
     id: str
@@ -195,6 +197,7 @@ class CallReceipt:
     text: CallText | None = None
     is_replayable: bool = False
     is_private: bool = False
+    is_transient: bool = False
 
     def __post_init__(self) -> None:
         if self.price is not None and self.price < 0:

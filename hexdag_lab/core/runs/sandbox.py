@@ -243,6 +243,7 @@ class Measure:
     noise      the standard error of the change from the earlier values whose SHA-256 is `against`
     interval   of a comparison's change;  differing  the number of its rows or groups that differ
     varied     a comparison of a short sequence, such as folds, in which all values differ, and not all by the same
+    gains      the position and the gain of each row that a comparison `by_row` has found changed, among its `rows`
     """
 
     mean: float
@@ -260,6 +261,7 @@ class Measure:
     noise: float | None = None
     against: str = ""
     varied: bool = False
+    gains: tuple[tuple[int, float], ...] = ()
 
     @property
     def units(self) -> int:
@@ -275,12 +277,18 @@ class Measure:
 
 
 class ScoreComparison(NamedTuple):
-    """The stored scores of some fits of the baseline and of a change, their interval's level, and their direction."""
+    """The stored scores of some fits of the baseline and of a change, their interval's level, and their direction.
+
+    by_row      also list the rows that differ between the first fits
+    unanswered  how many calls of each side have failed, for which the interval must allow
+    """
 
     before: tuple[Kept, ...]
     after: tuple[Kept, ...]
     confidence: float
     best: Direction | None = None
+    by_row: bool = False
+    unanswered: tuple[int, int] = (0, 0)
 
 
 class Confined(NamedTuple):

@@ -28,6 +28,7 @@ PAUSES = (
     'With hx.Lab(controller="process") it keeps running.'
 )
 DEFAULT_EXPERIMENTS = 100
+DEFAULT_REPEATS = 5  #: fresh fits of each side, if the code is random
 DEFAULT_COST = 2  #: dollars for the calls of a study's experiments
 UNLIMITED = 10**9 - 1  #: the `experiments` of a study that only its time limits
 THE_STUDY = "study"  #: a proposal's `by` if people wrote all its experiments; they may then vote on it
@@ -96,6 +97,10 @@ class StudyCalls:
         experiment_calls: How many of these are of the nodes that an experiment runs.
         experiment_cost: What those have cost. `holdout_cost` is the same for the nodes down to the holdout.
         unpriced: A model whose price is unknown; empty if there is none.
+        row_callers: If one pass of each side is enough for a verdict, the nodes that call a model. Each call of theirs
+            belongs to one row. Each has the number of its rows, or 0 if it is a map.
+        hidden_cost: The part of `holdout_cost` that an experiment does not include.
+        are_made: Whether the score rests on calls, so that the evidence has changed rows. False in earlier releases.
     """
 
     limit: Fraction = Fraction(DEFAULT_COST)
@@ -106,6 +111,14 @@ class StudyCalls:
     experiment_cost: Fraction = Fraction(0)
     holdout_cost: Fraction = Fraction(0)
     unpriced: str = ""
+    row_callers: FrozenDict[int] = FrozenDict()
+    hidden_cost: Fraction = Fraction(0)
+    are_made: bool = False
+
+    @property
+    def one_pass_cost(self) -> Fraction:
+        """What a verdict on one pass of each side adds to the control and the experiment."""
+        return 2 * self.hidden_cost
 
     def verdict_cost(self, fits: int) -> Fraction:
         """Return the price of a verdict that repeats its experiment once, and runs down to the holdout `fits` times."""
@@ -122,7 +135,9 @@ class StudyCalls:
             most = f"so an experiment may make twice the run's {counted(self.run_calls, 'call')}"
             return f"{text} The price of {self.unpriced} is unknown, {most}."
         text = f"{text} One experiment costs about {dollars(self.experiment_cost)}, for {calls}."
-        if self.holdout_cost:
+        if self.row_callers and self.hidden_cost:
+            return f"{text} A verdict costs about {dollars(self.one_pass_cost)}."
+        if self.holdout_cost and not self.row_callers:
             return f"{text} A verdict costs about {dollars(self.verdict_cost(1 + 2 * repeats))} if answers vary."
         return text
 
@@ -150,6 +165,7 @@ class StudyTerms:
     earlier_notes  the latest notes of that file's previous study
     counts_from_first_experiment  whether `seconds` does, as for a file; else from the end of a quick control
     calls      which calls of models its experiments may make
+    shares_rows  whether all its agents may read the objective's wrong rows with their labels, as the built-in ones may
     """
 
     id: str
@@ -176,7 +192,7 @@ class StudyTerms:
     names: Kept | None = None
     modules: Kept | None = None
     holdout_modules: Kept | None = None
-    repeats: int = 5
+    repeats: int = DEFAULT_REPEATS
     best_stated: bool = True
     holdout_best: Direction | None = None
     holdout_whole: bool = False
@@ -189,6 +205,7 @@ class StudyTerms:
     found: tuple[Finding, ...] = ()
     counts_from_first_experiment: bool = False
     calls: StudyCalls = StudyCalls()
+    shares_rows: bool = False
 
     @property
     def subject(self) -> Subject:
@@ -325,6 +342,10 @@ class StudyTerms:
             said.append(self.calls.describe(self.repeats))
         if self.agents:
             said.append("These agents will see the rows that the code can read.")
+        if self.agents and self.shares_rows:
+            said.append(
+                f"They will also see the wrong rows of {self.label} with their labels, but none of the holdout."
+            )
         promise = f"{self.subject.words.whole} changes only if a person approves the study's proposal."
         return (*self.subject.describe(said), promise)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -70,13 +70,28 @@ class _LabelSearch:
 
         groups = None if score is None else score.groups
 
+        is_input = self._test_for_inputs()
+
         def may_be_labels(column: Column) -> bool:
-            return class_count(column) not in (1, groups) and not is_row_numbers(column)
+            return class_count(column) not in (1, groups) and not is_row_numbers(column) and not is_input(column)
 
         possible = {name: own for name in sources if (own := list(filter(may_be_labels, self._columns_of(name))))}
         shared = dag.above(*may_change).union(self._inputs_of(may_change))
         private = {name: own for name, own in possible.items() if name not in shared}
         yield from (private or possible).items()
+
+    def _test_for_inputs(self) -> Callable[[Column], bool]:
+        """The holdout may take the inputs of its rows only for `row=`, and changed code may read those."""
+        from ...worker.scores.measure import numbers_of
+        from ...worker.scores.row_marks import hashes_of_texts
+        from ...worker.scores.score import Score
+
+        inputs: set[int] = set()
+        with suppress(HexdagError):
+            score = numbers_of(self._view.result(self._terms.holdout_node), self._terms.holdout_metric).values
+            if isinstance(score, Score) and score.by_row is not None:
+                inputs = set(score.by_row.inputs.tolist())
+        return lambda column: bool(inputs) and inputs.issubset(hashes_of_texts(column.values).tolist())
 
     def _find(self, source: str, labels: Column) -> Column | None:
         from ...worker.scores.label_search import find_labels

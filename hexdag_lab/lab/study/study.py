@@ -61,6 +61,7 @@ from .ideas import NodeIdea
 from .short_search import seconds_to_add
 from .smaller import DEPENDS, rebuild
 from .study_calls import calls_in_study
+from .wrong_rows import WrongRows, find_wrong_rows, may_read_rows
 
 NOTHING_BETTER = "it has found nothing better since its last proposal"
 POLL_INTERVAL = 0.05  #: seconds between two checks whether all agents have run out of ideas
@@ -298,6 +299,30 @@ class Study:
             fix = 'use "best", "baseline"' + (f' or an id up to "e{study.tried}"' if study.tried else "")
             raise Refused(f"there is no experiment {id_!r} in study {self.id}", rule="unknown-experiment", fix=fix)
         return experiment
+
+    def wrong_rows(self, experiment: Experiment | str = "best", *, by: Agent | str | None = None) -> WrongRows:
+        """Return the rows of the objective that an experiment gets wrong. Those of the holdout are never given out.
+
+        Args:
+            experiment: An experiment or its id, "best" or "baseline".
+            by: Who reads them. People and the built-in agents may, and others if the study has `rows=True`.
+
+        Returns:
+            Its `rows` each have `row` (the input), `label`, `answer` and `mark`. Its `labels` are those of all rows.
+
+        Raises:
+            Refused: If they are withheld, the experiment has no score, or the objective has no mark for each row.
+
+        Example:
+            >>> for wrong in study.wrong_rows("baseline").rows:
+            ...     print(wrong.row, wrong.label, wrong.answer)
+        """
+        state, who = self._started(), speaker(self._connection, self._by, by)
+        if who != self._connection.owner.id and not may_read_rows(state, who):
+            fix = f"ask {state.owner} to open the study with rows=True"
+            raise NotAllowed(f"this study does not show its wrong rows to {who}", rule="rows", fix=fix)
+        record = self.experiment(experiment).record
+        return find_wrong_rows(self._connection, self.feed.state, record)
 
     def table(self) -> Any:
         """Return a pandas DataFrame with a row for each experiment.
@@ -660,7 +685,8 @@ class Study:
     ) -> ProposalHandle:
         """End the study, compute the holdout, and put an experiment to the vote with its evidence.
 
-        The experiment runs once more. If the code is random, both sides are fitted `repeats` times afresh.
+        The experiment runs once more. If the code is random, both sides are fitted `repeats` times afresh. A model's
+        answers to single rows need only one pass of each side.
 
         The study's agents are the proposers. It needs a person's ballot under every policy, and has no deadline.
         After a request for changes, it replaces the earlier proposal. Name the earlier experiment to go back to that.

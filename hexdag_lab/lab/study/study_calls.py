@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 from fractions import Fraction
 
+from ...core.base.frozen import FrozenDict
 from ...core.machine.model_calls.estimates import one_pass
 from ...core.machine.model_calls.ledger import CallEntry
+from ...core.machine.model_calls.passes import pass_of_result
 from ...core.machine.state import RunState
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.scope import chain
+from ...core.runs.sandbox import MIN_DIFFERENCES, Measure
 from ...core.studies.terms import StudyCalls, StudyTerms
 from ...runtime.publish.call_list import CallList
 from ...runtime.publish.item_list import ReadBatch
@@ -21,8 +25,9 @@ def calls_for(state: RunState, terms: StudyTerms, limit: Fraction) -> StudyCalls
     has_budget = state.budget is not None and state.budget.cost is not None
     if not state.ledger.routes:
         return StudyCalls(limit, has_budget=has_budget)
-    experiment = one_pass(state.nodes, chain(state.dag, terms.may_change, terms.objective))
-    down_to_holdout = chain(state.dag, terms.may_change, terms.holdout_node) if terms.holdout_node else ()
+    down_to_objective = chain(state.dag, terms.may_change, terms.objective)
+    experiment = one_pass(state.nodes, down_to_objective)
+    down_to_holdout = chain(state.dag, terms.may_change, terms.holdout_node) if terms.holdout_node else frozenset()
     holdout = one_pass(state.nodes, down_to_holdout)
     receipts = (entry.receipt for entry in state.ledger.entries.values() if not entry.source.agent)
     unpriced = [
@@ -37,7 +42,50 @@ def calls_for(state: RunState, terms: StudyTerms, limit: Fraction) -> StudyCalls
         experiment_cost=experiment.cost,
         holdout_cost=holdout.cost,
         unpriced=unpriced[-1] if unpriced else "",
+        hidden_cost=one_pass(state.nodes, down_to_holdout - down_to_objective).cost,
+        are_made=one_pass(state.nodes, state.dag.above(terms.objective) | down_to_objective).calls > 0,
     )
+
+
+def with_row_callers(
+    state: RunState, terms: StudyTerms, held_out: Measure | None, stated: Collection[str] | None
+) -> StudyTerms:
+    """Let a verdict rest on one pass, if each call belongs to one row. `stated`: the nodes, if they are known."""
+    models = state.ledger.models
+    if not (models.replay and models.text):  # nothing could tell a model's noise from the code's
+        return terms
+    callers = _find_row_callers(state, terms, held_out) if stated is None else dict.fromkeys(stated, 0)
+    calls = replace(terms.calls, row_callers=FrozenDict(callers), are_made=terms.calls.are_made or bool(callers))
+    return replace(terms, calls=calls)
+
+
+def _find_row_callers(state: RunState, terms: StudyTerms, held_out: Measure | None) -> dict[str, int]:
+    """Return the nodes that call a model, each with its rows; none if the calls of one do not fit the scored rows."""
+    sizes = _numbers_of_rows([measure for measure in (terms.baseline, held_out) if measure is not None])
+    judges = filter(None, (terms.objective, terms.holdout_node))
+    callers = {}
+    for name in sorted(chain(state.dag, terms.may_change, *judges)):
+        rec = state.nodes[name]
+        if not rec.calls.calls:
+            continue
+        if state.dag.nodes[name].each is not None:
+            fitting = [0] if rec.items.total in sizes else []
+        else:
+            requests = pass_of_result(state.ledger, name, rec).requests
+            fitting = [size for size in sizes if requests % size == 0]
+        if not fitting:
+            return {}
+        callers[name] = max(fitting)
+    return callers
+
+
+def _numbers_of_rows(scores: list[Measure]) -> set[int]:
+    """Return how many rows or groups a node may answer for: those of one score, or of all."""
+    if any(score.units < MIN_DIFFERENCES for score in scores):  # any number of calls may be a multiple of so few
+        return set()
+    rows = [score.rows or score.units for score in scores]
+    units = [score.units for score in scores]
+    return {*rows, *units, sum(rows), sum(units)}
 
 
 def calls_in_study(state: RunState, of_run: RunView, read: ReadBatch, reader: str) -> CallList:

@@ -36,10 +36,10 @@ from ...core.machine.studies.progress import NEVER
 from ...core.machine.studies.scope import chain, unfit_graph
 from ...core.machine.studies.withheld import Withheld
 from ...core.runs.metrics import Direction, better, direction_of, named_direction
-from ...core.runs.sandbox import Sandbox
+from ...core.runs.sandbox import Measure, Sandbox
 from ...core.runs.value import Kept
 from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import DEFAULT_COST, PAUSES, Basis, StudyTerms, study_id
+from ...core.studies.terms import DEFAULT_COST, DEFAULT_REPEATS, PAUSES, Basis, StudyTerms, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ...worker.sandbox.access import Readable
@@ -50,7 +50,7 @@ from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
 from .file_warnings import closed_files, open_labels
 from .label_leak import describe_leak
 from .reviewers import enlist_reviewer
-from .study_calls import calls_for
+from .study_calls import calls_for, with_row_callers
 
 STORED_WITHIN = 2.0  #: seconds to wait for a large result to be stored, before the study makes its own copy
 LONGEST_GOAL = 4000  #: characters
@@ -70,12 +70,14 @@ class StudyRequest(NamedTuple):
     seconds: float
     timeout: float
     sandbox: Sandbox | None
-    repeats: int
+    repeats: int | None
     plan: FilePlan | None = None
     earlier_notes: tuple[StudyNote, ...] = ()
     is_shown: bool = False  #: whether a view shows its warnings and its control, so that they are not printed
     reviewers: tuple[Agent | str, ...] = ()
     cost: Fraction = Fraction(DEFAULT_COST)
+    shares_rows: bool = False
+    row_callers: tuple[str, ...] | None = None  #: the nodes whose calls each belong to one row; None: find them
 
 
 def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:
@@ -121,7 +123,8 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         names=_stored(connection, _names(hidden.definitions(offered.values()))),
         modules=_stored(connection, modules),
         holdout_modules=_stored(connection, _modules(definitions)) if holdout else None,
-        repeats=asked.repeats,
+        repeats=asked.repeats or DEFAULT_REPEATS,
+        shares_rows=asked.shares_rows,
         best_stated=asked.best is not None,
         baseline_seconds=sum((state.nodes[name].seconds for name in rerun), 0.0),
     )
@@ -136,7 +139,10 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     terms = _with_findings(terms, *(exposure("exposed_labels", text) for text in _open_modules(withheld, terms)))
     if obstacle:
         terms = _with_findings(terms, remark("sandbox", _no_sandbox(obstacle)))
-    return _with_warnings(connection, view, terms, readable, is_assumed=stated is None)
+    terms, held_out = with_holdout(view, terms)
+    if asked.repeats in (None, 1):
+        terms = with_row_callers(state, terms, held_out, asked.row_callers)
+    return _with_warnings(connection, view, terms, held_out, readable, is_assumed=stated is None)
 
 
 def _with_findings(terms: StudyTerms, *findings: Finding) -> StudyTerms:
@@ -171,11 +177,16 @@ def _cause(obstacle: str) -> str:
 
 
 def _with_warnings(
-    connection: Connection, view: RunView, terms: StudyTerms, readable: Readable | None, *, is_assumed: bool
+    connection: Connection,
+    view: RunView,
+    terms: StudyTerms,
+    held_out: Measure | None,
+    readable: Readable | None,
+    *,
+    is_assumed: bool,
 ) -> StudyTerms:
     """Add what the approver should know. `is_assumed`: only the objective's name says which way is better."""
     dag = view.dag
-    terms, held_out = with_holdout(view, terms)
     if held_out is not None:
         terms = _with_findings(terms, *(exposure("holdout", text) for text in weak_spots(terms, held_out)))
     doubts = [finding for finding in terms.file_findings if finding.weakens_evidence]
@@ -213,10 +224,12 @@ def _check_request(asked: StudyRequest) -> None:
         raise ValueError(f'best must be "min" or "max", not {asked.best!r}')
     if asked.holdout.startswith("."):
         raise ValueError(f'holdout is "node" or "node.key", not {asked.holdout!r}')
+    if type(asked.shares_rows) is not bool:
+        raise ValueError(f"rows must be True or False, not {asked.shares_rows!r:.80}")
     check_limits(asked.experiments, asked.seconds, asked.timeout, asked.repeats, asked.goal)
 
 
-def check_limits(experiments: int, seconds: float, timeout: float, repeats: int, goal: str) -> None:
+def check_limits(experiments: int, seconds: float, timeout: float, repeats: int | None, goal: str) -> None:
     """Raise `ValueError` for a limit or a goal that no study can have."""
     if type(experiments) is not int or not 0 < experiments < 10**9:
         raise ValueError(f"experiments must be a whole number, 1 or more, not {experiments!r}")
@@ -224,7 +237,7 @@ def check_limits(experiments: int, seconds: float, timeout: float, repeats: int,
     for name, value in times.items():
         if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value < 1e9:
             raise ValueError(f"{name} must be a number of seconds above 0, not {value!r}")
-    if type(repeats) is not int or not 0 < repeats <= MOST_REPEATS:
+    if repeats is not None and (type(repeats) is not int or not 0 < repeats <= MOST_REPEATS):
         raise ValueError(f"repeats must be a whole number from 1 to {MOST_REPEATS}, such as 5, not {repeats!r}")
     if type(goal) is not str or len(goal) > LONGEST_GOAL:
         raise ValueError(f"goal must be a string of at most {LONGEST_GOAL:,} characters")

@@ -41,6 +41,7 @@ from ..results import plain, stored, values
 from ..results.original import Original
 from ..scores.comparison import Values, compared
 from ..scores.measure import measured, with_reported
+from ..scores.row_gains import allow_for_failures, with_gains
 from ..surroundings import settings
 from .access import LAB_FOLDER, Readable, absolute
 from .confine import obstacle
@@ -340,6 +341,9 @@ class _ConfinedAttempt:
         before = [self._values(kept) for kept in comparison.before]
         after = [self._values(kept) for kept in comparison.after]
         change = compared(before, after, comparison.confidence, best=comparison.best)
+        if comparison.by_row and comparison.best is not None:
+            change = with_gains(change, before[0], after[0], comparison.best)
+            change = allow_for_failures(change, before[0], after[0], comparison.best, comparison.unanswered)
         task = self._task
         result = values.kept("json", b"null")
         return ms.Succeeded(time.time(), task.node, task.fence, 0.0, result, self._world.worker, measure=change)

@@ -23,6 +23,7 @@ SHORT = 8  #: hexadecimal digits of a code hash in a sentence
 LONGEST_TEXT = 200  #: characters of a question or an answer in a sentence
 MOST_NAMES = 3  #: a sentence names so many nodes and counts more
 
+_ANSWERS_VARY = "the control shows that only the model's answers vary"
 _CONTROL = {
     "faithful": "the control gives the run's results",
     "random": "the control shows that the code is random",
@@ -151,7 +152,7 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             outcome = "has ended" if score is None else f"scores {score}"
             return f"{event.experiment} {outcome if event.failure is None else f'failed: {event.failure}'}"
         case ev.ControlEnded():
-            return _CONTROL[event.control.outcome]
+            return _ANSWERS_VARY if event.control.answers_vary else _CONTROL[event.control.outcome]
         case ev.ExperimenterFailed():
             return f"{event.agent} made no experiment: {event.why}"
         case ev.ExperimenterFinished():

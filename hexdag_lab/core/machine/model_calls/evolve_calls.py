@@ -16,6 +16,8 @@ from .. import events as ev
 from ..state import RunState
 from .ledger import CallAccount, CallEntry, RecordedAnswer
 
+_TRANSIENT = (CallOutcome.DOWN, CallOutcome.SLOW, CallOutcome.RATE_LIMITED, CallOutcome.SERVER_ERROR)
+
 
 def _with_account(state: RunState, name: str, new: CallAccount) -> RunState:
     """Replace an account, and let the run's sums follow."""
@@ -87,7 +89,8 @@ def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
 
 def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
     reservation = reservation_of(state, e.call.id)
-    state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, reservation if e.is_lost else None))
+    key = "" if reservation is None else reservation.key
+    state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, reservation if e.is_lost else None, key))
     if reservation is not None and reservation.key and e.call.is_replayable:
         answer = RecordedAnswer(e.call.id, reservation.code, reservation.failures)
         state = state._replace(ledger=state.ledger._replace(answers=state.ledger.answers.set(reservation.key, answer)))
@@ -135,6 +138,7 @@ def receipt_of(e: ev.AgentCalled) -> CallReceipt:
         error="" if call.outcome is CallOutcome.ANSWERED else call.outcome.value,
         is_cut=call.outcome is CallOutcome.TRUNCATED,
         text=call.text,
+        is_transient=call.outcome in _TRANSIENT,
     )
 
 

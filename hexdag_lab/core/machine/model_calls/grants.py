@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from ...base.errors import Refused
 from ...runs.model_calls import (
+    AGAIN,
     FREE,
     CallGrant,
     CallIntent,
@@ -201,7 +202,8 @@ def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent)
     source = reservation.source
     if source.experiment:
         # Each key is answered once, so that changed code cannot ask until it likes the answer that others will get.
-        return replace(reservation, key=_short_digest(source.node, source.fit, intent.item_failures, intent.digest))
+        fit = source.fit.removesuffix(AGAIN)
+        return replace(reservation, key=_short_digest(source.node, fit, intent.item_failures, intent.digest))
     account = state.ledger.account(source.node)
     code = ""
     if source.node in state.dag:

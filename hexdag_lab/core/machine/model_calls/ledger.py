@@ -27,6 +27,7 @@ class CallEntry(NamedTuple):
         seq: That of its event.
         at: When it ended, in unix seconds.
         lost: Its reservation, if its answer never came. A late receipt then replaces this entry.
+        key: That of its request, which its retries have too; empty if it is never replayed.
     """
 
     seq: int
@@ -35,6 +36,7 @@ class CallEntry(NamedTuple):
     source: CallSource
     receipt: CallReceipt
     lost: CallReservation | None = None
+    key: str = ""
 
 
 class RecordedAnswer(NamedTuple):

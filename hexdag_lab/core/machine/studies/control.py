@@ -11,6 +11,7 @@ from ...base.wording import listed
 from ...dag.changeset import Changeset
 from ...evidence.digits import rounded, rounded_pair
 from ...runs.experiment import BASELINE, CONTROL, EXACT, ROUNDED, Control, ControlOutcome, ExperimentRecord, Fingerprint
+from ...runs.model_calls import AGAIN
 from ...runs.run import Failure, NodeState
 from ...runs.sandbox import explain_denials
 from ...studies.terms import StudyTerms
@@ -18,6 +19,7 @@ from .. import events as ev
 from ..state import RunState
 from ..step import Step
 from .evolve_studies import study_of
+from .one_pass import allowed_new_answers, count_new_answers
 from .pacing import has_slow_folds
 from .progress import Progress, measure_of, mismatch, progress, start
 from .state import StudyState
@@ -34,7 +36,8 @@ def advance_control(step: Step) -> None:
     run = progress(state, study.experiments[BASELINE], objective)
     fits = [progress(state, record, objective, FIRST_RUN)]
     if fits[0].succeeded and differing_node(state, run, fits[0], EXACT):
-        fits.append(progress(state, record, objective, SECOND_RUN))
+        second = FIRST_RUN + AGAIN if study.terms.calls.row_callers else SECOND_RUN
+        fits.append(progress(state, record, objective, second))
     if fits[-1].succeeded or fits[-1].failed is not None:
         step.emit(ev.ControlEnded, control=_finding(state, run, fits))
     else:
@@ -91,7 +94,24 @@ def _finding(state: RunState, run: Progress, fits: list[Progress]) -> Control:
         return Control("changed", replace(record, state=NodeState.FAILED, node=first.target, failure=failure))
     record = replace(record, state=NodeState.SUCCEEDED, score=measures[0].mean, metrics=measures[0].metrics)
     outcome, node = _outcome(state, run, first, last, was_denied=bool(denied))
-    return Control(outcome, record, tuple(measure.mean for measure in measures), node, denied)
+    scores = tuple(measure.mean for measure in measures)
+    if denied or not last.fit.endswith(AGAIN):
+        return Control(outcome, record, scores, node, denied)
+    if differs_on_same_answers(state, first, last):
+        return Control("random", record, scores, node or last.target)
+    callers = list(terms.calls.row_callers)
+    if differing_node(state, run, first, ROUNDED) in state.dag.below(*callers).union(callers):
+        return Control("faithful", record, scores, node, answers_vary=True)
+    return Control(outcome, record, scores, node)
+
+
+def differs_on_same_answers(state: RunState, first: Progress, again: Progress) -> bool:
+    """Return whether a fit asked something else, or scored otherwise, when it ran again on its recorded answers."""
+    if new := count_new_answers(state, again):
+        return new > allowed_new_answers(state, first)
+    # Only the score counts, because the results above it may hold the time that each call took.
+    one, other = (fit._replace(done={fit.target: fit.done[fit.target]}) for fit in (first, again))
+    return bool(differing_node(state, one, other, EXACT))
 
 
 def _outcome(
@@ -146,6 +166,12 @@ def control_finding(study: StudyState) -> str:
         return _describe_random(terms, control)
     if control.outcome == "changed":
         return f"{describe_change(terms, control)} The verdict of this study will be unchecked."
+    if control.answers_vary:
+        run, sandbox = rounded_pair(terms.baseline.mean, control.scores[-1], None)
+        return (
+            f"the model's answers vary, but the code does not. Unchanged, it scored {run} and {sandbox}. "
+            "The interval allows for that with one pass of each side."
+        )
     text = "the unchanged code gives the run's results again in an experiment."
     if control.denied:
         explanation = sentence(explain_denials(control.denied, terms.sandbox))
@@ -183,7 +209,10 @@ def _describe_random(terms: StudyTerms, control: Control) -> str:
     text += f", so a score varies by about ±{rounded(spread, spread)}." if spread else "."
     if terms.repeats == 1:
         return f"{text} With repeats=1 the verdict is unchecked: seed the code, or pass repeats=5."
-    return f"{text} The verdict will rest on {terms.repeats} fresh fits of each side."
+    text += f" The verdict will rest on {terms.repeats} fresh fits of each side."
+    if terms.calls.row_callers:
+        return f"{text} The model's answers do not explain it, so one pass would do if you seed the code."
+    return text
 
 
 def sentence(text: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from ...base.errors import NotAllowed, Refused
@@ -22,7 +23,7 @@ from .columns import denied_in
 from .evolve_studies import study_of
 from .experiments import advance, barred, end_finished, take_back
 from .finding import evidence_of
-from .fits import Fits, complete_fits
+from .fits import Fits, compared_fits, complete_fits
 from .money import why_out_of_money
 from .opening import DATA_PRUNED, START_ANEW
 from .progress import progress
@@ -239,6 +240,7 @@ def _drop_losers(step: Step) -> None:
     study = study_of(step.state)
     winners = dict.fromkeys((BASELINE, study.best, *(id_ for id_, _ in study.proposed)))
     kept = {one.key: one for id_ in winners for one in _evaluations(step.state, study.experiments[id_])}
+    kept |= {one.key: one for one in _behind_changed_rows(step.state)}
     blobs = {name for one in study.evaluations.values() for name in _blobs(one)}
     blobs -= {name for one in kept.values() for name in _blobs(one)}
     blobs -= {one.preview.sha256 for one in study.experiments.values() if one.preview is not None}
@@ -246,6 +248,17 @@ def _drop_losers(step: Step) -> None:
         step.emit(ev.EvaluationsDropped, kept=tuple(sorted(kept)), blobs=tuple(sorted(blobs)))
     if blobs:
         step.act(ef.Discard(tuple(sorted(blobs))))
+
+
+def _behind_changed_rows(state: RunState) -> Iterator[Evaluation]:
+    """Yield the evaluations in which the owner's screens find the texts of the proposals' changed rows."""
+    study = study_of(state)
+    if not study.terms.calls.are_made:
+        return
+    for id_, _ in study.proposed:
+        for is_one_pass, repeats in ((True, 1), (False, study.terms.repeats)):
+            for fit in compared_fits(state, study.experiments[id_], is_one_pass=is_one_pass, repeats=repeats):
+                yield from fit.progress.done.values()
 
 
 def _blobs(evaluation: Evaluation) -> list[str]:

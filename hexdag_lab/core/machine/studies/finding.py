@@ -11,19 +11,23 @@ from ...base.frozen import FrozenDict
 from ...base.wording import listed
 from ...evidence.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
 from ...evidence.finding import Finding, caution, not_run, passed, worst_first
+from ...evidence.row_changes import ChangedRow, PassCost, RowChanges, row_changes
 from ...evidence.verdict_rule import MeasuredChange, rule_on, verdict_of
 from ...runs.experiment import BASELINE, ExperimentRecord
 from ...runs.metrics import named_direction
 from ...runs.sandbox import Measure
+from ..model_calls.passes import cost_of
 from ..state import RunState
 from .columns import columns_by_step
-from .control import describe_control, spread_of
+from .control import FIRST_RUN, describe_control, spread_of
 from .evolve_studies import study_of
 from .file_checks import file_checks, without_saved_model_pass
-from .fits import Fits
+from .fits import ExperimentFit, Fits, compared_fits
 from .holdout import holdout_direction
 from .holdout_uses import confidence_of_proposal, count_uses, uses_for_rule
 from .notes import notes_for_proposal
+from .one_pass import passes_of
+from .progress import progress
 from .repeats import only_seeds
 from .simplest import lines_of, simplest_within
 from .state import StudyState
@@ -84,7 +88,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         is_sequence=baseline is not None and baseline.count is not None,
         control=study.control.outcome if study.control else None,
         adoptable=fits.adoptable,
-        random=fits.random,
+        random=fits.random or (study.control is not None and study.control.answers_vary),
         repeats=max(1, len(fits.before)),
         noise=_noise_of_lineage(study, chosen),
         metrics=FrozenDict(metrics),
@@ -101,7 +105,30 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         holds_without_duplicates=checks.holds_without_duplicates,
         predictions=checks.predictions,
         found=tuple(dict.fromkeys((*of_study, *checks.findings, *_check_libraries(study, chosen), *of_file))),
+        row_changes=_row_changes(state, chosen, fits),
+        is_one_pass=fits.is_one_pass,
     )
+
+
+def _row_changes(state: RunState, chosen: ExperimentRecord, fits: Fits) -> RowChanges | None:
+    """Return the holdout's changed rows without their texts, which stay out of the journal."""
+    if not study_of(state).terms.calls.are_made:
+        return None
+    sides = compared_fits(state, chosen, is_one_pass=fits.is_one_pass, repeats=len(fits.before))
+    before, after = (_cost_of_pass(state, fit) for fit in sides)
+    change = fits.change or Measure(0.0)
+    rows = [ChangedRow(number, gain) for number, gain in change.gains]
+    return row_changes(rows, change.rows or 0, before=before, after=after)
+
+
+def _cost_of_pass(state: RunState, fit: ExperimentFit) -> PassCost | None:
+    """Return what all nodes down to the objective and the holdout cost."""
+    # The run's own calls are not in the study's ledger, but those of the control are.
+    first = FIRST_RUN if fit.experiment.id == BASELINE or fit.progress.fit.startswith(FIRST_RUN) else ""
+    terms = study_of(state).terms
+    of_objective = passes_of(state, progress(state, fit.experiment, terms.objective, first))
+    of_holdout = passes_of(state, fit.progress)
+    return cost_of(state.ledger, (of_objective | of_holdout).values())
 
 
 def _without_superseded(of_file: Sequence[Finding], of_change: Sequence[Finding]) -> list[Finding]:

@@ -1,7 +1,8 @@
 """The fits behind a verdict: which are needed when an experiment is to be proposed, and what they have shown.
 
 Each side runs twice. If both give the same again, the verdict compares these fits. If not, the code is random, and the
-fit that won the search may have been lucky, so the verdict compares fresh fits of both sides.
+fit that won the search may have been lucky, so the verdict compares fresh fits of both sides. Code that asks a model
+for each row runs the second time on its recorded answers, so it needs only one pass: see `one_pass`.
 """
 
 from __future__ import annotations
@@ -14,17 +15,20 @@ from ...dag.node import SOURCE
 from ...evidence.digits import rounded_pair
 from ...evidence.finding import Finding
 from ...runs.experiment import BASELINE, EXACT, Evaluation, ExperimentRecord
+from ...runs.model_calls import AGAIN
 from ...runs.run import NodeState
 from ...runs.sandbox import Denial, Measure, ScoreComparison, explain_denials
 from ...studies.terms import StudyTerms
+from ..model_calls.passes import too_many_failures
 from ..state import RunState
 from ..step import Step
-from .control import FIRST_RUN, describe_change, differing_node, reuses_output, sentence
+from .control import FIRST_RUN, describe_change, differing_node, differs_on_same_answers, reuses_output, sentence
 from .evolve_studies import study_of
 from .experiments import OVER_BUDGET
 from .file_checks import checks_progress, file_checks
 from .holdout import holdout_direction, unchecked, without_interval
 from .holdout_uses import confidence_of_proposal
+from .one_pass import asks_by_row, count_unanswered, passes_of
 from .pacing import has_slow_folds
 from .progress import Progress, measure_of, mismatch, progress, start, start_comparison
 
@@ -50,6 +54,7 @@ class Fits(NamedTuple):
     random         whether a side gave other results when it ran again
     adoptable      whether the results of the sandbox are those that the run would compute
     seconds        the run time of the experiment's nodes, down to the objective
+    is_one_pass    whether the second run of each side had the answers of the first
     """
 
     missing: tuple[ExperimentFit, ...] = ()
@@ -62,6 +67,7 @@ class Fits(NamedTuple):
     random: bool = False
     adoptable: bool = True
     seconds: float | None = None
+    is_one_pass: bool = False
 
 
 def complete_fits(step: Step, chosen: ExperimentRecord) -> Fits | None:
@@ -77,12 +83,26 @@ def complete_fits(step: Step, chosen: ExperimentRecord) -> Fits | None:
 
 def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
     """Return what the evaluations of a study show of an experiment, and what is missing."""
-    terms = study_of(state).terms
-    pairs = _pairs(state, chosen)
+    study = study_of(state)
+    terms = study.terms
+    is_one_pass = bool(terms.calls.row_callers) and (study.control is None or study.control.outcome != "random")
+    if is_one_pass:
+        passes = _first_passes(state, chosen)
+        missing = [fit for fit in passes if not fit.progress.ended]
+        if missing or study.control is None:  # what follows needs their answers, and the control's finding
+            return Fits(missing=tuple(missing))
+        is_one_pass = all(asks_by_row(state, *fit) for fit in passes)
+    pairs = _replayed_pairs(state, chosen) if is_one_pass else _pairs(state, chosen)
     first_fits = [fit for pair in pairs for fit in pair]
-    before, after = (_holdout_scores(state, [_fit(state, side, "")]) for side in _sides(state, chosen))
+    if is_one_pass and (missing := [fit for fit in first_fits if not fit.progress.ended]):
+        return Fits(missing=tuple(missing))
+    compared = compared_fits(state, chosen, is_one_pass=is_one_pass)
+    before, after = (_holdout_scores(state, [fit]) for fit in compared)
     why = _obstacle(state, chosen, first_fits, before, after) or file_checks(state, chosen).unchecked
-    random = _is_random(state, pairs)
+    random = _is_random_on_same_answers(state, pairs) if is_one_pass else _is_random(state, pairs)
+    is_one_pass = is_one_pass and not random
+    if is_one_pass and not why:
+        why = _failed_calls(state, compared)
     unlike_run = ""
     refits = _refits(state, chosen) if random and before and not why and terms.repeats > 1 else ([], [])
 
@@ -108,6 +128,7 @@ def fits_of(state: RunState, chosen: ExperimentRecord) -> Fits:
         random=random,
         adoptable=not (unlike_run or _sandbox_effect(state, chosen, fits)),
         seconds=_run_time(terms, chosen, pairs[0][0].progress, pairs[0][1].progress),
+        is_one_pass=is_one_pass,
     )
     return known if why else _with_change(state, chosen, known)
 
@@ -135,6 +156,61 @@ def _fresh(number: int) -> str:
     return f"fit {number}"
 
 
+def compared_fits(
+    state: RunState, chosen: ExperimentRecord, *, is_one_pass: bool, repeats: int = 1
+) -> tuple[ExperimentFit, ExperimentFit]:
+    """Return the fit of the baseline and that of an experiment on which a verdict rests, or the first of several."""
+    baseline = study_of(state).experiments[BASELINE]
+    if is_one_pass:  # the run's own answers may be old, and the model may have drifted since
+        return _again(state, _fit(state, baseline, FIRST_RUN)), _again(
+            state, _fit(state, chosen, _pass_of(state, chosen))
+        )
+    name = _fresh(1) if repeats > 1 else ""
+    return _fit(state, baseline, name), _fit(state, chosen, name)
+
+
+def _first_passes(state: RunState, chosen: ExperimentRecord) -> list[ExperimentFit]:
+    """Return the passes that the search and the control have begun. Neither has seen the holdout's noise."""
+    study = study_of(state)
+    name = _pass_of(state, chosen)
+    passes = [_fit(state, chosen, name, study.terms.objective), _fit(state, study.experiments[BASELINE], FIRST_RUN)]
+    return [*passes, _fit(state, chosen, name)] if study.terms.holdout_node else passes
+
+
+def _pass_of(state: RunState, chosen: ExperimentRecord) -> str:
+    """An edit of the parsing has taken the run's answers in the search. For its verdict, it shares the control's."""
+    terms = study_of(state).terms
+    changed = state.dag.apply(chosen.change)
+    touched = [name for name in chosen.change.touches if name in changed]
+    asked_again = changed.below(*touched).union(touched)
+    return "" if asked_again.issuperset(name for name in terms.calls.row_callers if name in changed) else FIRST_RUN
+
+
+def _again(state: RunState, fit: ExperimentFit) -> ExperimentFit:
+    """Return a fit on the recorded answers of another; that one itself if it has failed."""
+    if fit.progress.failed is not None:
+        return fit
+    return _fit(state, fit.experiment, fit.progress.fit + AGAIN, fit.progress.target)
+
+
+def _replayed_pairs(state: RunState, chosen: ExperimentRecord) -> list[tuple[ExperimentFit, ExperimentFit]]:
+    return [(fit, _again(state, fit)) for fit in _first_passes(state, chosen)]
+
+
+def _is_random_on_same_answers(state: RunState, pairs: list[tuple[ExperimentFit, ExperimentFit]]) -> bool:
+    ended = [(first.progress, again.progress) for first, again in pairs if again.progress.succeeded]
+    return any(differs_on_same_answers(state, first, again) for first, again in ended)
+
+
+def _failed_calls(state: RunState, fits: tuple[ExperimentFit, ExperimentFit]) -> str:
+    for fit in fits:
+        requests = sum(calls.requests for calls in passes_of(state, fit.progress).values())
+        whose = "the baseline" if fit.experiment.id == BASELINE else fit.experiment.id
+        if why := too_many_failures(count_unanswered(state, fit.progress), requests, f"calls of {whose}"):
+            return f"{why} Let the client retry, or send fewer calls at once, and open the study again."
+    return ""
+
+
 def _pairs(state: RunState, chosen: ExperimentRecord) -> list[tuple[ExperimentFit, ExperimentFit]]:
     """Return the fits that the search and the run have made, each with the one that repeats it."""
     study = study_of(state)
@@ -155,7 +231,7 @@ def _refits(state: RunState, chosen: ExperimentRecord) -> tuple[list[ExperimentF
 
 def _is_random(state: RunState, pairs: list[tuple[ExperimentFit, ExperimentFit]]) -> bool:
     control = study_of(state).control
-    if control is not None and control.outcome == "random":
+    if control is not None and (control.outcome == "random" or control.answers_vary):
         return True
     ended = [(one.progress, other.progress) for one, other in pairs]
     return any(one.succeeded and other.succeeded and differing_node(state, one, other, EXACT) for one, other in ended)
@@ -166,6 +242,8 @@ def _run_time(terms: StudyTerms, chosen: ExperimentRecord, search: Progress, aga
     if not again.succeeded:
         return None
     if has_slow_folds(terms, chosen.seconds):  # only the first one may have run again
+        return search.seconds
+    if again.fit.endswith(AGAIN):  # it has not waited for the model
         return search.seconds
     return sum(min(done.seconds, search.done.get(name, done).seconds) for name, done in again.done.items())
 
@@ -268,7 +346,11 @@ def _with_change(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Fits:
     if not before or len(before) != len(after):
         return fits._replace(why="The holdout gave no values to compare.")
     best = holdout_direction(state.dag, study.terms, fits.before[0]).best
-    comparison = ScoreComparison(before, after, confidence_of_proposal(state, chosen), best)
+    comparison = ScoreComparison(before, after, confidence_of_proposal(state, chosen), best, study.terms.calls.are_made)
+    if fits.is_one_pass:
+        of_baseline, of_chosen = compared_fits(state, chosen, is_one_pass=True)
+        unanswered = count_unanswered(state, of_baseline.progress), count_unanswered(state, of_chosen.progress)
+        comparison = comparison._replace(unanswered=unanswered)
     evaluation: Evaluation | None = study.evaluations.get(_key(comparison))
     if evaluation is None or evaluation.state in (NodeState.READY, NodeState.RUNNING):
         return fits._replace(comparison=comparison)
@@ -279,4 +361,5 @@ def _with_change(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Fits:
 
 def _key(comparison: ScoreComparison) -> str:
     sides = [[values.sha256 for values in side] for side in (comparison.before, comparison.after)]
-    return hash_of(("comparison/1", sides, comparison.confidence)).hex()
+    failures = [list(comparison.unanswered)] if any(comparison.unanswered) else []
+    return hash_of(("comparison/1", sides, comparison.confidence, *failures)).hex()

@@ -72,6 +72,8 @@ def _cost_of_verdict(study: StudyState) -> Fraction:
     """The search must leave money for the fits of both sides, or the best experiment could get no verdict."""
     terms = study.terms
     is_faithful = study.control is not None and study.control.outcome == "faithful"
+    if terms.calls.row_callers and (is_faithful or study.control is None):
+        return terms.calls.one_pass_cost
     return terms.calls.verdict_cost(3 if is_faithful else 1 + 2 * terms.repeats)
 
 

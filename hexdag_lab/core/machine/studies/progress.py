@@ -228,7 +228,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         paired=name in (terms.objective, terms.holdout_node),
         against=parents_values(state, experiment) if name == terms.objective else None,
         look=name == experiment.look,
-        try_plain=any(_reads_files(state, down) for down in found.dag.dependents(name)),
+        try_plain=_is_read_outside(state, found.dag, name),
         outputs=tuple(path for up, done in found.done.items() if up in found.dag.above(name) for path in done.wrote),
         fit=found.fit,
         first_fold=_first_fold_rule(state, experiment, found.fit, name),
@@ -251,6 +251,13 @@ def _first_fold_rule(state: RunState, experiment: ExperimentRecord, fit: str, na
     if done is None or done.result is None or done.result.codec != "plain":  # nobody's pickle goes to other code
         return None
     return first_fold_rule(experiment, fit, done.result)
+
+
+def _is_read_outside(state: RunState, dag: Dag, name: str) -> bool:
+    """Nobody's pickle is loaded beside the owner's files, or in the lab, which looks for the answers of each row."""
+    terms = study_of(state).terms
+    has_rows = terms.calls.are_made or terms.shares_rows
+    return has_rows or any(_reads_files(state, down) for down in dag.dependents(name))
 
 
 def _reads_files(state: RunState, name: str) -> bool:
