@@ -16,7 +16,7 @@ from ..core.evidence.finding import Finding
 from ..lab import Lab
 from ..lab.histories import store_of_history
 from ..lab.lab import DEFAULT_STORE
-from ..plain_files.check import CheckOptions, CheckScreen, check_request
+from ..plain_files.check import CheckOptions, CheckScreen, check_cost, check_request
 from ..plain_files.reporting.first_answer import FirstAnswer
 from ..plain_files.reporting.report import Report
 from ..plain_files.reporting.report_text import refusal_in_markdown
@@ -63,6 +63,8 @@ def _check(options: argparse.Namespace) -> Report:
     request = with_options(file_request(options.file, options.score, None), options.script_args, None, ())
     options.store = store_of_history(options.store, request.path)  # a fix belongs to that history
     asked = CheckOptions(options.base, options.in_place, options.no_sandbox, options.store, finds_errors=options.json)
+    check_cost(options.cost)
+    asked = asked._replace(cost=options.cost)
     progress = ProgressLine()
     first_answer: FirstAnswer | None = None
 
@@ -114,6 +116,8 @@ def _command(options: argparse.Namespace, flag: str) -> str:
         words += ["--base", options.base]
     if options.score:
         words += ["--score", options.score]
+    if options.cost is not None:
+        words += ["--cost", str(options.cost)]
     if options.in_place:
         words.append("--in-place")
     if options.no_sandbox:

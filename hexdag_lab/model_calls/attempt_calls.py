@@ -201,6 +201,15 @@ class AttemptCalls:
         self.put(asked)
         return asked.grant
 
+    @property
+    def routes(self) -> tuple[ModelRoute, ...]:
+        """Those that a sandbox may use."""
+        return self.settings.routes
+
+    def scope_of(self, item: Any, item_id: str, failures: int) -> CallScope:
+        """Return the recorder for one try of an item."""
+        return CallScope(self, item, item_id, failures)
+
     def flush(self) -> None:
         """Wait until the lab knows of the calls that were cancelled. Their callers have not waited."""
         if self._is_reporting:

@@ -6,7 +6,7 @@ import time
 from concurrent.futures import Future
 from typing import NamedTuple
 
-from .recorder import CallEnd, MadeResponse, done_future
+from .recorder import CallEnd, CallTicket, MadeResponse, done_future
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -32,8 +32,12 @@ class CallListener:
         self.calls: list[HeardCall] = []
         self.complaints: list[str] = []
 
-    def begin(self, request: ModelRequest) -> _ListeningTicket:
+    def begin(self, request: ModelRequest) -> CallTicket | None:
         return _ListeningTicket(self, request)
+
+    def note(self, heard: HeardCall) -> None:
+        """Take a call that has ended."""
+        self.calls.append(heard)
 
     def of_item(self, item: object, item_id: str, failures: int) -> CallListener:
         return self
@@ -54,5 +58,5 @@ class _ListeningTicket:
 
     def end(self, end: CallEnd | None) -> Future[None]:
         if end is not None:
-            self._listener.calls.append(HeardCall(self._request, end, time.monotonic() - self._began, time.time()))
+            self._listener.note(HeardCall(self._request, end, time.monotonic() - self._began, time.time()))
         return done_future(None)

@@ -119,6 +119,11 @@ def recording(recorder: Recorder | None) -> Iterator[None]:
         _current.reset(token)
 
 
+def start_recording(recorder: Recorder) -> None:
+    """Give a recorder the calls of the present context from now on."""
+    _current.set(recorder)
+
+
 def follow_threads() -> None:
     """Let a new thread, and a job of a `ThreadPoolExecutor`, work for whoever has started it. Call this once."""
     start = threading.Thread.start

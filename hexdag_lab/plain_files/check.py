@@ -7,6 +7,8 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
+from math import inf
+from numbers import Real
 from os import PathLike
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -18,6 +20,7 @@ from .cell_check import check_in_cell
 from .cell_search import Search
 from .judging.first_stage import CellReporter, CheckedFile, Reporter, check_file
 from .judging.versions import VersionJudge
+from .prompts.answer_table import AnswerTable
 from .reporting.first_answer import FirstAnswer, first_answer
 from .reporting.report import Report, RunAgain
 from .running.confinement.child import INSIDE
@@ -37,6 +40,7 @@ def check(
     base: int | str | PathLike[str] | None = None,
     score: int | str | None = None,
     args: Sequence[str | PathLike[str]] = (),
+    cost: float | None = None,
     in_place: bool = False,
     sandbox: bool = True,
     lab: Lab | None = None,
@@ -54,6 +58,8 @@ def check(
         score: The score to check: a cell, a line of a script, a metric, or "7:f1_score". Defaults to the first
             metric of the model that the file goes on to use, or else of the best.
         args: A script's arguments, as in `["--data", "sales.csv"]`.
+        cost: The dollars that the base may spend on language models, where its answers are not recorded. Defaults to
+            about one pass of the file. If the base needs more, nothing is sent, and the verdict is "unchecked".
         in_place: Whether the file runs in the project itself, with all that it writes and deletes.
         sandbox: False lets the base and the fixes run on a machine that has no sandbox.
         lab: The lab that keeps the history and the proposals of fixes. Defaults to that of the working directory.
@@ -74,6 +80,7 @@ def check(
         raise NestedImprove("a file that is being checked does not run hx.check")
     if lab is not None and not isinstance(lab, Lab):
         raise TypeError(f"lab must be a Lab, as in hx.Lab(store=…), not {lab!r}")
+    check_cost(cost)
     running = RunningCell.now()
     with short_refusals():
         if file is None and (unsaved := wait_until_saved(running)):
@@ -87,11 +94,19 @@ def check(
         request = read()
         search.show_file(request)
         progress = search.show_step if search.is_shown else None
-        options = CheckOptions(base, in_place, may_go_unconfined=search.may_go_unconfined or not sandbox)
+        options = CheckOptions(base, in_place, may_go_unconfined=search.may_go_unconfined or not sandbox, cost=cost)
         return check_request(request, lab, options, CheckScreen(progress, search.show_answer, search.show_cell))
 
     with short_refusals():
         return check_in_cell(read, check_for, lab, in_place=in_place)
+
+
+def check_cost(cost: object) -> None:
+    """Raise `TypeError` or `ValueError` unless it is None or an amount of dollars."""
+    if isinstance(cost, bool) or not isinstance(cost, Real | None):
+        raise TypeError(f"cost must be a number of dollars, as in cost=0.5, not {cost!r}")
+    if cost is not None and not 0 <= float(cost) < inf:
+        raise ValueError(f"cost must be 0 or more dollars, as in 0.5, not {cost!r}")
 
 
 class CheckOptions(NamedTuple):
@@ -104,6 +119,7 @@ class CheckOptions(NamedTuple):
     may_go_unconfined: bool = False
     store: str | None = None
     finds_errors: bool = True
+    cost: float | None = None
 
 
 class CheckScreen(NamedTuple):
@@ -122,27 +138,26 @@ class CheckScreen(NamedTuple):
 
 def check_request(request: FileRequest, lab: Lab | None, options: CheckOptions, screen: CheckScreen) -> Report:
     """Check a file that has been read, and compare it with its base. Raises `Refused` if it fails."""
-    judge = VersionJudge(
-        request, options.store if lab is None else lab, options.base, finds_errors=options.finds_errors
-    )
+    keeper = options.store if lab is None else lab
+    judge = VersionJudge(request, keeper, options.base, finds_errors=options.finds_errors, cost=options.cost)
     # In place, she wants what the file writes.
     if not options.in_place and (earlier := judge.earlier_result()) is not None:
-        return Report(RunAgain(request, partial(_run_and_close, request, options)), lab, earlier)
+        return Report(RunAgain(request, partial(_run_and_close, request, options, judge.answers)), lab, earlier)
 
     def show_first_answer(outcome: CheckOutcome) -> None:
         if outcome.failure is None:  # else the file is about to be refused
             screen.on_answer(first_answer(request.file.name, outcome, judge))
 
     has_base = judge.base is not None
-    with _run(request, options, screen, show_first_answer, will_rerun=judge.may_compare) as checked:
+    with _run(request, options, judge.answers, screen, show_first_answer, will_rerun=judge.may_compare) as checked:
         if has_base and checked.obstacle and screen.agrees(checked.obstacle):
             checked.allow_unconfined()
             checked.measure()
         return Report(checked, lab, judge.judge(checked, is_final=True, report=screen.progress))
 
 
-def _run_and_close(request: FileRequest, options: CheckOptions) -> CheckedFile:
-    with _run(request, options, CheckScreen()) as checked:
+def _run_and_close(request: FileRequest, options: CheckOptions, answers: AnswerTable) -> CheckedFile:
+    with _run(request, options, answers, CheckScreen()) as checked:
         return checked
 
 
@@ -150,6 +165,7 @@ def _run_and_close(request: FileRequest, options: CheckOptions) -> CheckedFile:
 def _run(
     request: FileRequest,
     options: CheckOptions,
+    answers: AnswerTable,
     screen: CheckScreen,
     on_result: Callable[[CheckOutcome], None] | None = None,
     *,
@@ -166,6 +182,7 @@ def _run(
         measures=True,
         will_rerun=will_rerun,
         finds_errors=options.finds_errors,
+        answers=answers,
     ) as checked:
         if checked.result.failure is not None:  # a study needs no code below its score, but her last score may be there
             raise checked.result.failure

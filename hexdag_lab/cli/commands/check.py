@@ -22,6 +22,7 @@ def add(commands: Commands) -> None:
     check.add_argument("--base", help="a git revision, a version or a file; default: the last version")
     check.add_argument("--fix", action="store_true", help="show the automatic fixes, and ask to write them")
     check.add_argument("--score", metavar="CELL:METRIC", help="cell, metric or both; default: of the model you use")
+    check.add_argument("--cost", type=float, metavar="DOLLARS", help="what the base's calls of models may cost")
     check.add_argument("--in-place", action="store_true", help="no private copy: the file's writes and deletes count")
     check.add_argument("--no-sandbox", action="store_true", help="where there is none, run the base and fixes anyway")
     formats = check.add_mutually_exclusive_group()

@@ -144,6 +144,14 @@ class ColumnAnswered:
     is_known: bool | None
 
 
+@record
+class AnswersRecorded:
+    """A run of some version has got answers of a language model. `calls` is their blob."""
+
+    at: float
+    calls: str
+
+
 HistoryEvent = (
     FileVersionRecorded
     | FileVersionAccepted
@@ -152,6 +160,7 @@ HistoryEvent = (
     | FileBytesSaved
     | FixRunStarted
     | ColumnAnswered
+    | AnswersRecorded
 )
 
 
@@ -164,6 +173,8 @@ def blobs_of(event: HistoryEvent) -> list[str]:
             names = [event.check, *event.results.values()]
         case FileBytesSaved():
             names = list(event.files.values())
+        case AnswersRecorded():
+            names = [event.calls]
         case FileVersionAccepted() | FixRunStarted() | ColumnAnswered():
             names = []
     return [name for name in names if name]

@@ -15,6 +15,7 @@ from ...core.base.frozen import FrozenDict
 from ...core.base.wording import counted
 from ...core.evidence.file_check import FileCheck, finite
 from ...core.evidence.file_history import (
+    AnswersRecorded,
     ColumnAnswered,
     FileVersionAccepted,
     FileVersionScored,
@@ -34,6 +35,8 @@ from .restore import Restored, recover_files, restore
 from .text import answer_lines, history_lines
 from .uses import find_uses
 from .version import FileVersion
+
+MAX_ANSWER_BATCHES = 100  #: the answers of earlier runs are not replayed
 
 
 class FileHistory(Sequence[FileVersion]):
@@ -158,7 +161,21 @@ class FileHistory(Sequence[FileVersion]):
         :meta private:"""
         return find_uses(self._log, test_rows, predictions)
 
+    def answer_batches(self) -> Iterator[bytes]:
+        """Yield the answers of language models that its latest runs have got, the oldest first.
+
+        :meta private:"""
+        for blob in self._log.answer_batches[-MAX_ANSWER_BATCHES:]:
+            with suppress(KeyError, StoreUnavailable):
+                yield self._log.shelf.blobs.get(blob)
+
     # -- recording
+
+    def record_answers(self, batch: bytes) -> None:
+        """Keep answers that a run of any version has got.
+
+        :meta private:"""
+        self._log.append(lambda: [AnswersRecorded(time.time(), self._log.shelf.blobs.put(batch))])
 
     def record(
         self, code: FileCode, *, by: str | None = None, title: str = "", origin: VersionOrigin = "edit"

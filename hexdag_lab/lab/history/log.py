@@ -12,6 +12,7 @@ from pathlib import Path
 from ...core.base.errors import SchemaError
 from ...core.base.serial import dumps, loads
 from ...core.evidence.file_history import (
+    AnswersRecorded,
     ColumnAnswered,
     FileBytesSaved,
     FileTextUpdated,
@@ -47,6 +48,7 @@ class HistoryLog:
         saved: By number, the files that a restore has last saved of that version.
         fix_runs: The ids of the runs for its fixes.
         answers: By column, whether she knows it when she predicts.
+        answer_batches: The blobs with the answers of language models, the oldest first.
         seq: The number of rows that were read.
         shelf: The lab's blobs.
         home: The lab's folder.
@@ -75,6 +77,7 @@ class HistoryLog:
         self.saved: dict[int, FileBytesSaved] = {}
         self.fix_runs: list[str] = []
         self.answers: dict[str, bool] = {}
+        self.answer_batches: list[str] = []
         self.seq = 0
         self._old: list[OldVersion] = []
         self._lock = threading.RLock()  # a screen refreshes it while a check records
@@ -207,6 +210,8 @@ class HistoryLog:
                 self.results.update(event.results)
             case FileBytesSaved():
                 self.saved[event.number] = event
+            case AnswersRecorded():
+                self.answer_batches.append(event.calls)
             case FixRunStarted():
                 self.fix_runs.append(event.run)
             case ColumnAnswered(column=column, is_known=None):

@@ -6,21 +6,20 @@ import json
 import os
 import socket
 import threading
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import closing, suppress
 from functools import cache
 from http.cookiejar import CookieJar, DefaultCookiePolicy
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Protocol
 from urllib.parse import urlencode
 
 from ...core.base.field_types import encodable
 from ...core.base.secrets import masked_known
 from ...core.runs.model_calls import ModelRoute
 from .. import tap
-from ..attempt_calls import AttemptCalls, CallScope
 from ..exchange import wait
 from ..formats.format import MAX_TOKENS, Json, TokenUsage, as_object, as_text, first_count
-from ..recorder import CallEnd, MadeResponse, RetriesStopped, recording
+from ..recorder import CallEnd, MadeResponse, Recorder, RetriesStopped, recording
 from ..request import MIN_SECRET_LENGTH, ModelRequest
 from ..response import ResponseReader, read_response
 from ..routes import digest_of
@@ -39,6 +38,20 @@ _PASSED_BACK = ("content-type", "retry-after", "retry-after-ms", "x-should-retry
 _client_lock = threading.Lock()
 
 
+class CallAccount(Protocol):
+    """Counts the calls that a broker forwards: those of an attempt, or of the base of a checked file."""
+
+    @property
+    def routes(self) -> Iterable[ModelRoute]:
+        """Where they may go."""
+
+    def scope_of(self, item: Any, item_id: str, failures: int) -> Recorder:
+        """Return the recorder for one try of an item."""
+
+    def flush(self) -> None:
+        """Report the calls that have ended."""
+
+
 class Broker:
     """Serves from `start` until `close`.
 
@@ -52,10 +65,10 @@ class Broker:
         missing_key: The variable for which the attempt has to wait.
     """
 
-    def __init__(self, calls: AttemptCalls, environment: Mapping[str, str], *, has_network: bool) -> None:
+    def __init__(self, calls: CallAccount, environment: Mapping[str, str], *, has_network: bool) -> None:
         self._calls, self._environment, self._has_network = calls, environment, has_network
         self._ours, self.door = socket.socketpair()
-        self._scopes: dict[tuple[str, int], CallScope] = {}
+        self._scopes: dict[tuple[str, int], Recorder] = {}
         self._given_ids: set[str] = set()
         self._lines: set[BrokerLine] = set()
         self._places = threading.Semaphore(MAX_AT_ONCE)
@@ -105,7 +118,7 @@ class Broker:
         if self._has_network and WITHHELD_KEY not in request.keys.values():
             _let_send(line, request, scope)
             return
-        route = find_route(request, self._calls.settings.routes)
+        route = find_route(request, self._calls.routes)
         why = objection_to(request, route, self._given_ids)
         if route is not None and not why:
             key, why = self._key_for(request, route)
@@ -115,13 +128,13 @@ class Broker:
         self.objection = self.objection or encodable(why)
         _respond(line, MadeResponse.refusal(request, FORBIDDEN, why))
 
-    def _scope_of(self, head: Json) -> CallScope:
+    def _scope_of(self, head: Json) -> Recorder:
         item = head.get("item")
         if not isinstance(item, int) or not 0 <= item < MAX_TOKENS:
             item = encodable(as_text(item)[:MAX_LABEL]) or None
         item_id = as_text(head.get("item_id"))[:MAX_LABEL]
         failures = first_count(head, "failures")
-        return self._scopes.setdefault((item_id, failures), CallScope(self._calls, item, item_id, failures))
+        return self._scopes.setdefault((item_id, failures), self._calls.scope_of(item, item_id, failures))
 
     def _key_for(self, request: ModelRequest, route: ModelRoute) -> tuple[str, str]:
         """Return the key to send, or else why there is none."""
@@ -136,7 +149,7 @@ class Broker:
             return key, ""
         return "", "its key is not the run's; put the run's key into an environment variable, and run its node again"
 
-    def _forward(self, line: BrokerLine, request: ModelRequest, route: ModelRoute, key: str, scope: CallScope) -> None:
+    def _forward(self, line: BrokerLine, request: ModelRequest, route: ModelRoute, key: str, scope: Recorder) -> None:
         """The tap of this process does the accounts, as for any node."""
         import httpx2
 
@@ -231,7 +244,7 @@ def _respond(line: BrokerLine, response: MadeResponse) -> None:
     line.send(*iter(lambda: wait(response.next_chunk()), b""), b"")
 
 
-def _let_send(line: BrokerLine, request: ModelRequest, scope: CallScope) -> None:
+def _let_send(line: BrokerLine, request: ModelRequest, scope: Recorder) -> None:
     """Count a call that the sandbox sends with the user's own client."""
     ticket = scope.begin(request)
     assert ticket is not None  # only a fork gets none, and the broker runs in the worker itself

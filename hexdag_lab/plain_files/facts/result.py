@@ -12,8 +12,8 @@ from ...core.evidence.finding import Finding
 from ...core.runs.files import StampKind
 from ...core.runs.model_errors import ModelErrors
 from ...core.studies.file_plan import FilePlan
+from ..prompts.calls import RecordedCall
 from ..running.tracing.hooks import CallSite
-from .heard_calls import FileCall
 from .variant import Suspicion
 
 FixKind = Literal[
@@ -58,6 +58,7 @@ class CheckOutcome(NamedTuple):
         suspicions: The mistakes that only a further run can show.
         failure: Why the file does not reach a further score, below this one; None if it has lost none.
         inputs: Known only for the first run. So are its `calls` of language models, and its `seconds`.
+        is_of_prompt: Whether it asks a language model in place of fitting a model. Only a replay then finds its score.
     """
 
     findings: tuple[Finding, ...]
@@ -67,8 +68,9 @@ class CheckOutcome(NamedTuple):
     suspicions: tuple[Suspicion, ...] = ()
     failure: Refused | None = None
     inputs: RunInputs = RunInputs()
-    calls: tuple[FileCall, ...] = ()
+    calls: tuple[RecordedCall, ...] = ()
     seconds: float | None = None
+    is_of_prompt: bool = False
 
     def add_to(self, plan: FilePlan) -> FilePlan:
         """Return a plan with the figures of the run. Agents read it, so it gets no errors on the test rows."""

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
+import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,17 +14,18 @@ from ...core.dag.cells import is_notebook
 from ...core.evidence.finding import Finding, not_run
 from ...core.runs.model_errors import ModelErrors
 from ...model_calls import tap
-from ...model_calls.listener import CallListener
 from ...model_calls.recorder import recording
-from ..checks import CHECKS
+from ..checks import CHECKS, study_notes
 from ..facts.checked_run import CheckedRun
-from ..facts.heard_calls import calls_heard_by
 from ..facts.main_score import main_score
 from ..facts.recorded_run import record_run
 from ..facts.result import CheckOutcome, FixHint
 from ..facts.run_inputs import InputWatch
 from ..facts.variant import Suspicion
-from ..running.confinement.child import FailedCell, Sender
+from ..prompts.calls import Answers, RecordedCall
+from ..prompts.recorders import FirstRunRecorder, spool_in
+from ..prompts.values import MIN_ROWS
+from ..running.confinement.child import CellProgress, FailedCell, Sender
 from ..running.confinement.private_copy import PrivateCopy
 from ..running.execution.running import Names
 from ..running.first_run.choosing import ScoreChoice
@@ -42,10 +44,12 @@ def run_first(
     will_rerun: bool,
     describe: Callable[[CheckedRun, list[str]], object],
     finds_errors: bool,
+    answers: Answers,
 ) -> None:
     """Send the `CheckOutcome`, the `RecordedRun` or None, the `ModelErrors` or None, and then the `PlanDraft`.
 
     `describe` gets the run and the names of her modules, for a comparison. Its result is sent before the errors.
+    A file that scores a language model sends only the first two. It gets the recorded `answers` to its requests.
     Raises `FailedCell` if the file fails."""
     path = copy.twin(request.path)
     names: Names = {} if is_notebook(path) else {"__file__": path}
@@ -54,18 +58,36 @@ def run_first(
     watch = InputWatch()
     run = PlainRun(request.file, Path(path), names, copy)
     tap.install()
+    recorder = FirstRunRecorder(answers, spool_in(Path(tempfile.gettempdir())))
+    before_calls = 0
+
+    def follow(progress: CellProgress) -> None:
+        nonlocal before_calls
+        before_calls = before_calls if recorder.recorded else progress.done
+        send(progress)
+
     start = time.monotonic()
-    with recording(listener := CallListener()):
-        run.run(send)
+    with recording(recorder):
+        run.run(follow)
     seconds = round(time.monotonic() - start, 2)
     modules = module_finder().imported(copy.twin(str(Path(request.path).parent)))
     choice = ScoreChoice(run, modules)
     paths = [module.path for module in modules.values()]
 
+    calls = tuple(recorder.recorded)
+    if _scores_language_model(run, calls):
+        # A replay has to run the statements that ask, however slow they were.
+        run.loads = {index: load for index, load in run.loads.items() if index < before_calls}
+        checked = CheckedRun(run, choice, None, paths)
+        outcome = _outcome_of_prompt(checked)
+        send(outcome._replace(inputs=watch.inputs_of(run, modules), calls=calls, seconds=seconds))
+        send(record_run(request, checked, modules))
+        return
+
     def send_checks(checked: CheckedRun) -> None:
         result = run_checks(checked)._replace(failure=_failure_above_score(run, choice))
         inputs = watch.inputs_of(run, modules)._replace(has_saved_output=checked.has_read_saved_output)
-        send(result._replace(inputs=inputs, calls=calls_heard_by(listener), seconds=seconds))
+        send(result._replace(inputs=inputs, calls=calls, seconds=seconds))
         # It has her data, which the parent would hold for nothing if no further run can follow.
         send(record_run(request, checked, modules) if will_rerun or result.hints or result.suspicions else None)
         send(describe(checked, list(modules)))
@@ -90,6 +112,22 @@ def run_first(
     draft = Planner(request, run, choice, chosen).draft()
     run.release()  # the draft is about to be in two processes
     send(draft)
+
+
+def _scores_language_model(run: PlainRun, calls: Sequence[RecordedCall]) -> bool:
+    """A file may also ask one for features, and then fit and score a model of its own."""
+    if sum(call.is_chat for call in calls) < MIN_ROWS:
+        return False
+    return not run.trace.models.fitted_rows or any(score.model is None for score in run.trace.scores)
+
+
+def _outcome_of_prompt(checked: CheckedRun) -> CheckOutcome:
+    """Its `failure` counts only if the replay finds no score above it."""
+    run = checked.run
+    findings = [*study_notes.check_failing_code(checked), *study_notes.check_skipped_code(checked)]
+    in_file = tuple(replace(finding, file=finding.file or run.file.name) for finding in findings)
+    failure = next(map(run.refusal, run.failures()), None)
+    return CheckOutcome(in_file, main_score(checked), failure=failure, is_of_prompt=True)
 
 
 def _prepare_imports(request: FileRequest, path: Path, names: Names) -> None:

@@ -9,7 +9,7 @@ import socket
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 from math import isclose
@@ -25,6 +25,9 @@ from ...core.studies.file_plan import FilePlan
 from ...worker.files.stamps import Disk, status
 from ...worker.files.watch import FileRead, stamps_of
 from ...worker.sandbox.confine import obstacle
+from ..prompts.answer_table import AnswerTable
+from ..prompts.calls import Answers, decode_calls
+from ..prompts.recorders import spool_in
 from ..running.confinement.child import CellProcess, CellProgress, Sender, cell_process
 from ..running.confinement.isolation import isolate, seen_from
 from ..running.confinement.outside_folders import outside_folders
@@ -40,7 +43,9 @@ from .folds.prepared_file import PredictedFolds, PreparedFile
 if TYPE_CHECKING:
     from ..facts.result import CheckOutcome
     from ..fixes.fixed_file import FixedFile
+    from ..prompts.scored_pass import ScoredPass
     from ..running.first_run.planner import PlanDraft
+    from .prompt_runs import PromptRuns
     from .reruns import Reruns
     from .version_runs.process import FirstScore
 
@@ -90,12 +95,16 @@ class CheckedFile(AbstractContextManager["CheckedFile"]):
         sources: The files that it has read; None if it has read something that cannot be watched.
         stamps: Those of the files that it was seen to read, also if it has no `sources`.
         first_score: What a comparison, or the count of the uses of its test rows, needs of its run.
+        prompt_runs: Replays its versions; None unless it scores a language model.
+        scored_pass: The rows of such a file, or why they were not found.
     """
 
     study: PlannedFile | Refused
     sources: Files | None = None
     stamps: tuple[Stamp, ...] = ()
     first_score: FirstScore | None = None
+    prompt_runs: PromptRuns | None = None
+    scored_pass: ScoredPass | Refused | None = None
 
     def __init__(self, request: FileRequest, result: CheckOutcome, reruns: Reruns | None) -> None:
         from .measuring import Measurements
@@ -213,6 +222,7 @@ def check_file(
     measures: bool = False,
     will_rerun: bool = False,
     finds_errors: bool = True,
+    answers: AnswerTable | None = None,
 ) -> CheckedFile:
     """Run a file in a private copy of its project, check it, and plan its study. Raises `Refused` if it fails.
 
@@ -226,6 +236,7 @@ def check_file(
         measures: Whether to `measure` it meanwhile.
         will_rerun: Whether the caller has variants of its own for `reruns`.
         finds_errors: Whether to work out where the model is wrong, which takes one more fit.
+        answers: Has the answers of language models that it need not pay for again, and gets the new ones.
     """
     refuse_pure_graph(request)
     folders = () if in_place else project_folders(Path(request.path), Path(request.directory), request.file.text())
@@ -236,15 +247,19 @@ def check_file(
     if sandbox is not None and not imports.needs_cold_start and warm_parent() is not None:
         obstacle()  # it keeps its answer, and the warm parent is still importing
     start = partial(cell_process, imports=imports)
+    table = answers or AnswerTable()
     with ExitStack() as stack:
         with ExitStack() as measuring:
-            with start(enter_copy, _run_first, request, will_rerun, finds_errors) as process:
-                checked = _receive_checks(process, request, sandbox, report, on_result, on_cell)
+            with start(enter_copy, _run_first, request, will_rerun, finds_errors, table.answers()) as process:
+                with _keeping_answers(process, table):
+                    checked = _receive_checks(process, request, sandbox, table, report, on_result, on_cell)
                 inputs = checked.result.inputs
                 sources = _stamp(inputs.reads, request.directory, began, is_copied=inputs.is_copied)
                 checked.stamps = sources.stamps
                 if inputs.is_complete:
                     checked.sources = sources
+                if checked.prompt_runs is not None:
+                    return checked
                 if measures:
                     measuring.enter_context(checked.measuring())
                 checked.result = checked.result._replace(errors=process.receive())
@@ -262,17 +277,30 @@ def check_file(
     return checked
 
 
-def _run_first(send: Sender, copy: PrivateCopy, request: FileRequest, will_rerun: bool, finds_errors: bool) -> None:
+@contextmanager
+def _keeping_answers(process: CellProcess, table: AnswerTable) -> Iterator[None]:
+    """What the file has paid for is kept, also if it fails or is interrupted."""
+    try:
+        yield
+    finally:
+        with suppress(OSError):  # it has not begun
+            table.add(decode_calls(spool_in(process.temporary).read_bytes()))
+
+
+def _run_first(
+    send: Sender, copy: PrivateCopy, request: FileRequest, will_rerun: bool, finds_errors: bool, answers: Answers
+) -> None:
     from .first_process import run_first
     from .version_runs.process import describe_first_run
 
-    run_first(send, copy, request, will_rerun, describe_first_run, finds_errors)
+    run_first(send, copy, request, will_rerun, describe_first_run, finds_errors, answers)
 
 
 def _receive_checks(
     process: CellProcess,
     request: FileRequest,
     sandbox: Sandbox | None,
+    table: AnswerTable,
     report: Reporter | None,
     on_result: Callable[[CheckOutcome], None] | None,
     on_cell: CellReporter | None,
@@ -287,12 +315,42 @@ def _receive_checks(
                 on_cell(position)
 
         result: CheckOutcome = _receive(process, f"Running {request.file.name}", report, follow)
-    if on_result is not None:
-        shown = (finding for finding in result.findings if not is_silenced(finding, request))
-        on_result(result._replace(findings=tuple(shown)))
+
+    def show(outcome: CheckOutcome) -> None:
+        if on_result is not None:
+            shown = (finding for finding in outcome.findings if not is_silenced(finding, request))
+            on_result(outcome._replace(findings=tuple(shown)))
+
+    if result.is_of_prompt:
+        checked = _check_prompt(request, result, Reruns(process.receive(), sandbox), table, report)
+        show(checked.result)
+        return checked
+    show(result)
     recorded = process.receive()
     checked = CheckedFile(request, result, None if recorded is None else Reruns(recorded, sandbox))
     checked.first_score = process.receive()
+    return checked
+
+
+def _check_prompt(
+    request: FileRequest, result: CheckOutcome, reruns: Reruns, table: AnswerTable, report: Reporter | None
+) -> CheckedFile:
+    from .prompt_runs import PromptRuns, describe_pass, outcome_with
+
+    runs = PromptRuns(result.calls, reruns, table)
+    scored: ScoredPass | Refused
+    with _showing_progress("Following its rows, on the recorded answers", report):
+        try:
+            scored = runs.read_file()
+        except Refused as refused:
+            if result.failure is not None or refused.rule == "no-score":  # the user has named one that it lacks
+                raise result.failure or refused from None
+            scored = refused
+    checked = CheckedFile(request, outcome_with(result, scored, request.file.name, table.models), reruns)
+    checked.prompt_runs = runs
+    checked.scored_pass = scored
+    checked.first_score = describe_pass(scored)
+    checked.go_on_with(scored if isinstance(scored, Refused) else Refused("it has no study yet", rule="no-score"))
     return checked
 
 

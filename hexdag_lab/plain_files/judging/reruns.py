@@ -56,9 +56,16 @@ class Reruns:
 
     @contextmanager
     def start(
-        self, work: Callable[..., None], variant: Variant, *arguments: Any, files: Sequence[str] = ()
+        self,
+        work: Callable[..., None],
+        variant: Variant,
+        *arguments: Any,
+        files: Sequence[str] = (),
+        wrap_enter: Callable[..., object] | None = None,
     ) -> Iterator[CellProcess]:
-        """Call `work(send, isolation, recorded, variant, *arguments)` in the sandbox. It may also read `files`."""
+        """Call `work(send, isolation, recorded, variant, *arguments)` in the sandbox. It may also read `files`.
+
+        `wrap_enter(enter, scratch)` enters the sandbox in place of `enter(scratch)`, and gives the `isolation`."""
         request = self.recorded.request
         if self.obstacle:
             text = f"{request.file.name} would have to run again, and there is no sandbox: {self.obstacle}"
@@ -66,7 +73,10 @@ class Reruns:
         cells = request.file.texts if variant.cells is None else variant.cells
         code = "\n".join([*cells.values(), *self.recorded.module_texts.values(), *variant.modules.values()])
         sandbox = replace(self._sandbox, read=(*self._sandbox.read, *_readable(files)))
+        enter: Callable[[Path], object]
         enter = partial(isolate, sandbox, request.directory, "\n".join([code, *request.args]), not obstacle())
+        if wrap_enter is not None:
+            enter = partial(wrap_enter, enter)
         modules = {**self.recorded.module_texts, **variant.modules}.values()
         imports = file_imports(request.file._replace(texts=cells), Path(request.path).parent, modules)
         with cell_process(enter, work, self.recorded, variant, *arguments, imports=imports) as process:

@@ -12,10 +12,12 @@ from typing import NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
+from ...core.dag.cells import is_notebook
 from ...core.evidence.file_check import BaseComparison, FileCheck, MainScore
 from ...core.evidence.finding import Finding, remark
 from ...core.evidence.verdict_rule import SAME_PREDICTIONS
 from ...core.runs.files import Files, Site
+from ...core.runs.model_calls import Models
 from ...core.studies.plan_parts import HoldoutUses
 from ...lab import Lab
 from ...lab.histories import history_lab, open_history, store_of_history
@@ -28,6 +30,8 @@ from ...lab.history.reading import read_code
 from ...lab.history.version import FileVersion
 from ...lab.lab import DEFAULT_STORE
 from ...worker.files.stamps import Disk
+from ..prompts.answer_table import AnswerTable
+from ..prompts.kernel_calls import take_answers
 from ..source.bases.base_code import BaseCode
 from ..source.bases.base_settings import spell_names
 from ..source.bases.choosing import BaseName, ChosenBase, base_of_version, choose_base
@@ -79,14 +83,25 @@ class VersionJudge:
         lab: Keeps its history. A store's address, or None for the default one, is opened without workers.
         base: What she has named; None for the latest accepted version with the same evaluation.
         finds_errors: Whether this check works out where the model is wrong.
+        cost: The dollars that its base may spend on language models; None for one pass of the file.
+
+    Attributes:
+        answers: Those of language models that the versions of the file have got.
 
     Raises:
         Refused: If there is no such base.
     """
 
     def __init__(
-        self, request: FileRequest, lab: Lab | str | None, base: BaseName | None = None, *, finds_errors: bool = True
+        self,
+        request: FileRequest,
+        lab: Lab | str | None,
+        base: BaseName | None = None,
+        *,
+        finds_errors: bool = True,
+        cost: float | None = None,
     ) -> None:
+        self._cost = cost
         self._finds_errors = finds_errors
         self._request = request
         self._base_name = base
@@ -98,6 +113,8 @@ class VersionJudge:
             self._history = _open(lab, request.path)
         except _STORE_ERRORS as error:
             self._do_without_history(error)
+        models = lab.models if isinstance(lab, Lab) else Models()
+        self.answers = AnswerTable(self._history, models, take_answers() if is_notebook(request.file.name) else None)
         code = self._with_likely_settings(code)
         self._named_base = None if base is None else choose_base(base, code, self._history)
         if base is not None and self._named_base is None:
@@ -145,7 +162,7 @@ class VersionJudge:
 
     def earlier_result(self) -> JudgedVersion | None:
         """Return what the last check has found, if nothing has changed since."""
-        if not self._history:
+        if not self._history or self.answers.has_fresh_answers():
             return None
         version = self._history[-1]
         result = version.check
@@ -210,10 +227,13 @@ class VersionJudge:
 
     def _compare(self, checked: CheckedFile, read: Files, report: Reporter | None) -> Compared:
         from .comparison.compare import compare  # pandas is loaded only if something has to run
+        from .comparison.prompt_edit import compare_prompts
 
         earlier = _NoHistory() if self._history is None else self._history
         code = self._code
         compare_with = partial(compare, checked, modules=code.modules, settings=code.settings, report=report)
+        if checked.prompt_runs is not None:
+            compare_with = partial(compare_prompts, checked, cost=self._cost, report=report)
         if self._base is None:
             return compare_with(None, earlier)
 
@@ -250,6 +270,8 @@ class VersionJudge:
     def _key(self, saved_score: MainScore | None) -> str:
         chosen = self._likeliest_base()
         base: list[object] = [self._base_name is None]
+        if self.answers.models != Models():  # the report has the prices
+            base.append(self.answers.models)
         if chosen is not None:
             base += [chosen.code, chosen.revision and chosen.revision.commit]
         # The next check has to find this key before its run, so it has nothing that only a run shows.

@@ -33,6 +33,7 @@ from ...runtime.publish.call_list import CallList
 from ..judging.first_stage import CheckedFile
 from ..judging.summary import once_for_each_place, place_of, summarize
 from ..judging.versions import JudgedVersion
+from ..prompts.calls import list_calls
 from ..source.edits import changed_cells
 from ..source.request import FileRequest
 from ..source.waves.marks import MarkedCells, mark_cells
@@ -128,8 +129,6 @@ class Report:
     @property
     def calls(self) -> CallList:
         """The calls of language models that the file has made; none if an earlier result has spared its run."""
-        from ..facts.heard_calls import list_calls  # the checks load pandas, which a stored report does not need
-
         heard = () if isinstance(self._checked, RunAgain) else self._checked.result.calls
         return list_calls(heard, Models() if self._lab is None else self._lab.models)
 

@@ -43,6 +43,7 @@ from ...lab.lab import open_labs
 from ...lab.question import QuestionHandle
 from ...lab.run_index import GOING_ON
 from ...llm import LLMAgent
+from ...plain_files.prompts.kernel_calls import record_calls_of
 from ...runtime.thread import LoopThread
 from ..model.shown_diff import shown
 from ..render.pictures import listing
@@ -342,7 +343,8 @@ def _show_diff(run: Run, change: Changeset) -> None:
 
 
 def register(shell: Any) -> None:
-    """Add them to a notebook."""
+    """Add them to a notebook, and record its calls of language models from now on."""
+    record_calls_of(shell)
     magics = Magics(shell)
     shell.register_magic_function(magics.node, "cell", "node")
     shell.register_magic_function(magics.lab, "line", "lab")

@@ -42,6 +42,9 @@ class Series(NamedTuple):
     returns_to: int | None = None
 
 
+NO_SERIES = Series()
+
+
 class Compared(NamedTuple):
     """The result of a comparison.
 

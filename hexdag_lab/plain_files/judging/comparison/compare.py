@@ -14,15 +14,13 @@ from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
 from ..version_runs.process import FirstScore, VersionJob, is_filtered_by_label
 from ..version_runs.scored_run import Stage
-from .base import Compared, EarlierChecks, Series
+from .base import NO_SERIES, Compared, EarlierChecks, Series
 from .edit import EditComparison
 from .kept_results import KeptResults
 from .probed_edit import is_of_probe
 from .total import compare_with_first
 from .version_pair import PairedVersions, PresentVersion
 from .version_results import VersionResults
-
-_NO_SERIES = Series()
 
 
 class _JudgedEdit(NamedTuple):
@@ -42,7 +40,7 @@ def compare(
     base: BaseCode | None,
     earlier: EarlierChecks,
     *,
-    series: Series = _NO_SERIES,
+    series: Series = NO_SERIES,
     modules: Mapping[str, str] | None = None,
     settings: FileSettings = UNKNOWN,
     report: Reporter | None = None,

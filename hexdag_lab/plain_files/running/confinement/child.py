@@ -71,6 +71,7 @@ class CellProcess:
     def __init__(self, process: subprocess.Popen[bytes] | Fork, output: Path) -> None:
         self._process, self._output, self._now = process, output, "its first cell"
         self.folder = output.parent  # it is removed with the process
+        self.temporary = self.folder / "scratch" / "tmp"
 
     def output(self, end: int | None = None) -> str:
         """Return the end of what the cells and their programs have printed, or of its first `end` bytes."""

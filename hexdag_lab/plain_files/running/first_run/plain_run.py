@@ -316,6 +316,10 @@ class PlainRun:
         fix = "fix it, so that the file runs from top to bottom"
         if isinstance(error, ModuleNotFoundError) and error.name and "." not in error.name:
             fix = f"install {error.name} in this environment, or remove the import"
+        elif re.search(r"api[_ -]?key", message_of(error), re.IGNORECASE):
+            fix = "set the key's environment variable in the terminal or the kernel that starts the check"
+        elif type(error).__name__ in ("APIConnectionError", "ConnectError", "ConnectionError"):
+            fix = "start the server that it calls, or correct its address"
         elif isinstance(error, FileNotFoundError):
             fix = "put the file there, or correct its path, which is relative to the folder of " + self.file.name
         if namesakes := self._namesake_of_missing_file(index):

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import ast
 import linecache
 import os
 import sys
 import tempfile
-from collections.abc import Mapping, Sequence
-from functools import cache
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, partial
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import decode_source, spec_from_file_location
 from pathlib import Path
@@ -43,15 +44,21 @@ class _InstrumentingLoader(SourceFileLoader):
         except SyntaxError as error:
             error.filename = self.path
             raise
-        tree = instrument(tree, self.path, traces_assignments=self._traces_assignments)
+        rewrite = module_finder().rewrite or partial(instrument, traces_assignments=self._traces_assignments)
+        tree = rewrite(tree, self.path)
         vars(module)[hooks.NAME] = hooks
         exec(compile(tree, self.path, "exec", dont_inherit=True), vars(module))
 
 
 class OwnModuleFinder:
-    """Comes first in `sys.meta_path`. `module_finder` installs it."""
+    """Comes first in `sys.meta_path`. `module_finder` installs it.
+
+    Attributes:
+        rewrite: Gets the tree and the path of each module, in place of the usual `instrument`.
+    """
 
     def __init__(self) -> None:
+        self.rewrite: Callable[[ast.Module, str], ast.Module] | None = None
         self._given: Mapping[str, OwnModule] = {}
         self._home = ""
         self._folder: Path | None = None

@@ -1,0 +1,293 @@
+"""The verdict on an edit of a file that calls a model. It rests on one pass of each version, and on the one rule."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import NamedTuple
+
+from ....core.base.errors import Refused, SchemaError
+from ....core.base.safe_text import safe_line
+from ....core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
+from ....core.evidence.evidence import Evidence
+from ....core.evidence.file_check import BaseComparison
+from ....core.evidence.row_changes import RowChanges
+from ....core.evidence.verdict_rule import FIRST_USES, SAME_PREDICTIONS
+from ....core.runs.sandbox import MIN_DIFFERENCES
+from ....core.studies.plan_parts import HoldoutUses
+from ...prompts.asking import CallAllowance
+from ...prompts.calls import cost_of
+from ...prompts.figures import PairedRows, describe_changes, group_rows, pair_rows, values_of
+from ...prompts.scored_pass import ScoredPass
+from ...source.bases.base_code import BaseCode
+from ..first_stage import CheckedFile, Reporter
+from ..version_runs.scored_run import MetricFacts
+from .base import NO_SERIES, Compared, EarlierChecks, Series, SeriesStart
+from .evaluation import OtherEvaluation
+from .mistakes import explain_loss, explain_mistake, fails_newly
+from .verdict import EditVerdict, PairedScores, judge
+
+MAX_LEFT_OUT = 0.05  #: of the rows
+MAX_TRIED_BASES = 3
+#: If none of n rows differs, up to 3 in n of further rows may.
+RULE_OF_THREE = 3
+SAME_MARKS = "The answers differ, but each row scores the same."
+CHOSEN_ON_THESE_ROWS = "These rows have chosen the kept edits, so they cannot also prove them."
+
+
+class _JudgedPrompt(NamedTuple):
+    comparison: BaseComparison
+    has_same_evaluation: bool | None
+
+
+def find_uses(scored: ScoredPass, earlier: EarlierChecks) -> HoldoutUses:
+    """Return the uses of a file's rows. A model answers otherwise each time, so a fresh pass of old code is one too."""
+    uses = earlier.uses_of(scored.rows_key(), scored.predictions_key())
+    return replace(uses, count=max(uses.count, len(uses.predictions)))
+
+
+def compare_prompts(
+    checked: CheckedFile,
+    base: BaseCode | None,
+    earlier: EarlierChecks,
+    *,
+    series: Series = NO_SERIES,
+    cost: float | None,
+    report: Reporter | None,
+) -> Compared:
+    """Compare a file that calls a model with a base. `cost` limits the calls that this may make."""
+    scored = checked.scored_pass
+    uses = find_uses(scored, earlier) if isinstance(scored, ScoredPass) else HoldoutUses()
+    if base is None:
+        return Compared(None, uses, {})
+    if not isinstance(scored, ScoredPass):
+        why = f"Your file cannot be compared: {_as_sentence(scored)}"
+        return Compared(BaseComparison(base.name, _evidence(None, None, why, FIRST_USES), base.version), uses, {})
+    edit = PromptEdit(checked, scored, max(FIRST_USES, uses.count), cost, report or (lambda step: None))
+    comparison, has_same_evaluation = edit.compare_with_fitting(series.accepted, base)
+    if comparison.evidence.verdict != "unchecked":
+        comparison = replace(comparison, total=edit.total(series.starts_for(comparison.version)))
+    return Compared(replace(comparison, returns_to=series.returns_to), uses, {}, has_same_evaluation)
+
+
+class PromptEdit:
+    """The comparisons of one file with its earlier versions."""
+
+    def __init__(
+        self, checked: CheckedFile, scored: ScoredPass, uses: int, cost: float | None, report: Reporter
+    ) -> None:
+        assert checked.prompt_runs is not None
+        self._checked = checked
+        self._runs = checked.prompt_runs
+        self._allowance = self._runs.allow(cost)
+        self._uses = uses
+        self._report = report
+        self._new = self._with_failed_calls_asked_again(scored)
+
+    def _with_failed_calls_asked_again(self, scored: ScoredPass) -> ScoredPass:
+        failed = sum(row.failure == "transient" for row in scored.rows)
+        if not 0 < failed <= len(scored.rows) / 2:  # with more, the server is down
+            return scored
+        self._report("Repeating the calls that have failed")
+        with suppress(Refused):  # their rows are left out
+            return self._runs.ask_again(scored, self._allowance)
+        return scored
+
+    def compare_with_fitting(self, accepted: Sequence[BaseCode], fallback: BaseCode) -> _JudgedPrompt:
+        """Compare with the first accepted version that has the same rows and grader. Only the latest may cost money."""
+        judged: dict[int | None, _JudgedPrompt] = {}
+        for base in accepted[:MAX_TRIED_BASES]:
+            is_latest = not judged
+            judged[base.version] = self._compare(base, self._allowance if is_latest else None)
+            has_same_evaluation = judged[base.version].has_same_evaluation
+            if has_same_evaluation or (is_latest and has_same_evaluation is None):
+                return judged[base.version]
+        return judged.get(fallback.version) or self._compare(fallback, self._allowance)
+
+    def total(self, starts: Sequence[SeriesStart]) -> BaseComparison | None:
+        """Return both scores of the series, if the answers of its first version are still recorded."""
+        for start in starts[:MAX_TRIED_BASES]:
+            total = self._compare(start.code, None).comparison
+            if total.evidence.verdict != "unchecked":
+                evidence = replace(total.evidence, verdict="unclear", why=CHOSEN_ON_THESE_ROWS, row_changes=None)
+                return BaseComparison(total.base, evidence, total.version)
+        return None
+
+    def _compare(self, base: BaseCode, allowance: CallAllowance | None) -> _JudgedPrompt:
+        new = self._new
+
+        def unchecked(old: ScoredPass | None, why: str, changes: RowChanges | None = None) -> BaseComparison:
+            evidence = replace(_evidence(old, new, why, self._uses), row_changes=changes or self._costs(old))
+            return BaseComparison(base.name, evidence, base.version)
+
+        self._report(f"Running {base.name} on its recorded answers")
+        try:
+            old = self._runs.read_base(base, new, allowance)
+        except Refused as refused:
+            return self._without_base(base, refused, unchecked(None, _explain_refusal(base, refused)))
+        of_base, of_file = ([finding for finding in side.findings if finding.spoils_score] for side in (old, new))
+        paired = pair_rows(old, new)
+        other = _other_evaluation(old, new, paired, base.name)
+        if of_file:
+            comparison = unchecked(old, str(of_file[0]))
+            keep_reason = "failed_check" if fails_newly(of_base, of_file) else None
+            return _JudgedPrompt(replace(comparison, keep_reason=keep_reason), True if keep_reason else not other)
+        if of_base:
+            of_old = MetricFacts()._replace(value=old.value)
+            of_new = MetricFacts()._replace(name=new.name.metric, value=new.value, best=new.best)
+            score = self._checked.result.score
+            loss = explain_loss(base.name, of_base, of_new, score, has_same_rows=paired is not None)
+            comparison = unchecked(old, f"{explain_mistake(base.name, of_old, of_base)} {loss}".strip())
+            return _JudgedPrompt(replace(comparison, removed=() if loss else tuple(of_base)), True)
+        if other or paired is None:
+            return _JudgedPrompt(unchecked(old, other), False)
+        if base.uncompared:
+            return _JudgedPrompt(unchecked(old, base.uncompared), True)
+        if why := _explain_left_out(paired):
+            self._checked.sources = None  # the next check asks again, although nothing has changed
+            return _JudgedPrompt(unchecked(old, why), True)
+        try:
+            return _JudgedPrompt(self._judge(base, old, paired), True)
+        except SchemaError as error:  # the metric does not take what one side predicts
+            return _JudgedPrompt(unchecked(old, f"The difference has no interval: {error}."), True)
+
+    def _without_base(self, base: BaseCode, refused: Refused, comparison: BaseComparison) -> _JudgedPrompt:
+        if refused.rule in ("cost", "sandbox"):
+            self._checked.sources = None
+            return _JudgedPrompt(comparison, None)
+        return _JudgedPrompt(comparison, False)
+
+    def _costs(self, old: ScoredPass | None) -> RowChanges:
+        models = self._runs.table.models
+        before = None if old is None else cost_of(old.own_calls(), models)
+        return RowChanges(before=before, after=cost_of(self._new.own_calls(), models))
+
+    def _judge(self, base: BaseCode, old: ScoredPass, paired: PairedRows) -> BaseComparison:
+        new = self._new
+        groups = group_rows([paired.before, paired.after])
+        before = values_of(old, paired.before, groups, new.scale)
+        after = values_of(new, paired.after, groups)
+        only_seeds = self._differs_only_in_seeds(base)
+        judgement = judge(PairedScores([before], [after]), best=new.best, versions=self._uses, only_seeds=only_seeds)
+        judgement = _doubt_unprobed(_allow_for_unseen_rows(judgement, old, new, paired), new)
+        if only_seeds and judgement.keep_reason == "same":
+            judgement = judgement._replace(keep_reason="only_seed")
+        evidence = replace(
+            _evidence(old, new, judgement.why, self._uses),
+            verdict=judgement.verdict,
+            before=judgement.test.before,
+            after=judgement.test.after,
+            holdout_before=judgement.test.before,
+            holdout_after=judgement.test.after,
+            interval=None if judgement.verdict == "unchecked" else judgement.test.interval,
+            confidence=judgement.confidence,
+            rows=len(groups),
+            groups=len(set(groups)) if len(set(groups)) < len(groups) else None,
+            row_changes=describe_changes(old, new, paired, self._runs.table.models),
+        )
+        return BaseComparison(base.name, evidence, base.version, keep_reason=judgement.keep_reason)
+
+    def _differs_only_in_seeds(self, base: BaseCode) -> bool:
+        if base.settings and not base.has_only_other_seeds:
+            return False
+        modules = self._checked.result.inputs.modules
+        old = [*(base.modules.get(path, text) for path, text in modules.items()), *base.cells.values()]
+        new = [*modules.values(), *self._checked.request.file.texts.values()]
+        if not dump_without_seeds(old) or dump_without_seeds(old) != dump_without_seeds(new):
+            return False
+        return base.has_only_other_seeds or dump_with_seeds(old) != dump_with_seeds(new)
+
+
+def _other_evaluation(old: ScoredPass, new: ScoredPass, paired: PairedRows | None, base: str) -> str:
+    """Return why the two scores cannot be compared; "" if they can."""
+    if paired is None:
+        counts = [len(side.scored_rows) for side in (old, new)]
+        detail = "" if counts[0] == counts[1] else f"from {counts[0]:,} to {counts[1]:,}"
+        return OtherEvaluation("rows", "The scored rows have changed", detail).spell("", base)
+    labels = [(before.label, after.label) for before, after in zip(paired.before, paired.after, strict=True)]
+    if any(str(before) != str(after) for before, after in labels if before is not None and after is not None):
+        return OtherEvaluation("labels", "The labels have changed").spell("", base)
+    metrics = [(side.best, side.scorer and (side.scorer.name, side.scorer.keywords)) for side in (old, new)]
+    if metrics[0] != metrics[1]:
+        detail = "" if old.name.metric == new.name.metric else f"from {old.name.metric} to {new.name.metric}"
+        return OtherEvaluation("metric", "The metric has changed", detail).spell("", base)
+    if (place := new.grader.difference(old.grader)) is None:
+        return ""
+    grader = "the code and the requests that see a row's label"
+    if not (old.is_probed and new.is_probed):
+        grader = "all that reads the answers, since no labels were found beside the inputs"
+    return OtherEvaluation("metric", f"The grader has changed, which is {grader}").spell(str(place), base)
+
+
+def _explain_left_out(paired: PairedRows) -> str:
+    count = len(paired.numbers) + paired.left_out
+    if paired.left_out <= MAX_LEFT_OUT * count:
+        return ""
+    return (
+        f"The calls for {paired.left_out:,} of {count:,} rows have failed, and a verdict may leave out only "
+        f"{100 * MAX_LEFT_OUT:.0f} %. Check again when the server answers: only the failed calls are sent."
+    )
+
+
+def _allow_for_unseen_rows(judgement: EditVerdict, old: ScoredPass, new: ScoredPass, paired: PairedRows) -> EditVerdict:
+    """Another model may do worse than the few rows that differ can show, so the interval has a least width."""
+    requests = [{call.digest for call in side.own_calls()} for side in (old, new)]
+    pairs = list(zip(paired.before, paired.after, strict=True))
+    differing = sum(before.mark != after.mark for before, after in pairs)
+    if requests[0] == requests[1] or judgement.test.interval is None or differing >= MIN_DIFFERENCES:
+        return judgement
+    marks = [row.mark or 0.0 for row in (*paired.before, *paired.after)]
+    margin = new.scale * max(1.0, max(marks) - min(marks)) * min(1.0, RULE_OF_THREE / len(pairs))
+    change = judgement.test.after - judgement.test.before
+    low, high = judgement.test.interval
+    test = judgement.test._replace(interval=(min(low, change - margin), max(high, change + margin)))
+    has_other_answers = any(before.prediction != after.prediction for before, after in pairs)
+    why = SAME_MARKS if judgement.why == SAME_PREDICTIONS and has_other_answers else judgement.why
+    return judgement._replace(test=test, why=why)
+
+
+def _doubt_unprobed(judgement: EditVerdict, new: ScoredPass) -> EditVerdict:
+    """A judge needs no labels. Without one, they exist, and may have reached the prompt."""
+    if new.is_probed or new.judge_calls or judgement.keep_reason not in ("better", "gain"):
+        return judgement
+    why = (
+        "A leak cannot be ruled out, because the labels were not found beside the inputs. Keep both in one table or "
+        "list, and let the file itself ask for the answers that it scores."
+    )
+    return judgement._replace(verdict="unchecked", why=why, keep_reason=None)
+
+
+def _explain_refusal(base: BaseCode, refused: Refused) -> str:
+    if refused.rule in ("cost", "sandbox"):
+        return _as_sentence(refused)
+    return f"{base.name} cannot be compared: {refused.message}. Choose another base."
+
+
+def _as_sentence(refused: Refused | None) -> str:
+    assert refused is not None
+    return f"{refused.message}. For a verdict, {refused.fix}." if refused.fix else f"{refused.message}."
+
+
+def _evidence(old: ScoredPass | None, new: ScoredPass | None, why: str, uses: int) -> Evidence:
+    """Return an "unchecked" one, with the scores as the two versions print them."""
+    before = None if old is None else old.value
+    after = None if new is None else new.value
+    return Evidence(
+        study="",
+        experiment="",
+        objective="" if new is None else new.name.metric,
+        best="max" if new is None else new.best,
+        before=before or 0.0,
+        after=after or 0.0,
+        tried=0,
+        holdout="on the test rows",
+        holdout_before=before,
+        holdout_after=after,
+        holdout_uses=uses,
+        why=safe_line(why),
+        holdout_best=None if new is None else new.best,
+        rows=0 if new is None else len(new.scored_rows),
+        subject="file",
+        row_changes=RowChanges(),
+    )

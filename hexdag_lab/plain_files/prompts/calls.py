@@ -1,0 +1,136 @@
+"""`RecordedCall`: one call of a file, as the table of answers keeps it for all versions of that file."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import NamedTuple
+
+from ...core.base.codec import decode, encode
+from ...core.base.errors import SchemaError
+from ...core.evidence.row_changes import PassCost
+from ...core.machine.model_calls.ledger import CallEntry
+from ...core.runs.model_calls import DEFAULT_MODELS, CallReceipt, CallSource, CallText, Models
+from ...core.runs.value import Kept
+from ...model_calls.formats.format import TokenUsage
+from ...model_calls.listener import HeardCall
+from ...model_calls.prices import price_at
+from ...model_calls.receipts import name_for_journal, receipt_for
+from ...model_calls.recorder import MadeResponse
+from ...model_calls.texts import CallTexts, encode_batch
+from ...runtime.publish.call_list import CallList
+
+TOO_MANY_REQUESTS = 429
+
+
+class RecordedCall(NamedTuple):
+    """A call at its public price, without its key.
+
+    Attributes:
+        digest: Identifies the request.
+        at: When it was answered. A replay leaves that as it is.
+        is_transient: Whether it has failed for a reason that says nothing about the prompt, such as a 429.
+    """
+
+    digest: str
+    address: str
+    at: float
+    receipt: CallReceipt
+    texts: CallTexts
+    is_transient: bool = False
+
+    @classmethod
+    def of(cls, heard: HeardCall) -> RecordedCall:
+        """Return the record of a call that was sent."""
+        request, end, seconds, at = heard
+        receipt = receipt_for("", request, end, DEFAULT_MODELS, seconds)
+        texts = CallTexts.of(request, end.response)
+        is_transient = bool(end.fault) or texts.status == TOO_MANY_REQUESTS or texts.status >= 500
+        if end.fault:  # half an answer cannot be replayed
+            texts = texts._replace(status=0)
+        return cls(request.digest(), name_for_journal(request.address, request), at, receipt, texts, is_transient)
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it has no answer."""
+        return bool(self.receipt.error)
+
+    @property
+    def is_chat(self) -> bool:
+        """Whether it asks for a text, and not for an embedding."""
+        return self.receipt.operation != "embeddings"
+
+    def prompt(self) -> str:
+        """Return the text of all its messages."""
+        return "\n".join(message["content"] for message in self.texts.messages())
+
+    def answer(self) -> str:
+        """Return the text of its answer, or else its calls of tools; "" if it has failed."""
+        if self.has_failed:
+            return ""
+        answer = self.texts.answer()
+        return answer.text or " ".join(map(str, answer.tools.values()))
+
+    def as_replayed(self) -> RecordedCall:
+        """Return it as a call that costs nothing."""
+        return self._replace(receipt=replace(self.receipt, replayed=True))
+
+    def response(self) -> MadeResponse:
+        """Return what its client gets in a replay."""
+        return MadeResponse.of(self.texts.status, self.texts.content_type, self.texts.response.encode())
+
+    def receipt_at(self, models: Models) -> CallReceipt:
+        """Return its figures with the prices of a lab."""
+        receipt = self.receipt
+        rates = models.price_of(receipt.model)
+        if rates is None or receipt.input_tokens is None:
+            return receipt
+        return replace(receipt, price=price_at(rates, TokenUsage(receipt.input_tokens, receipt.output_tokens or 0)))
+
+
+Answers = Mapping[str, Sequence[RecordedCall]]
+"""By the digest of a request. Equal requests of one run each have their own answer, in order."""
+
+
+def by_digest(calls: Iterable[RecordedCall]) -> dict[str, list[RecordedCall]]:
+    """Return some calls as `Answers`."""
+    answers: dict[str, list[RecordedCall]] = {}
+    for call in calls:
+        answers.setdefault(call.digest, []).append(call)
+    return answers
+
+
+def encode_calls(calls: Iterable[RecordedCall]) -> bytes:
+    """Return a line of JSON for each call."""
+    lines = (json.dumps(call._replace(receipt=encode(call.receipt))) + "\n" for call in calls)
+    return "".join(lines).encode()
+
+
+def decode_calls(data: bytes) -> Iterator[RecordedCall]:
+    """The inverse of `encode_calls`. It skips a damaged line, as the last one may be after an interrupt."""
+    for line in data.splitlines():
+        with suppress(ValueError, TypeError, SchemaError):
+            digest, address, at, receipt, texts, is_transient = json.loads(line)
+            yield RecordedCall(digest, address, at, decode(receipt), CallTexts(*texts), is_transient)
+
+
+def cost_of(calls: Sequence[RecordedCall], models: Models) -> PassCost:
+    """Return what some calls cost if none is replayed."""
+    receipts = [call.receipt_at(models) for call in calls if not call.has_failed]
+    prices = [receipt.price for receipt in receipts if receipt.price is not None]
+    dollars = float(sum(prices)) if len(prices) == len(receipts) else None
+    names = tuple(dict.fromkeys(call.receipt.model for call in calls))
+    return PassCost(len(receipts), dollars, round(sum(receipt.seconds for receipt in receipts), 2), names)
+
+
+def list_calls(calls: Sequence[RecordedCall], models: Models) -> CallList:
+    """Return the calls with the prices and settings of a lab."""
+    entries = []
+    for number, call in enumerate(calls):
+        texts = encode_batch([call.texts])
+        text = CallText(Kept("json", len(texts), "", texts)) if models.text else None
+        receipt = replace(call.receipt_at(models), id=str(number), text=text)
+        entries.append(CallEntry(number, call.at, 1, CallSource(), receipt))
+    return CallList(lambda: entries, lambda batch: json.loads(batch.inline or b""))

@@ -1,0 +1,278 @@
+"""The grader of a file: the statements that lead to its score, and that a row's label reaches.
+
+A label reaches a statement if that sees other values in a replay with false labels.
+"""
+
+from __future__ import annotations
+
+import ast
+import copy
+import json
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from ...core.dag.cells import Place
+from ...core.dag.code.slicing import changed_by
+from ...core.dag.code.syntax import Function
+from ...model_calls.formats import format_of
+from .calls import RecordedCall
+from .recorders import without_volatile
+from .row_map import RowMap
+from .sites import CodeStatement, Position, callee_name, position_of
+from .tracer import ValueTracer
+from .values import Scalar
+from .words import mentions
+
+_DISPLAY = re.compile(r"p?print|display|write|set_(postfix|description)|debug|info|warn(ing)?|error|exception|sleep")
+_BLOCKS = ("body", "orelse", "finalbody", "handlers", "cases")
+_JUMPS = (ast.Return, ast.Break, ast.Continue, ast.Raise)
+
+
+class Grader(NamedTuple):
+    """Statements are given by their text, without the calls that ask the model.
+
+    Attributes:
+        statements: Those of the grader, with their places.
+        code: All statements of the version.
+        constants: By statement and expression, the values that the grader uses for every row, such as a threshold.
+        judges: The models and options of the requests that a label reaches.
+    """
+
+    statements: Mapping[str, Place]
+    code: frozenset[str]
+    constants: Mapping[tuple[str, str], str]
+    judges: frozenset[str]
+
+    def difference(self, base: Grader) -> Place | None:
+        """Return a place at which it differs from the grader of a base; None if the two are the same."""
+        for text, place in self.statements.items():
+            if text not in base.code:
+                return place
+        for key in self.constants.keys() & base.constants.keys():
+            if self.constants[key] != base.constants[key]:
+                return self.statements[key[0]]
+        if self.judges != base.judges or not self.code.issuperset(base.statements):
+            return Place("")
+        return None
+
+
+def find_reached(rows: RowMap, other: ValueTracer) -> set[CodeStatement]:
+    """Return the statements that see other values in a second replay, and those that these decide on."""
+    tracer = rows.tracer
+    ours = _values_by_site(tracer, rows)
+    theirs = _values_by_site(other, rows)
+    sites = [site for site in ours.keys() | theirs.keys() if ours.get(site) != theirs.get(site)]
+    reached = {tracer.code.sites[site].statement for site in (*sites, *_sites_with_raw_data(rows))}
+    functions = {statement.function() for statement in reached} - {None}
+    for statement in tracer.code.statements:
+        is_decided = any(
+            isinstance(outer.node, ast.If | ast.Match) and outer in reached for outer in statement.enclosing()
+        )
+        is_constant = isinstance(statement.node, ast.Return) and not statement.sites
+        if is_decided or (is_constant and statement.function() in functions):
+            reached.add(statement)
+    return reached
+
+
+def _values_by_site(tracer: ValueTracer, rows: RowMap) -> dict[int, Counter[Scalar]]:
+    """Threads and tasks end in any order, so only the number of times that a value is seen counts."""
+    sites = tracer.code.sites
+    values: dict[int, Counter[Scalar]] = defaultdict(Counter)
+    for site, scalars in tracer.scalars.items():
+        if not sites[site].is_summarized:
+            values[site].update(_steady(value) for value, _ in scalars)
+    for site, _, columns in tracer.tables:
+        column = columns.get(())
+        # A statement may hand on a whole row, which has its input, and never look at the label.
+        if column and not (sites[site].is_summarized or sites[site].is_base or rows.inputs_in(column)):
+            values[site].update(map(_steady, column))
+    return values
+
+
+def _steady(value: Scalar) -> Scalar:
+    return without_volatile(value) if isinstance(value, str) else value
+
+
+def _sites_with_raw_data(rows: RowMap) -> Iterator[int]:
+    """The text of a whole data file keeps its true labels."""
+    sample = list(rows.inputs)[:: max(1, len(rows.inputs) // 10)]
+    shortest = sum(map(len, rows.inputs)) // 2
+    for site, scalars in rows.tracer.scalars.items():
+        text = scalars[0][0] if scalars else None
+        is_long = isinstance(text, str) and len(text) > shortest
+        if is_long and all(mentions(text, part) for part in sample) and not rows.prompts.find(str(text)):
+            yield site
+
+
+def describe_grader(
+    rows: RowMap,
+    reached: set[CodeStatement],
+    score_sites: Collection[int],
+    judge_calls: Collection[int],
+    locate: Callable[[CodeStatement], Place],
+) -> Grader:
+    """Return the grader of the score that some expressions compute."""
+    tracer = rows.tracer
+    code = tracer.code
+    judging = {place for number in judge_calls for place in tracer.calls[number].stack}
+    asking = {place for seen in tracer.calls for place in seen.stack} - judging
+    texts = {statement: _text_of(statement, _head(statement.node), asking) for statement in code.statements}
+    scoring = {code.sites[site].statement: code.sites[site].node for site in score_sites}
+    for statement, node in scoring.items():
+        if _is_display(statement.node):  # the words around the score may change
+            texts[statement] = _text_of(statement, _around(node, statement.node), asking)
+    relevant = _leading_to(scoring.keys(), code.statements, _run_after(tracer, scoring.keys()))
+    grading = reached | _in_functions_of_judge(tracer, judging, asking)
+    grader = [statement for statement in code.statements if statement in grading and statement in relevant]
+    of_model = [seen.call for number, seen in enumerate(tracer.calls) if number not in judge_calls]
+    constants = {
+        (texts[statement], expression): value
+        for statement in grader
+        for expression, value in _constants(
+            rows, statement, asking, of_model[:1] if not judging & _ends(statement) else []
+        )
+    }
+    judges = frozenset(_options_of(tracer.calls[number].call) for number in judge_calls)
+    return Grader({texts[one]: locate(one) for one in grader}, frozenset(texts.values()), constants, judges)
+
+
+# -- the text of a statement
+
+
+def _head(node: ast.stmt) -> ast.stmt:
+    head = copy.copy(node)
+    for block in _BLOCKS:
+        if hasattr(head, block):
+            setattr(head, block, [])
+    return head
+
+
+def _around(node: ast.AST, statement: ast.stmt) -> ast.AST:
+    """Return the argument of a `print`, or the part of an f-string, that an expression is in."""
+    parts = [part.value for part in ast.walk(statement) if isinstance(part, ast.FormattedValue)]
+    arguments = getattr(getattr(statement, "value", None), "args", [])
+    return next((part for part in (*parts, *arguments) if node in ast.walk(part)), node)
+
+
+def _text_of(statement: CodeStatement, node: ast.AST, asking: Collection[Position]) -> str:
+    class Holes(ast.NodeTransformer):
+        def visit_Call(self, call: ast.Call) -> ast.AST:
+            if position_of(statement.file, call) in asking and not _has_own_loop(call):
+                return ast.Constant(...)
+            return self.generic_visit(call)
+
+    return ast.dump(Holes().visit(copy.deepcopy(node)))
+
+
+def _has_own_loop(call: ast.Call) -> bool:
+    """`sum(ask(text) == label for …)` waits for the model too, but its comparison is the grader."""
+    return any(isinstance(part, ast.Compare) for part in ast.walk(call))
+
+
+def _ends(statement: CodeStatement) -> set[Position]:
+    return {position_of(statement.file, part) for part in ast.walk(_head(statement.node))}
+
+
+def _in_functions_of_judge(tracer: ValueTracer, judging: set[Position], asking: set[Position]) -> set[CodeStatement]:
+    """If the judge says the same of each row, no value shows what the code makes of its answer."""
+    statements = tracer.code.statements
+    of_judge = {statement.function() for statement in statements if judging & _ends(statement)}
+    of_model = {statement.function() for statement in statements if asking & _ends(statement)}
+    functions = of_judge - of_model - {None}
+    return {statement for statement in statements if statement.function() in functions or statement in functions}
+
+
+def _constants(
+    rows: RowMap, statement: CodeStatement, asking: Collection[Position], model_calls: list[RecordedCall]
+) -> Iterator[tuple[str, str]]:
+    """A result may hold the name of the model or the prompt beside the label. Those are left out."""
+    tracer = rows.tracer
+    calls = (part for part in ast.walk(_head(statement.node)) if isinstance(part, ast.Call))
+    holes = [call for call in calls if position_of(statement.file, call) in asking and not _has_own_loop(call)]
+    in_holes = {part for call in holes for part in ast.walk(call)}
+    for site in statement.sites:
+        node = tracer.code.sites[site].node
+        if node in in_holes or (value := tracer.constant_at(site)) is None:
+            continue
+        pieces = re.split(r"\{[^{}]*\}|%s", value)
+        is_of_request = any(
+            all(mentions(call.texts.request, piece) for piece in pieces if piece.strip()) for call in model_calls
+        )
+        if not (is_of_request and any(character.isalpha() for character in value)):
+            yield ast.unparse(node), value
+
+
+def _options_of(call: RecordedCall) -> str:
+    api_format = format_of(call.texts.path)
+    content = () if api_format is None else api_format.prompt_fields
+    options = {name: value for name, value in json.loads(call.texts.request).items() if name not in content}
+    return json.dumps([call.texts.path, options], sort_keys=True)
+
+
+# -- what the score depends on
+
+
+def _run_after(tracer: ValueTracer, scoring: Collection[CodeStatement]) -> set[CodeStatement]:
+    """Return the statements that first run when the score is known."""
+    clocks: dict[CodeStatement, list[int]] = defaultdict(list)
+    for site, scalars in tracer.scalars.items():
+        clocks[tracer.code.sites[site].statement] += [point.clock for _, point in (*scalars[:1], *scalars[-1:])]
+    for site, point, _ in tracer.tables:
+        clocks[tracer.code.sites[site].statement].append(point.clock)
+    end = max(clock for statement in scoring for clock in clocks[statement] or [0])
+    return {statement for statement, seen in clocks.items() if seen and min(seen) > end} - set(scoring)
+
+
+def _leading_to(
+    scoring: Iterable[CodeStatement], statements: list[CodeStatement], late: set[CodeStatement]
+) -> set[CodeStatement]:
+    """Return the statements that may bear on some others. Variables of the same name count as one."""
+    relevant = set(scoring)
+    callers = {
+        function.node.name for one in relevant for function in one.enclosing() if isinstance(function.node, Function)
+    }
+    own = {statement.node.name for statement in statements if isinstance(statement.node, Function)}
+    reads = {statement: _names_in(_head(statement.node)) for statement in statements}
+    candidates = [statement for statement in statements if statement not in late and not _is_display(statement.node)]
+    while True:
+        relevant |= {outer for statement in relevant for outer in statement.enclosing()}
+        needed = set().union(*(reads[statement] for statement in relevant))
+        more = {
+            statement
+            for statement in candidates
+            if statement not in relevant and (reads[statement] & callers or _bears_on(statement, needed, relevant, own))
+        }
+        if not more:
+            return relevant
+        relevant |= more
+
+
+def _bears_on(statement: CodeStatement, needed: set[str], relevant: set[CodeStatement], own: set[str]) -> bool:
+    node = _head(statement.node)
+    function = statement.function()
+    if isinstance(node, Function | ast.ClassDef):
+        return node.name in needed or node.name.startswith("__")
+    if isinstance(node, _JUMPS) or any(isinstance(part, ast.Yield | ast.YieldFrom) for part in ast.walk(node)):
+        loops = (outer for outer in statement.enclosing() if isinstance(outer.node, ast.For | ast.While | Function))
+        return (function if isinstance(node, ast.Return) else next(loops, None)) in relevant
+    written = changed_by(statement.node) if statement.node is node or not hasattr(node, "body") else set()
+    written |= {part.id for part in ast.walk(node) if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store)}
+    if function is not None and isinstance(function.node, Function):  # it may change what its caller has passed
+        needed = needed | {parameter.arg for parameter in function.node.args.args if function in relevant}
+    has_effects = isinstance(node, ast.Expr) and bool(_names_in(node) & own)
+    return has_effects or not needed.isdisjoint(written)
+
+
+def _names_in(node: ast.AST) -> set[str]:
+    """Attributes count too, since they may be methods."""
+    return {getattr(part, "id", None) or getattr(part, "attr", "") for part in ast.walk(node)} - {""}
+
+
+def _is_display(node: ast.stmt) -> bool:
+    if not isinstance(node, ast.Expr):
+        return False
+    return not isinstance(node.value, ast.Call | ast.Await | ast.Yield | ast.YieldFrom) or (
+        isinstance(node.value, ast.Call) and _DISPLAY.fullmatch(callee_name(node.value)) is not None
+    )

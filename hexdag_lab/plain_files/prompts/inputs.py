@@ -1,0 +1,130 @@
+"""Finds the inputs of a file's rows: the column whose texts tell its requests apart. A row is known by its input."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from statistics import fmean, median
+from typing import NamedTuple
+
+from .tracer import ValueTracer
+from .values import MIN_ROWS, Columns, Record, Scalar, count_rows, is_scalar, read_columns
+from .words import PromptIndex, mentions, words_of
+
+NEARLY_ALL = 0.9
+SAMPLED_ROWS = 20
+MAX_COMPARED_PROMPTS = 20
+
+
+class RowSource(NamedTuple):
+    """A table, or the records that one expression or loop has had one after the other.
+
+    Attributes:
+        clocks: When each row was seen.
+        is_read: Whether it stands in the code, or has just been read.
+    """
+
+    columns: Columns
+    clocks: Sequence[int]
+    is_read: bool = False
+
+
+def find_sources(tracer: ValueTracer) -> list[RowSource]:
+    """Return all that may hold the rows, the earliest first."""
+    sources = [*_tables(tracer), *_series_of_records(tracer)]
+    return sorted((source for source in sources if len(source.clocks) >= MIN_ROWS), key=lambda one: one.clocks[0])
+
+
+def _tables(tracer: ValueTracer) -> Iterator[RowSource]:
+    known: dict[object, list[Columns]] = defaultdict(list)
+    for site, point, columns in tracer.tables:
+        length = len(next(iter(columns.values())))
+        alike = known[tuple(columns), length]
+        if columns not in alike:
+            alike.append(columns)
+            yield RowSource(columns, [point.clock] * length, tracer.code.sites[site].is_read)
+
+
+def _series_of_records(tracer: ValueTracer) -> Iterator[RowSource]:
+    series: dict[object, list[tuple[Record, int]]] = defaultdict(list)
+    for iteration in tracer.iterations:
+        series["subject", iteration.site].append((iteration.subject, iteration.clock))
+    for site, records in tracer.records.items():
+        series["record", site] = [(record, point.clock) for record, point in records]
+    for site, scalars in tracer.scalars.items():
+        series["text", site] = [({(): value}, point.clock) for value, point in scalars if isinstance(value, str)]
+    for entries in series.values():
+        paths = dict.fromkeys(path for record, _ in entries[:SAMPLED_ROWS] for path in record)
+        columns = {path: [record.get(path) for record, _ in entries] for path in paths}
+        yield RowSource(columns, [clock for _, clock in entries])
+
+
+class _InputColumn(NamedTuple):
+    values: list[Scalar]
+    asked: list[str]
+    clock: int
+
+
+def find_inputs(tracer: ValueTracer, sources: Sequence[RowSource], prompts: PromptIndex) -> Counter[str]:
+    """Return the inputs, each with the number of rows that have it; none if no column tells the requests apart."""
+    if declared := _declared_inputs(tracer):
+        return declared
+    first_call = {number: seen.point.clock for number, seen in enumerate(tracer.calls)}
+    candidates: list[_InputColumn] = []
+    for source in sources:
+        for values in source.columns.values():
+            asked = _asked_texts(values, source.clocks, prompts, first_call)
+            if len(asked) >= MIN_ROWS and all(asked != other.asked for other in candidates):
+                candidates.append(_InputColumn(values, asked, source.clocks[0]))
+    if not candidates:
+        return Counter()
+    # A prompt is such a column too, but it changes with an edit. It has its row's input in it.
+    distinct = [one for one in candidates if len(set(one.values)) > len(one.values) / 2]
+    plain = [one for one in candidates if not any(_is_made_of(one, other) for other in distinct)]
+    most = max(len(one.asked) for one in plain)
+    full = [one for one in plain if len(one.asked) >= NEARLY_ALL * most]
+    earliest = [one for one in full if one.clock == full[0].clock]
+    chosen = max(earliest, key=lambda one: (len(one.asked), fmean(map(len, one.asked))))
+    asked_inputs = set(chosen.asked)
+    return Counter(value for value in chosen.values if isinstance(value, str) and value in asked_inputs)
+
+
+def _asked_texts(
+    values: list[Scalar], clocks: Sequence[int], prompts: PromptIndex, clock_of_call: dict[int, int]
+) -> list[str]:
+    """Return the different texts that a later request has. None, if most are in every request, as labels are."""
+    texts: dict[str, int] = {}
+    for value, clock in zip(values, clocks, strict=True):
+        if isinstance(value, str):
+            texts.setdefault(value, clock)
+    asked = [text for text, clock in texts.items() if any(clock_of_call[one] > clock for one in prompts.find(text))]
+    is_specific = sum(len(prompts.find(text)) < len(prompts.prompts) for text in asked) * 2 > len(asked)
+    return asked if is_specific else []
+
+
+def _is_made_of(column: _InputColumn, other: _InputColumn) -> bool:
+    """Whether the texts of a column are those of another, with more words around them."""
+    # A file that compares three prompts has three for each input, but a table has one.
+    share = NEARLY_ALL if other.clock == column.clock else 1 / MAX_COMPARED_PROMPTS
+    if other.clock > column.clock or len(other.asked) < share * len(column.asked):
+        return False
+    is_id = median(len(words_of(text).split()) for text in other.asked) < 2
+    if is_id and other.clock == column.clock:
+        return False
+    return all(any(_is_part(part, text) for part in other.asked) for text in column.asked[:SAMPLED_ROWS])
+
+
+def _is_part(part: str, text: str) -> bool:
+    return words_of(part) != words_of(text) and mentions(text, part)
+
+
+def _declared_inputs(tracer: ValueTracer) -> Counter[str]:
+    inputs = Counter[str]()
+    singles = Counter[str]()
+    for score in tracer.declared:
+        rows = score.keywords.get("row")
+        if is_scalar(rows):
+            singles.update([rows] if isinstance(rows, str) else [])
+        elif count_rows(rows):
+            inputs |= Counter(value for value in read_columns(rows).get((), ()) if isinstance(value, str))
+    return inputs | Counter(singles.keys())
