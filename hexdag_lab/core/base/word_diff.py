@@ -143,7 +143,8 @@ def _count_equal(one: Sequence[str], other: Sequence[str]) -> int:
 
 def _add_span(spans: list[Span], text: str, words: list[re.Match[str]], first: int, last: int) -> None:
     if first < last:
-        start, end = words[first].start(), words[last - 1].end()
+        start = words[first].start()
+        end = words[last - 1].end()
     else:
         start = end = words[first - 1].end() if first else 0
     if spans and start < end and _SMALL_GAP.fullmatch(text, spans[-1][1], start):  # a comma does not part a phrase
@@ -167,7 +168,7 @@ def _cut_at(line: str, spans: Sequence[Span], offset: int) -> tuple[Stretch, ...
 
 def excerpt(stretches: Sequence[Stretch], width: int, length: Callable[[str], int] = len) -> tuple[Stretch, ...]:
     """Return a line without its indent, in at most `width`. What is unchanged gives way to "…" first."""
-    whole = _stripped(stretches)
+    whole = _strip(stretches)
     if length(text_of(whole)) <= width:
         return whole
     if not any(stretch.is_changed for stretch in whole):
@@ -181,7 +182,7 @@ def excerpt(stretches: Sequence[Stretch], width: int, length: Callable[[str], in
     return _cut_end(_with_context(whole, context), width, length)
 
 
-def _stripped(stretches: Sequence[Stretch]) -> tuple[Stretch, ...]:
+def _strip(stretches: Sequence[Stretch]) -> tuple[Stretch, ...]:
     parts = list(stretches)
     if parts:
         parts[0] = parts[0]._replace(text=parts[0].text.lstrip())

@@ -23,21 +23,21 @@ def cost_line(after: PassCost | None, before: PassCost | None = None) -> str:
     if after is None:
         return ""
     passes = [after] if before is None else [before, after]
-    prices = ["price unknown" if one.dollars is None else dollars(one.dollars) for one in passes]
-    times = [span(one.seconds, digits=2) for one in passes]
-    calls = [counted(one.calls, "call") for one in passes]
+    prices = ["price unknown" if cost.dollars is None else dollars(cost.dollars) for cost in passes]
+    times = [span(cost.seconds, digits=2) for cost in passes]
+    calls = [counted(cost.calls, "call") for cost in passes]
     return "One pass: " + ", ".join(" → ".join(dict.fromkeys(pair)) for pair in (prices, times, calls))
 
 
-def price_advice(after: PassCost | None, before: PassCost | None = None) -> str:
-    """Return the line that sets an unknown price; "" if all are known."""
-    passes = [one for one in (after, before) if one is not None]
-    priced = {model for one in passes if one.dollars is not None for model in one.models}
-    models = [model for one in passes if one.dollars is None for model in one.models if model not in priced]
+def price_advice(after: PassCost | None, before: PassCost | None = None, *, usage: str = "{}") -> str:
+    """Return the line that sets an unknown price; "" if all are known. `usage` is the call that gets the lab."""
+    passes = [cost for cost in (after, before) if cost is not None]
+    priced = {model for cost in passes if cost.dollars is not None for model in cost.models}
+    models = [model for cost in passes if cost.dollars is None for model in cost.models if model not in priced]
     if not models:
         return ""
     model = shortened(safe_line(models[0]), MAX_MODEL_LENGTH).removesuffix("…")  # a prefix of its name is enough
-    return f"To set a price, in dollars for a million tokens in and out, use lab={advise_price(model)}"
+    return f"To set a price, in dollars for a million tokens in and out: {usage.format(advise_price(model))}"
 
 
 def spell_models(cost: PassCost) -> str:
@@ -105,11 +105,10 @@ def _share(old: float, new: float) -> str:
 
 def _spell_effect(evidence: EvidenceFigures, interval: tuple[float, float], *, is_dearer: bool) -> str:
     """Who saves wants to know the worst case. Who pays more wants to know the best one too."""
-    low, high = (end.lstrip("+-") for end in rounded_interval(*interval))
-    if (evidence.holdout_best or evidence.best) == "max":
-        (worst, worst_text), (best, best_text) = (interval[0], low), (interval[1], high)
-    else:
-        (worst, worst_text), (best, best_text) = (-interval[1], high), (-interval[0], low)
+    worst, best = interval
+    if (evidence.holdout_best or evidence.best) == "min":
+        worst, best = -best, -worst
+    worst_text, best_text = (end.lstrip("+-") for end in rounded_interval(worst, best))
     if worst == best == 0:
         return "scores the same on these rows"
     if evidence.verdict == "better":

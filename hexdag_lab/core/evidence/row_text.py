@@ -68,7 +68,7 @@ def prove_little(rows: int) -> str:
 def number_lines(changes: RowChanges) -> list[str]:
     """Return "Mended: rows 3, 17", and the same for the broken ones, for a reader who gets no text."""
     lines = []
-    kinds = (("Mended", changes.mended, _mended(changes)), ("Broken", changes.broken, _broken(changes)))
+    kinds = (("Mended", changes.mended, _mended_rows(changes)), ("Broken", changes.broken, _broken_rows(changes)))
     for name, count, rows in kinds:
         numbers = sorted(row.number for row in rows)[:MAX_NUMBERS]
         if numbers:
@@ -89,8 +89,8 @@ def room_for(changes: RowChanges) -> int:
 
 def rows_in_view(changes: RowChanges, most: int, length: int) -> list[RowTexts]:
     """Return mended rows and then broken ones, as many of each as possible. `length` limits each of their texts."""
-    mended = _mended(changes)
-    broken = _broken(changes)
+    mended = _mended_rows(changes)
+    broken = _broken_rows(changes)
     broken = broken[: max(most - most // 2, most - len(mended))]
     mended = mended[: most - len(broken)]
     # An empty text is worth a word only if other rows have one.
@@ -120,11 +120,11 @@ def row_lines(changes: RowChanges, *, with_texts: bool) -> list[str]:
     return lines
 
 
-def _mended(changes: RowChanges) -> list[ChangedRow]:
+def _mended_rows(changes: RowChanges) -> list[ChangedRow]:
     return _largest_first([row for row in changes.rows if row.gain > 0])
 
 
-def _broken(changes: RowChanges) -> list[ChangedRow]:
+def _broken_rows(changes: RowChanges) -> list[ChangedRow]:
     return _largest_first([row for row in changes.rows if row.gain < 0])
 
 

@@ -23,7 +23,7 @@ from .edit_text import EditText
 MAX_MARKDOWN_BYTES = 1_000_000  #: GitHub drops the whole summary of a step if it passes 1 MiB
 MAX_EXCERPTS = 6  #: of changed lines, in a printed report
 EXCERPT_LENGTH = 110  #: characters
-UNCHANGED = "Nothing has changed since the last check, so this is its result."
+UNCHANGED = "Nothing has changed since the last check."
 _OPTIONS_OF_CHECK = {"score", "args", "in_place", "cost"}
 _BECAUSE = ", because "
 
@@ -177,7 +177,7 @@ class ReportText(NamedTuple):
     @property
     def price_advice(self) -> str:
         """The line that sets an unknown price; mostly empty."""
-        return price_advice(*self._passes)
+        return price_advice(*self._passes, usage="hx.check(…, lab={})")
 
     @property
     def lead(self) -> str:

@@ -69,13 +69,13 @@ def listing(lines: Sequence[str], warnings: Sequence[str]) -> str:
     marked = {line.position: line.stretches for line in marked_lines(tuple(lines)) if len(line.text) > LONG_LINE}
     rows = []
     for position, line in enumerate(lines):
-        html = line[0] + "".join(map(_marked, marked[position])) if position in marked else escape(line)
+        html = line[0] + "".join(map(_mark_words, marked[position])) if position in marked else escape(line)
         rows.append(f'<div style="background:{tints.get(line[:1], "none")}">{html or " "}</div>')
     notes = "".join(f"<p><b>⚠ {escape(text)}</b></p>" for text in warnings)
     return f'<pre style="white-space:break-spaces;overflow-wrap:anywhere">{"".join(rows)}</pre>{notes}'
 
 
-def _marked(stretch: Stretch) -> str:
+def _mark_words(stretch: Stretch) -> str:
     return f"<b>{escape(stretch.text)}</b>" if stretch.is_changed and stretch.text else escape(stretch.text)
 
 

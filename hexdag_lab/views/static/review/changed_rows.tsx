@@ -54,7 +54,7 @@ function RowTable({ rows }: { rows: readonly ShownRow[] }) {
         {rows.map(({ number, is_mended: isMended, row, label, before, after }) => (
           <tr key={number} class={isMended ? "is-mended" : "is-broken"}>
             <th scope="row">
-              <span class={isMended ? "ok" : "bad"}>{isMended ? "✓ mended" : "✕ broken"}</span> {number}
+              <span class={isMended ? "ok" : "bad"}>{isMended ? "✓ mended" : "✕ broken"}</span> #{number}
             </th>
             <UserText name="Input" text={row} />
             {hasLabels && <UserText name="Label" text={label} />}
