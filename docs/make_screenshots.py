@@ -44,6 +44,33 @@ SECTIONS = {
     "Model": LINEAR,
     "Error": "mean_absolute_error(y_test, model.predict(X_test))",
 }
+ASK = """\
+import pandas as pd
+from openai import OpenAI
+
+client = OpenAI(base_url=URL, api_key="none")
+tickets = pd.read_csv("tickets.csv")
+
+
+def ask(text):
+    messages = [{"role": "user", "content": PROMPT.format(text=text)}]
+    return client.chat.completions.create(model="gpt-4o", messages=messages).choices[0].message.content"""
+PROMPT = 'PROMPT = "Sort this ticket into billing, login or shipping. Answer with one word. Ticket: {text}"'
+DEFINITIONS = "Billing means money, also for a parcel."
+SCORE_ANSWERS = 'tickets["answer"] = tickets["text"].apply(ask)\n(tickets["answer"] == tickets["queue"]).mean()'
+MISTAKES = {
+    "You charged me twice for the delivery": "shipping",
+    "I sent the parcel back and still have no refund": "shipping",
+    "Why does express shipping cost more than last month?": "shipping",
+    "The invoice in my account has the wrong address": "login",
+    "The parcel was late so please refund the postage": "shipping",
+    "My account shows a fee that I do not know": "login",
+    "Is there a customs charge on my parcel?": "shipping",
+}
+MISTAKES_WITH_DEFINITIONS = {"I paid on Monday and the parcel has not left yet": "billing"}
+TICKETS = dict.fromkeys(MISTAKES, "billing") | dict.fromkeys(MISTAKES_WITH_DEFINITIONS, "shipping")
+TICKETS |= {f"Where is order {number}?": "shipping" for number in range(4101, 4112)}
+TICKETS |= {f"The code {number} does not let me in": "login" for number in range(7301, 7312)}
 PIPELINE = """\
 from sklearn import datasets, metrics, model_selection, svm
 
@@ -83,7 +110,7 @@ def main() -> None:
     if CHROMIUM is None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
-    scenes["calls"] = shoot_calls
+    scenes |= {"calls": shoot_calls, "prompt": shoot_prompt}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -154,17 +181,44 @@ def shoot_check(browser: Browser) -> None:
     metadata = v4.reads(notebook.read_text("utf-8")).metadata
     notebook.write_text(v4.writes(v4.new_notebook(cells=cells, metadata=metadata)), "utf-8")
     with jupyterlab(browser, notebook) as page:
-        page.get_by_role("button", name="Check this notebook").click()
-        page.get_by_text("History (1 version)").wait_for()
-        edited = page.locator(".jp-CodeCell").nth(list(SECTIONS).index("Model"))
-        edited.locator(".cm-content").click()
-        page.keyboard.press("Control+a")
-        page.keyboard.insert_text(FOREST)
-        run_all(page)
-        page.get_by_text("History (2 versions)").wait_for()
+        check_edit(page, list(SECTIONS).index("Model"), FOREST)
         page.get_by_role("button", name="Let agents improve it").wait_for()
         fit_window_to_cell(page)
         shoot(page, "check")
+
+
+def shoot_prompt(browser: Browser) -> None:
+    """Dana defines her labels in the prompt, and reads what that has mended and broken. The answers are scripted."""
+
+    def answer(prompt: str) -> str:
+        text, label = next(row for row in TICKETS.items() if row[0] in prompt)
+        mistakes = MISTAKES_WITH_DEFINITIONS if "means money" in prompt else MISTAKES
+        return mistakes.get(text, label)
+
+    notebook = new_notebook().resolve()
+    rows = [f"{text},{label}" for text, label in TICKETS.items()]
+    notebook.with_name("tickets.csv").write_text("\n".join(["text,queue", *rows]), "utf-8")
+    with ScriptedEndpoint(answer) as endpoint:
+        cells = [ASK.replace("URL", repr(endpoint.url)), PROMPT, SCORE_ANSWERS]
+        metadata = v4.reads(notebook.read_text("utf-8")).metadata
+        content = v4.new_notebook(cells=list(map(v4.new_code_cell, cells)), metadata=metadata)
+        notebook.write_text(v4.writes(content), "utf-8")
+        with jupyterlab(browser, notebook) as page:
+            check_edit(page, 1, PROMPT.replace("shipping.", f"shipping. {DEFINITIONS}"))
+            page.get_by_role("region", name="Changed rows").wait_for()
+            fit_window_to_cell(page)
+            shoot(page, "prompt")
+
+
+def check_edit(page: Page, cell: int, code: str) -> None:
+    """Check the notebook, give one of its code cells another text, and run all."""
+    page.get_by_role("button", name="Check this notebook").click()
+    page.get_by_text("History (1 version)").wait_for()
+    page.locator(".jp-CodeCell").nth(cell).locator(".cm-content").click()
+    page.keyboard.press("Control+a")
+    page.keyboard.insert_text(code)
+    run_all(page)
+    page.get_by_text("History (2 versions)").wait_for()
 
 
 def shoot_one_cell(browser: Browser) -> None:

@@ -19,6 +19,7 @@ from ..core.base.wording import duration
 from ..core.runs.run import NodeState
 from ..core.studies.terms import parent_of
 from ..lab import Lab, Run, Study
+from ..views.model.changed_rows import add_row_texts
 from ..views.model.waits import waits_for
 from ..views.render import terminal, terminal_study
 from .experiment_news import ExperimentNews
@@ -221,7 +222,7 @@ def status(lab: Lab, study: Study) -> str:
 
 def print_proposal(lab: Lab, run: Run, id_: str, console: Console) -> None:
     """Print a proposal's card, and how to vote on it."""
-    proposal = run.view.state.proposals[id_]
+    proposal = add_row_texts(run, run.view.state.proposals[id_])
     terminal.print_card(console, run.view.state, proposal, lab.owner.id)
     if not proposal.terminal:
         then = f", then: hexdag-lab attach {run.id}" if lab.leads and proposal.evidence is not None else ""

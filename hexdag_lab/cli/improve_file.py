@@ -46,6 +46,7 @@ from ..plain_files.study.driver import Driver, DriverScreen, is_score_in_doubt
 from ..plain_files.study.earlier_studies import continuing, outdated_by
 from ..plain_files.study.options import StudyOptions
 from ..runtime.pools.local.head_start import expecting_lab
+from ..views.model.changed_rows import add_row_texts
 from ..views.model.without_gain import without_gain
 from ..views.render import terminal, terminal_study
 from ..views.render.terminal_verdict import print_verdict
@@ -398,7 +399,7 @@ def say_nothing_is_proposed(study: Study, file: str, console: Console) -> None:
 def print_evidence(study: Study, proposal: ProposalHandle, console: Console, viewer: str = "") -> str:
     """Print a proposal's diff, title and verdict. Return what a ballot on it passes as `seen`."""
     state = study.run.view.state
-    print_verdict(console, state, state.proposals[proposal.id], viewer)
+    print_verdict(console, state, add_row_texts(study.run, state.proposals[proposal.id]), viewer)
     return str(state.proposals[proposal.id].seen)
 
 

@@ -184,6 +184,7 @@ def _until_input_ends() -> None:
 
 def _inbox(options: argparse.Namespace) -> None:
     from ...views.model import card_model
+    from ...views.model.changed_rows import add_row_texts
     from ...views.render import terminal
     from ...views.session.expired import Renewals
 
@@ -197,8 +198,9 @@ def _inbox(options: argparse.Namespace) -> None:
             if proposal.kind == "question":
                 console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
                 continue
-            state = lab.open_run(run_of(proposal.id)).view.state
-            terminal.print_card(console, state, state.proposals[proposal.id], lab.owner.id)
+            run = lab.open_run(run_of(proposal.id))
+            state = run.view.state
+            terminal.print_card(console, state, add_row_texts(run, state.proposals[proposal.id]), lab.owner.id)
             if words := card_model.whole(state, state.proposals[proposal.id], lab.owner.id, mark="│ "):
                 text = words if options.full else "the text is shortened; hexdag-lab inbox --full shows all of it"
                 console.print(text, soft_wrap=True)

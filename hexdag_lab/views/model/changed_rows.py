@@ -2,13 +2,27 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from ...core.base.wording import counted
 from ...core.evidence.row_changes import RowChanges
 from ...core.evidence.row_text import count_line, has_texts, limits_of, number_lines, room_for, rows_in_view
+from ...core.proposals.proposal import Proposal
+from ...lab import Run
+from ...lab.lab import connection_of, lab_of
 from .review_data import ChangedRowsData, ShownRow
 
 MAX_ROWS = 200  #: that a page gets; Python has the others
 MAX_TEXT_LENGTH = 500  #: characters of an input, a label or an answer
+
+
+def add_row_texts(run: Run, proposal: Proposal) -> Proposal:
+    """Return a proposal for a live screen or a terminal. In the journal, its changed rows have no texts."""
+    if proposal.evidence is None or proposal.evidence.row_changes is None:
+        return proposal
+    from ...lab.scored_rows.of_studies import with_row_texts  # NumPy is slow to load
+
+    return replace(proposal, evidence=with_row_texts(connection_of(lab_of(run)), proposal.evidence))
 
 
 def changed_rows(changes: RowChanges | None, *, with_texts: bool) -> ChangedRowsData | None:

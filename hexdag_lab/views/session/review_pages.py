@@ -14,6 +14,7 @@ from ...lab import Run
 from ...lab.history.answers import answers_for
 from ...lab.lab import connection_of, study_ids
 from ...lab.run_index import RunRow
+from ..model.changed_rows import add_row_texts
 from ..model.messages import BoardRequest, ExperimentRequest, ToPage
 from ..model.parts import choices_data, hidden_columns
 from ..model.review import no_review, review_data
@@ -56,6 +57,7 @@ class ReviewPages:
         if (proposal := state.proposals.get(id_)) is None:
             return no_review(f"The run {run.id} has no proposal {id_}.")
         renewal = next((new for new in self._renewals.of_run(state) if new.renews == id_), None)
+        proposal = add_row_texts(run, proposal)
         found = review_data(state, proposal, time.time(), self._user.viewer, renewal=renewal)
         if (card := found["card"]) is not None and card["version"]:
             card["receipt"] = receipt_of(run, cast(dict[str, object], card))

@@ -23,6 +23,7 @@ from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.run_view import RunView, items_in
 from ..model import models, run_panel
 from ..model.calls import box_labels
+from ..model.changed_rows import add_row_texts
 from ..model.decision import decided, decision, expired
 from ..model.graph import Stream
 from ..model.items import ItemsAsked, item_page
@@ -220,9 +221,10 @@ class RunScreen:
         about = proposal, state.trials.get(proposal.id)
         if proposal.terminal and (made := self._decided.get(proposal.id)) is not None and all(map(is_, made[0], about)):
             return made[1]
-        card = decision(state, proposal, now, self._viewer, with_texts=not proposal.terminal)
-        if proposal.terminal:
-            self._decided[proposal.id] = about, card
+        if not proposal.terminal:
+            return decision(state, add_row_texts(self.run, proposal), now, self._viewer, with_texts=True)
+        card = decision(state, proposal, now, self._viewer)
+        self._decided[proposal.id] = about, card
         return card
 
     def _more(self, moment: Moment, view: RunView) -> dict[str, Any]:
