@@ -17,12 +17,15 @@ MAX_LABELS = 100  #: more are free texts, and no classes
 MAX_BRIEF_LENGTH, MAX_LENGTH = 300, 2000  #: characters of an input, a label or an answer
 
 
-def wrong_rows(study: Study, experiment: Experiment, agent: str, *, in_full: bool = False) -> dict[str, str]:
-    """Return the wrong rows and the labels as part of an answer; nothing unless the study shares them."""
-    if not study.terms.shares_rows or experiment.score is None:
+def wrong_rows(study: Study, experiment: Experiment, *, sees_rows: bool, in_full: bool = False) -> dict[str, str]:
+    """Return the wrong rows and the labels as part of an answer; nothing unless the agent may read them.
+
+    `sees_rows`: whether its own invitation has `rows=True`."""
+    terms = study.terms
+    if experiment.score is None or not (terms.shares_rows or (sees_rows and terms.calls.are_made)):
         return {}
     try:
-        wrong = study.wrong_rows(experiment, by=agent)
+        wrong = study.wrong_rows(experiment)
     except Refused as refused:
         return {"wrong_rows": f"not shown: {refused.message}"}
     shown = wrong.rows if in_full else wrong.rows[:MAX_IN_BRIEF]

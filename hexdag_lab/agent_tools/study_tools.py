@@ -62,7 +62,7 @@ def study(toolbox: Toolbox, run: str = "", study: str = "", tokens: int = STUDY_
     answer = study_text.overview(found)
     answer["code"] = experiment_text(found, best, "", connection_of(toolbox.lab).shipping)
     answer["inputs"] = study_text.inputs_text(found, best)
-    answer |= row_text.wrong_rows(found, best, toolbox.agent)
+    answer |= row_text.wrong_rows(found, best, sees_rows=toolbox.sees_rows)
     answer |= study_text.checks(found) | study_text.history(found) | study_text.notes(found)
     toolbox.notes_read[found.id] = len(found.notes)
     return answer | {"next": "try new ideas with `experiment`, then call `leave_study`" if found.open else _ENDED}
@@ -211,7 +211,7 @@ def experiments(toolbox: Toolbox, experiment: str = "", run: str = "", study: st
         return {"study": found.id, "best": found.best.id, "tried": tried} | study_text.notes(found, in_full=True)
     named = found.experiment(experiment)
     answer = study_text.details(found, named, connection_of(toolbox.lab).shipping)
-    answer |= row_text.wrong_rows(found, named, toolbox.agent, in_full=True)
+    answer |= row_text.wrong_rows(found, named, sees_rows=toolbox.sees_rows, in_full=True)
     return answer | first_images(answer["images"])
 
 

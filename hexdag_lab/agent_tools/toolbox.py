@@ -95,14 +95,16 @@ class Toolbox:
             raise Refused(text, rule="too-many-calls", fix=fix)
 
     @property
-    def _rows(self) -> bool:
-        """A new invitation without rows counts at once, also for a server that is running."""
+    def sees_rows(self) -> bool:
+        """Whether it may see data. A new invitation without rows counts at once, also for a server that is running."""
         return self._with_rows and (self._guest is None or self._guest.rows)
 
     def _seen(self, run: Run) -> AssistantView:
         if not (hidden := hidden_nodes(self.lab, self.agent, run)):
-            return AssistantView(run, rows=self._rows)
-        return AssistantView(run, rows=self._rows, hidden=hidden, hidden_code=hidden_code(self.lab, self.agent, run))
+            return AssistantView(run, rows=self.sees_rows)
+        return AssistantView(
+            run, rows=self.sees_rows, hidden=hidden, hidden_code=hidden_code(self.lab, self.agent, run)
+        )
 
     def study_of(self, run: str = "", study: str = "") -> Study:
         """Return the study that the arguments of a tool mean. Raises `Refused`."""
@@ -186,7 +188,7 @@ class Toolbox:
         found = self._run(run)
         state = found.state
         offered = connection_of(self.lab).names.of(found.id)
-        text = source_text(found, node, offered, hidden_code(self.lab, self.agent, found, offered), rows=self._rows)
+        text = source_text(found, node, offered, hidden_code(self.lab, self.agent, found, offered), rows=self.sees_rows)
         self._read |= {(found.id, name): state.version for name in ([node] if node else state.dag)}
         return {"run": found.id, "version": state.version, "text": text}
 
@@ -252,7 +254,7 @@ class Toolbox:
         found = self._run(run)
         other = (self._run(str(a)),) if b == "" else (_number(a), _number(b))
         hidden = frozenset[str]().union(*(self._seen(one).hidden for one in (found, *other) if isinstance(one, Run)))
-        text = AssistantView(found, rows=self._rows, hidden=hidden).compare(*other)
+        text = AssistantView(found, rows=self.sees_rows, hidden=hidden).compare(*other)
         return {"run": found.id, "text": framed_lines(text, "comparison", WHOLE)}
 
     def outcome(self, proposal: str, seconds: float = WAIT) -> dict[str, Any]:

@@ -30,7 +30,7 @@ def rows_of_fit(connection: Connection, state: RunState, fit: Progress) -> Trace
     """Return the rows that a fit has scored; None if its score is gone, or has no marks."""
     terms = study_of(state).terms
     measure = measure_of(state, fit)
-    score = read_or_none(measure and measure.values, connection.shipping.read)
+    score = read_or_none(None if measure is None else measure.values, connection.shipping.read)
     if not isinstance(score, Score) or score.by_row is None:
         return None
     run = connection.feed(parent_of(state.run)).state

@@ -18,7 +18,7 @@ from ...core.runs.value import Kept
 from ...worker.scores.row_hashes import Hashes, row_hashes
 from ...worker.scores.row_marks import RowMarks, cells_of, text_of
 from ...worker.scores.score import Score
-from ...worker.scores.score_rows import rows_digest
+from ...worker.scores.score_rows import one_mark, rows_digest
 from .columns import RowColumn, columns_of
 
 MAX_STEP = 5  #: of a slice such as `labels[::2]`
@@ -93,7 +93,7 @@ class TracedRows:
     def _handed_over(self, key: str) -> list[str]:
         result = self._read(self.graph.node)
         column = result.get(key) if isinstance(result, Mapping) else None
-        if not (isinstance(column, list | tuple) or getattr(column, "shape", ())):
+        if not isinstance(column, list | tuple) and not getattr(column, "shape", None):
             return []
         cells = cells_of(column)
         return [text_of(cell) for cell in cells] if len(cells) == self.score.rows else []
@@ -133,10 +133,8 @@ class TracedRows:
 
     @cached_property
     def _places(self) -> _Places | None:
-        # What the first maker takes comes first, because its answers are in that order.
-        for column in self._columns_in([*self._given, *self._made]) if len(self.by_row.inputs) else ():
-            if (positions := _find_inputs(column.hashes, self.by_row.inputs)) is not None:
-                return _Places(len(column), positions)
+        if (places := self._places_of_inputs()) is not None:
+            return places
         by_answers, by_labels = self._selections_of_answers(), self._selections_of_labels.keys()
         for found in (by_answers & by_labels, by_answers, by_labels):
             if len(found) == 1:
@@ -144,6 +142,17 @@ class TracedRows:
         count = self.score.rows
         is_whole = any(len(column) == count for column in self._columns_in(self._made or self._given))
         return _Places(count, range(count)) if is_whole else None
+
+    def _places_of_inputs(self) -> _Places | None:
+        """What the first maker takes comes first, because its answers are in that order."""
+        if not len(self.by_row.inputs):
+            return None
+        lengths = {len(column) for column in self._columns_in(self._made)}
+        columns = self._columns_in([*self._given, *self._made])
+        for column in sorted(columns, key=lambda column: len(column) not in lengths):
+            if (positions := _find_inputs(column.hashes, self.by_row.inputs)) is not None:
+                return _Places(len(column), positions)
+        return None
 
     def _selections_of_answers(self) -> set[_Places]:
         makers = [name for name in self._made if name in self.graph.makers]
@@ -186,8 +195,8 @@ class TracedRows:
         return list(others.values())
 
     @cached_property
-    def _graded(self) -> tuple[RowColumn, RowColumn] | None:
-        """The answers and the labels whose comparison explains the marks best."""
+    def _graded(self) -> list[tuple[RowColumn, RowColumn]]:
+        """The answers and the labels whose comparison explains the marks best. Parsed answers come last."""
         is_right = ~wrong_rows_of(self.score)
         pairs = [
             (answers, labels)
@@ -202,18 +211,19 @@ class TracedRows:
             exact, loose = ((match & is_right).sum() / max(1, (match | is_right).sum()) for match in matches)
             return max(exact, loose), exact
 
-        best = max(pairs, key=agreement, default=None)
-        return best if best is not None and agreement(best)[0] >= MIN_AGREEMENT else None
+        agreements = list(map(agreement, pairs))
+        best = max([*agreements, (MIN_AGREEMENT, 0.0)])
+        return [pair for pair, found in zip(pairs, agreements, strict=True) if found == best]
 
     @cached_property
     def _answer_column(self) -> RowColumn | None:
-        return self._graded[0] if self._graded else next(iter(self._aligned(self._made)), None)
+        return self._graded[-1][0] if self._graded else next(iter(self._aligned(self._made)), None)
 
     @cached_property
     def _label_column(self) -> RowColumn | None:
         """If no answer is right, or a judge grades them, the labels are the one column that is left."""
         if self._graded:
-            return self._graded[1]
+            return self._graded[-1][1]
         columns = self._possible_labels
         if len(columns) > 1:  # without ids
             columns = [column for column in columns if len(set(column.texts)) < len(column)]
@@ -238,10 +248,16 @@ class TracedRows:
         """Return the nodes that turn answers into marks: those below the answers that also take the rows."""
         if not self._made:
             return []
-        answering = self._made[0] if self._answer_column is None else self._answer_column.node
-        below = [name for name in self._made if name in self.graph.dag.below(answering)]
+        answering = self._graded[0][0].node if self._graded else self._made[0]
+        after_answers = self.graph.dag.below(answering)
+        below = [name for name in self._made[1:] if name in after_answers or self._has_marks(name)]
         given = {name for name in self._given if self.has_rows(name)}
         return [*(name for name in below if given.intersection(self.graph.taken_by(name))), self.graph.node]
+
+    def _has_marks(self, name: str) -> bool:
+        places, marks = self._places, self.by_row.marks.tolist()
+        columns = (column for column in self._aligned([name]) if column.is_flat)
+        return places is not None and any([*map(one_mark, places.select(one.cells))] == marks for one in columns)
 
     def settings_of(self, name: str) -> list[str]:
         """Return the nodes and inputs that a node takes, other than answers and rows."""
