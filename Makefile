@@ -90,10 +90,10 @@ deep-newest: node-modules
 	HEXDAG_DEPTH= .venv-newest/bin/python -m pytest $(call DURATIONS,-alone) -p no:cacheprovider \
 		-m "alone and (browser or kernel)" $(call tests-with,mark\.alone)
 
-test-training: install ## torch, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
+test-training: install ## torch, Keras, CatBoost, numba and a Hugging Face model in the sandbox, from an environment of their own
 	@sh .ci/training
 	.venv-training/bin/python -m pytest --timeout 600 tests/worker/sandbox/test_training.py tests/plain_files/test_copy_kinds.py \
-		tests/plain_files/test_warm_parent.py
+		tests/plain_files/test_warm_parent.py tests/plain_files/test_networks.py
 
 test-model-clients: install ## the newest releases of the libraries that call models, against a local server
 	@sh .ci/model-clients

@@ -166,7 +166,8 @@ def _entries(text: ReportText, width: int) -> list[_ReportEntry]:
         place = finding.spell_place("terminal")
         worth = "" if finding.honest_value is None else f"without that, {rounded_as_printed(finding.honest_value)}"
         whole = _rows(f"{mark} {finding.text}", width, style)
-        whole += _rows(" · ".join(filter(None, (place, worth, finding.check))), width, "dim", indent="  ")
+        details = " · ".join(filter(None, (place, worth)))
+        whole += _rows(f"{details} [{finding.check}]".lstrip(), width, "dim", indent="  ")
         whole += _rows(spell_advice(finding, "terminal"), width, indent="  ")
         short = f"{mark} {': '.join(filter(None, (place, finding.text)))}"
         entries.append(_ReportEntry(whole, _rows(short, width, style, most=1)))

@@ -39,7 +39,7 @@ _LOST_SCORES: dict[LostScore, tuple[str, str]] = {
         "count on the test rows, and divide by their number, as in `correct / len(y_test)`",
     ),
     "training": (
-        "is computed only in training mode",
+        "is computed only in training mode, and no test rows are scored outside it",
         "call `model.eval()` after the training, and then score the test rows",
     ),
 }

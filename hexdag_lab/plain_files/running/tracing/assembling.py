@@ -75,8 +75,12 @@ class ScoreAssembler(CodeListener):
     def note_model_call(self, call: ModelCall) -> None:
         """Note that a model gets some rows."""
         loop = self._innermost_loop()
-        is_of_item = call.is_network and loop is not None and _is_batch_of(self.loop_items[loop][1], call.rows)
-        call = call._replace(loop=loop, cut=self.last_slice, is_of_item=is_of_item)
+        call = call._replace(loop=loop)
+        item = None if loop is None else self.loop_items[loop][1]
+        parts = list(hooks.parts_of(list(item.values()) if isinstance(item, dict) else item))
+        # An item with a name, as in `("test", X_test, y_test)`, is a whole set of rows.
+        if not isinstance(loop, hooks.ListedLoop) and not any(isinstance(part, str) for part in parts):
+            call = call._replace(cut=self.last_slice, is_of_item=any(length(part) == call.rows for part in parts))
         self._is_prediction_constant = call.is_network  # its classes are not known here
         for score in self.passes.add(call):
             self.on_retraction(score.call)
@@ -103,7 +107,7 @@ class ScoreAssembler(CodeListener):
         if not self.passes.hold_back(score):
             self._pass_on(score)
         elif self.calls and (latest := self.passes.latest) is not None:
-            self.on_lost_score("training" if latest.is_trained else "batch", self.calls[-1])
+            self.on_lost_score("training" if latest.last.is_training else "batch", self.calls[-1])
 
     def _pass_on(self, score: PlacedScore) -> None:
         outer = self.calls
@@ -135,7 +139,7 @@ class ScoreAssembler(CodeListener):
         is_new = site not in self._tallies.recent
         self._tallies.add(site, metric, CountedPart(left, right, terms), self._innermost_loop())
         if is_new and (latest := self.passes.latest) is not None and _may_be_predicted(left, right, latest.last.rows):
-            self.on_lost_score("count", site)
+            self.on_lost_score("training" if latest.last.is_training else "count", site)
 
     def on_quotient(self, site: RawSite, total: Any, rows: Any) -> None:
         """Report a score if a count is divided by its number of rows."""
@@ -205,9 +209,3 @@ def _sum_of(values: Any) -> float | None:
 
 def _may_be_predicted(left: Any, right: Any, rows: int) -> bool:
     return length(left) == length(right) and length(left) in (0, rows)
-
-
-def _is_batch_of(item: Any, rows: int) -> bool:
-    """An item with a name, as in `("test", X_test, y_test)`, is a whole set of rows."""
-    parts = list(hooks.parts_of(list(item.values()) if isinstance(item, dict) else item))
-    return any(length(part) == rows for part in parts) and not any(isinstance(part, str) for part in parts)

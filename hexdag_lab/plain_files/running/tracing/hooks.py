@@ -40,12 +40,24 @@ class CallSite(NamedTuple):
     is_statement: bool
 
 
+class RowSlice(NamedTuple):
+    """A subscript such as `X[i : i + 64]`."""
+
+    site: RawSite
+    start: int
+    stop: int
+
+
+class ListedLoop:
+    """The key of a loop whose items are written out, as in `for X in (X_val, X_test)`. These are no batches."""
+
+
 class CodeListener:
     """Gets what her code does. This one only keeps the items of her loops, and the last slice with both bounds."""
 
     def __init__(self) -> None:
         self.loop_items: dict[object, tuple[int, Any]] = {}
-        self.last_slice: slice | None = None
+        self.last_slice: RowSlice | None = None
 
     def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
         """Return what is called in place of a function."""
@@ -143,7 +155,7 @@ class Selecting:
         listener = _current.listener
         rows = key[0] if type(key) is tuple and key else key
         if type(rows) is slice and isinstance(rows.start, Integral) and isinstance(rows.stop, Integral):
-            listener.last_slice = rows
+            listener.last_slice = RowSlice(self._site, int(rows.start), int(rows.stop))
         return listener.select(self._site, self._source, key)
 
 
@@ -193,11 +205,11 @@ def root(value: Any) -> Any:
     return value
 
 
-def loop(items: Iterable[Any]) -> Iterator[Any]:
+def loop(items: Iterable[Any], is_listed: bool = False) -> Iterator[Any]:
     """`for item in items` becomes `for item in loop(items)`."""
     listener = _current.listener
     current = listener.loop_items
-    token = object()
+    token = ListedLoop() if is_listed else object()
     try:
         for numbered in enumerate(items):
             current[token] = numbered

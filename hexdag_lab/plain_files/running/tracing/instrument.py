@@ -18,6 +18,7 @@ from .spellings import (
     callee_name,
     counted_comparison,
     errors_within_sum,
+    is_written_out,
     may_be_rows,
     may_count,
     operand_of,
@@ -106,9 +107,10 @@ class _Instrumenter(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def visit_For(self, node: ast.For | ast.comprehension) -> ast.AST:
+        is_listed = is_written_out(node.iter)
         self.generic_visit(node)
         if not getattr(node, "is_async", False):
-            node.iter = _hook("loop", node.iter, node.iter)
+            node.iter = _hook("loop", node.iter, node.iter, _constant(is_listed))
         return node
 
     visit_comprehension = visit_For

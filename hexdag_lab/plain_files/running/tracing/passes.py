@@ -17,7 +17,7 @@ import pandas as pd
 from ....core.runs.sandbox import MB
 from ...rows.labels import Array, RowNumbers, length, take
 from ...rows.scorers import LibraryScorer
-from .hooks import CallSite
+from .hooks import CallSite, RowSlice
 from .loaders import Sampling
 from .outputs import follows_from, is_output
 from .snapshots import size_of
@@ -51,7 +51,7 @@ class ModelCall(NamedTuple):
     features: Any
     loop: object = None
     is_training: bool = False
-    cut: slice | None = None
+    cut: RowSlice | None = None
     is_of_item: bool = False
 
     @property
@@ -130,8 +130,9 @@ class Pass:
         last = self.last
         if self.sampling is not None:
             return sampling in (None, self.sampling)  # a loader with workers draws its batches ahead
-        if last.cut is not None and call.cut is not None and call.cut.start == last.cut.stop:
-            return bool(last.cut.stop - last.cut.start == last.rows)
+        if _is_next_slice(last, call):
+            # Outside a `for` loop, a function may also get the bounds of the training rows and of the test rows.
+            return call.loop is not None or self.is_batched or (call.is_network and call.rows == last.rows)
         if not (call.is_network and call.is_of_item and last.is_of_item):
             return False
         # Two tables of different lengths are more likely the training rows and the test rows.
@@ -231,7 +232,8 @@ class Passes:
         if latest is None or latest.last.rows != len(score.call.arguments[0]):
             return False
         if not latest.is_trained:
-            latest.scores.setdefault((score.sites, score.call.identity), []).append(score)
+            scores = latest.scores.setdefault((score.sites, score.call.identity), [])
+            scores[latest.calls - 1 :] = [score]  # one for each call, also if a bootstrap scores it again and again
         return latest.is_batched
 
     def end_loop(self, loop: object) -> list[PlacedScore]:
@@ -260,6 +262,12 @@ class Passes:
     def clear(self) -> None:
         """Free the user's tables and models."""
         self._recent.clear()
+
+
+def _is_next_slice(last: ModelCall, call: ModelCall) -> bool:
+    if last.cut is None or call.cut is None or last.cut.site != call.cut.site:
+        return False
+    return call.cut.start == last.cut.stop == last.cut.start + last.rows
 
 
 def _may_come_from(values: Array, output: Any) -> bool:

@@ -102,6 +102,13 @@ def errors_within_sum(call: ast.Call) -> dict[ast.expr, str]:
     return {} if term is None else summed_errors(term)
 
 
+def is_written_out(items: ast.expr) -> bool:
+    """Return whether the code lists the items of a loop, also within `zip` or `enumerate`."""
+    if isinstance(items, ast.Call) and callee_name(items) in ("enumerate", "zip"):
+        return any(map(is_written_out, items.args))
+    return isinstance(items, ast.Tuple | ast.List)
+
+
 def written_fractions(text: ast.JoinedStr) -> Iterator[tuple[ast.Name, ast.FormattedValue]]:
     """Yield both numbers of each `{hits}/{n}` in an f-string, unless it also divides, and so tells its units."""
     if any(isinstance(node, ast.Div) for node in ast.walk(text)):
