@@ -14,6 +14,7 @@ from ...core.base.wording import counted, listed
 from ...core.dag.cells import Place
 from ...core.evidence.finding import Finding, caution, failed, not_run, passed, remark
 from .alignment import AlignedScore
+from .calls import RecordedCall
 from .probe import ProbeResult
 from .row_map import RowMap
 from .scored_pass import AnsweredRow, ScoredPass, ScoreName
@@ -93,7 +94,13 @@ def check_failed_calls(facts: PassFacts) -> Iterator[Finding]:
 def check_cut_answers(facts: PassFacts) -> Iterator[Finding]:
     """Have answers hit their token limit?"""
     scored = facts.scored
-    cut = [row for row in scored.rows if any(scored.calls[number].receipt.is_cut for number in row.calls)]
+    classes = facts.classes()
+
+    def is_cut(call: RecordedCall) -> bool:
+        """A limit may be just enough for the longest label."""
+        return call.receipt.is_cut and words_of(call.answer()) not in classes
+
+    cut = [row for row in scored.rows if any(is_cut(scored.calls[number]) for number in row.calls)]
     if not cut:
         yield passed("cut_answers", "No answer was cut off")
         return

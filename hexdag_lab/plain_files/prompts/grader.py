@@ -26,6 +26,7 @@ from .values import Scalar
 from .words import mentions
 
 _DISPLAY = re.compile(r"p?print|display|write|set_(postfix|description)|debug|info|warn(ing)?|error|exception|sleep")
+_PLACEHOLDER = re.compile(r"\{[\w!:.\[\]]*\}|%s|\$\w+")
 _BLOCKS = ("body", "orelse", "finalbody", "handlers", "cases")
 _JUMPS = (ast.Return, ast.Break, ast.Continue, ast.Raise)
 
@@ -126,14 +127,13 @@ def describe_grader(
     relevant = _leading_to(scoring.keys(), code.statements, _run_after(tracer, scoring.keys()))
     grading = reached | _in_functions_of_judge(tracer, judging, asking)
     grader = [statement for statement in code.statements if statement in grading and statement in relevant]
-    of_model = [seen.call for number, seen in enumerate(tracer.calls) if number not in judge_calls]
-    constants = {
-        (texts[statement], expression): value
-        for statement in grader
-        for expression, value in _constants(
-            rows, statement, asking, of_model[:1] if not judging & _ends(statement) else []
-        )
-    }
+    of_rows = (number for number, owners in enumerate(rows.owners) if owners and number not in judge_calls)
+    samples = list({tracer.calls[number].stack: tracer.calls[number].call for number in of_rows}.values())
+    constants = {}
+    for statement in grader:
+        asks_judge = not judging.isdisjoint(_ends(statement))
+        for expression, value in _constants(rows, statement, asking, [] if asks_judge else samples):
+            constants[texts[statement], expression] = value
     judges = frozenset(_options_of(tracer.calls[number].call) for number in judge_calls)
     return Grader({texts[one]: locate(one) for one in grader}, frozenset(texts.values()), constants, judges)
 
@@ -196,12 +196,13 @@ def _constants(
         node = tracer.code.sites[site].node
         if node in in_holes or (value := tracer.constant_at(site)) is None:
             continue
-        pieces = re.split(r"\{[^{}]*\}|%s", value)
-        is_of_request = any(
-            all(mentions(call.texts.request, piece) for piece in pieces if piece.strip()) for call in model_calls
-        )
-        if not (is_of_request and any(character.isalpha() for character in value)):
+        if not any(_is_sent(value, call) for call in model_calls):
             yield ast.unparse(node), value
+
+
+def _is_sent(template: str, call: RecordedCall) -> bool:
+    pieces = [piece for piece in _PLACEHOLDER.split(template) if any(map(str.isalpha, piece))]
+    return bool(pieces) and all(mentions(call.texts.request, piece) for piece in pieces)
 
 
 def _options_of(call: RecordedCall) -> str:

@@ -117,22 +117,28 @@ class PromptEdit:
     def _compare(self, base: BaseCode, allowance: CallAllowance | None) -> _JudgedPrompt:
         new = self._new
 
-        def unchecked(old: ScoredPass | None, why: str, changes: RowChanges | None = None) -> BaseComparison:
-            evidence = replace(_evidence(old, new, why, self._uses), row_changes=changes or self._costs(old))
+        def unchecked(old: ScoredPass | None, why: str) -> BaseComparison:
+            evidence = replace(_evidence(old, new, why, self._uses), row_changes=self._costs(old))
             return BaseComparison(base.name, evidence, base.version)
 
+        if why := _explain_left_out(sum(row.failure == "transient" for row in new.rows), len(new.rows)):
+            return self._until_next_check(unchecked(None, why))
         self._report(f"Running {base.name} on its recorded answers")
         try:
             old = self._runs.read_base(base, new, allowance)
         except Refused as refused:
-            return self._without_base(base, refused, unchecked(None, _explain_refusal(base, refused)))
+            if refused.rule in ("cost", "sandbox"):
+                return self._until_next_check(unchecked(None, _as_sentence(refused)))
+            why = f"{base.name} cannot be compared: {refused.message}. Choose another base."
+            return _JudgedPrompt(unchecked(None, why), False)
         of_base, of_file = ([finding for finding in side.findings if finding.spoils_score] for side in (old, new))
         paired = pair_rows(old, new)
         other = _other_evaluation(old, new, paired, base.name)
         if of_file:
             comparison = unchecked(old, str(of_file[0]))
-            keep_reason = "failed_check" if fails_newly(of_base, of_file) else None
-            return _JudgedPrompt(replace(comparison, keep_reason=keep_reason), True if keep_reason else not other)
+            if fails_newly(of_base, of_file):
+                return _JudgedPrompt(replace(comparison, keep_reason="failed_check"), True)
+            return _JudgedPrompt(comparison, not other)
         if of_base:
             of_old = MetricFacts()._replace(value=old.value)
             of_new = MetricFacts()._replace(name=new.name.metric, value=new.value, best=new.best)
@@ -144,19 +150,17 @@ class PromptEdit:
             return _JudgedPrompt(unchecked(old, other), False)
         if base.uncompared:
             return _JudgedPrompt(unchecked(old, base.uncompared), True)
-        if why := _explain_left_out(paired):
-            self._checked.sources = None  # the next check asks again, although nothing has changed
-            return _JudgedPrompt(unchecked(old, why), True)
+        if why := _explain_left_out(paired.left_out, len(paired.numbers) + paired.left_out):
+            return self._until_next_check(unchecked(old, why))
         try:
             return _JudgedPrompt(self._judge(base, old, paired), True)
         except SchemaError as error:  # the metric does not take what one side predicts
             return _JudgedPrompt(unchecked(old, f"The difference has no interval: {error}."), True)
 
-    def _without_base(self, base: BaseCode, refused: Refused, comparison: BaseComparison) -> _JudgedPrompt:
-        if refused.rule in ("cost", "sandbox"):
-            self._checked.sources = None
-            return _JudgedPrompt(comparison, None)
-        return _JudgedPrompt(comparison, False)
+    def _until_next_check(self, comparison: BaseComparison) -> _JudgedPrompt:
+        """The server or the limit may be another by then, so that check runs although the file has not changed."""
+        self._checked.sources = None
+        return _JudgedPrompt(comparison, None)
 
     def _costs(self, old: ScoredPass | None) -> RowChanges:
         models = self._runs.table.models
@@ -166,13 +170,7 @@ class PromptEdit:
     def _judge(self, base: BaseCode, old: ScoredPass, paired: PairedRows) -> BaseComparison:
         new = self._new
         groups = group_rows([paired.before, paired.after])
-        before = values_of(old, paired.before, groups, new.scale)
-        after = values_of(new, paired.after, groups)
-        only_seeds = self._differs_only_in_seeds(base)
-        judgement = judge(PairedScores([before], [after]), best=new.best, versions=self._uses, only_seeds=only_seeds)
-        judgement = _doubt_unprobed(_allow_for_unseen_rows(judgement, old, new, paired), new)
-        if only_seeds and judgement.keep_reason == "same":
-            judgement = judgement._replace(keep_reason="only_seed")
+        judgement = judge_passes(old, new, paired, uses=self._uses, only_seeds=self._differs_only_in_seeds(base))
         evidence = replace(
             _evidence(old, new, judgement.why, self._uses),
             verdict=judgement.verdict,
@@ -199,6 +197,20 @@ class PromptEdit:
         return base.has_only_other_seeds or dump_with_seeds(old) != dump_with_seeds(new)
 
 
+def judge_passes(
+    old: ScoredPass, new: ScoredPass, paired: PairedRows, *, uses: int = FIRST_USES, only_seeds: bool = False
+) -> EditVerdict:
+    """Return the verdict on two passes with the same rows and grader. Raises `SchemaError` if the metric fails."""
+    groups = group_rows([paired.before, paired.after])
+    before = values_of(old, paired.before, groups, new.scale)
+    after = values_of(new, paired.after, groups)
+    judgement = judge(PairedScores([before], [after]), best=new.best, versions=uses, only_seeds=only_seeds)
+    judgement = _allow_for_unseen_rows(judgement, old, new, paired)
+    if only_seeds and judgement.keep_reason == "same":
+        return judgement._replace(keep_reason="only_seed")
+    return _doubt_unprobed(judgement, new)
+
+
 def _other_evaluation(old: ScoredPass, new: ScoredPass, paired: PairedRows | None, base: str) -> str:
     """Return why the two scores cannot be compared; "" if they can."""
     if paired is None:
@@ -220,12 +232,11 @@ def _other_evaluation(old: ScoredPass, new: ScoredPass, paired: PairedRows | Non
     return OtherEvaluation("metric", f"The grader has changed, which is {grader}").spell(str(place), base)
 
 
-def _explain_left_out(paired: PairedRows) -> str:
-    count = len(paired.numbers) + paired.left_out
-    if paired.left_out <= MAX_LEFT_OUT * count:
+def _explain_left_out(left_out: int, count: int) -> str:
+    if left_out <= MAX_LEFT_OUT * count:
         return ""
     return (
-        f"The calls for {paired.left_out:,} of {count:,} rows have failed, and a verdict may leave out only "
+        f"The calls for {left_out:,} of {count:,} rows have failed, and a verdict may leave out only "
         f"{100 * MAX_LEFT_OUT:.0f} %. Check again when the server answers: only the failed calls are sent."
     )
 
@@ -256,12 +267,6 @@ def _doubt_unprobed(judgement: EditVerdict, new: ScoredPass) -> EditVerdict:
         "list, and let the file itself ask for the answers that it scores."
     )
     return judgement._replace(verdict="unchecked", why=why, keep_reason=None)
-
-
-def _explain_refusal(base: BaseCode, refused: Refused) -> str:
-    if refused.rule in ("cost", "sandbox"):
-        return _as_sentence(refused)
-    return f"{base.name} cannot be compared: {refused.message}. Choose another base."
 
 
 def _as_sentence(refused: Refused | None) -> str:

@@ -1,0 +1,210 @@
+"""`hx.check` on files that call a model over HTTP: what it says of an edit, and what that costs."""
+
+from __future__ import annotations
+
+import json
+import re
+import zlib
+from pathlib import Path
+from types import SimpleNamespace
+
+import nbformat
+import pandas as pd
+import pytest
+import requests
+
+import hexdag_lab as hx
+from hexdag_lab.cli.main import main
+from hexdag_lab.core.base.errors import Refused
+from hexdag_lab.model_calls.recorder import recording
+from hexdag_lab.plain_files.prompts.kernel_calls import record_calls_of
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
+from tests.prompts.tickets import model, tickets
+
+pytestmark = pytest.mark.slow
+
+ROWS = 60
+ASK = """\
+import os, requests
+def ask(prompt, model="gpt-4o-mini"):
+    body = {"model": model, "messages": [{"role": "user", "content": prompt}]}
+    response = requests.post(os.environ["TICKETS_URL"] + "/chat/completions", json=body)
+    response.raise_for_status()
+    return response.json()["choices"][0]["message"]["content"]
+"""
+COUNTED = (
+    ASK
+    + """\
+import csv
+PROMPT = "Be wordy: {}"
+correct = 0
+rows = list(csv.DictReader(open("tickets.csv")))
+for row in rows:
+    try:
+        pred = ask(PROMPT.format(row["text"]))
+    except requests.RequestException:
+        pred = "error"
+    correct += pred == row["label"]
+print(f"accuracy: {correct / len(rows):.3f}")
+"""
+)
+PLAIN = COUNTED.replace("Be wordy", "Sort")
+CAREFUL = COUNTED.replace("Be wordy", "Sort carefully")
+
+
+@pytest.fixture
+def server(tmp_path, monkeypatch):
+    """Its `script` can be replaced, and `paid()` counts the calls since it was last asked."""
+    monkeypatch.chdir(tmp_path)
+    pd.DataFrame(tickets(ROWS), columns=["text", "label"]).to_csv("tickets.csv", index=False)
+    state = SimpleNamespace(script=model)
+    with ScriptedEndpoint(lambda prompt: state.script(prompt)) as endpoint:
+
+        def paid():
+            count = len(endpoint.asked)
+            endpoint.asked.clear()
+            return count
+
+        state.paid = paid
+        state.url = endpoint.url
+        monkeypatch.setenv("TICKETS_URL", endpoint.url)
+        yield state
+
+
+def check(program, **options):
+    Path("job.py").write_text(program)
+    return hx.check("job.py", **options)
+
+
+def test_an_edit_of_the_parsing_is_free_and_one_of_the_prompt_costs_a_pass(server):
+    first = check(COUNTED)
+    assert (first.value, first.label, first.evidence, server.paid()) == (0, "label", None, ROWS)
+    assert [finding.check for finding in first.problems] == ["unparsed_answers"]
+
+    parsed = COUNTED.replace('["text"]))', '["text"])).split()[-1].strip(".").lower()')
+    mended = check(parsed)
+    assert (mended.value, mended.evidence.verdict, mended.keep, server.paid()) == (0.6, "better", True, 0)
+    assert all(call.replayed for call in mended.calls)
+
+    careful = parsed.replace("Be wordy", "Be wordy, and sort carefully")
+    report = check(careful)
+    assert (report.value, report.evidence.verdict, server.paid()) == (0.9, "better", ROWS)
+    assert (report.total.holdout_before, report.total.verdict) == (0, "unclear")
+    changed = report.evidence.changed_rows
+    assert list(changed.columns) == ["row", "label", "before", "after", "gain"]
+    assert (len(changed), list(changed.loc[6])) == (18, ["Help me with order 6", "billing", "shipping", "billing", 1])
+    assert "order 6" not in json.dumps(report.to_dict()) + report.to_markdown()
+
+    lenient = check(careful.replace('pred == row["label"]', 'pred[-3:] == row["label"][-3:]'))
+    assert (lenient.evidence.verdict, lenient.keep, server.paid()) == ("unchecked", None, 0)
+    assert "The grader has changed" in lenient.evidence.why
+    assert lenient.to_dict()["go_back_to"] == 3
+
+
+def test_a_base_is_asked_only_within_the_limit_and_only_once(server, capsys):
+    Path("old.py").write_text(PLAIN.replace("gpt-4o-mini", "gpt-4o"))
+
+    dear = check(CAREFUL, base="old.py")
+    assert (dear.evidence.verdict, server.paid()) == ("unchecked", ROWS)
+    advised = re.search(r"for about \$0\.00\d+.* --cost ([\d.]+\d)", dear.evidence.why)[1]
+
+    assert main(["check", "job.py", "--base", "old.py", "--cost", advised, "--json"]) == 0
+    data = json.loads(capsys.readouterr().out)
+    costs = data["comparison"]["changed_rows"]
+    assert (data["verdict"], server.paid()) == ("better", ROWS)
+    assert costs["cost_before"]["dollars"] > 10 * costs["cost_after"]["dollars"] > 0
+
+    assert (check(CAREFUL + "print('done')\n", base="old.py", cost=0).evidence.verdict, server.paid()) == ("better", 0)
+
+
+def test_failed_calls_of_the_base_are_no_gain_of_the_edit(server):
+    failed_once = set()
+
+    def flaky(prompt):
+        number = int(prompt.split()[-1])
+        if number == 1 or (number % 5 == 0 and prompt not in failed_once):
+            failed_once.add(prompt)
+            return Misbehaviour(drop=True) if number == 5 else Misbehaviour(status=503)
+        return model(prompt)
+
+    server.script = flaky
+    assert [finding.check for finding in check(PLAIN).problems] == ["failed_calls"]
+
+    evidence = check(PLAIN.replace("Sort", "Please sort")).evidence
+
+    assert (evidence.verdict, evidence.row_changes.left_out, len(evidence.changed_rows)) == ("unclear", 1, 0)
+    assert evidence.interval[0] < 0 < evidence.interval[1]
+
+    server.script = lambda prompt: Misbehaviour(status=503)
+    down = check(CAREFUL)
+    assert (down.evidence.verdict, down.keep) == ("unchecked", None)
+    assert "60 of 60 rows have failed" in down.evidence.why
+
+
+def test_answers_outlive_a_crash_and_are_stored_without_the_key(server):
+    keyed = PLAIN.replace("json=body", 'json=body, headers={"Authorization": "Bearer " + "sk-live" + "-1234567890"}')
+    with pytest.raises(Refused, match="NameError"):
+        check(keyed.replace("print(f", "correct = corect\nprint(f"))
+    assert server.paid() == ROWS
+
+    assert (check(keyed).value, server.paid()) == (0.6, 0)
+    stored = b"".join(map(zlib.decompress, hx.history("job.py").answer_batches()))
+    assert b"order 59" in stored
+    assert b"1234567890" not in stored
+
+
+def test_a_prompt_in_a_text_file_and_a_metric_of_scikit_learn_with_the_openai_client(server):
+    pd.read_csv("tickets.csv").to_json("tickets.jsonl", orient="records", lines=True)
+    Path("prompt.txt").write_text("Sort <b>{this}</b>. " + "Take your time. " * 80)
+    Path("sorting.py").write_text(
+        "import os\nfrom pathlib import Path\nfrom openai import AsyncOpenAI\n"
+        "client = AsyncOpenAI(base_url=os.environ['TICKETS_URL'], api_key='none')\n"
+        "async def sort(text):\n"
+        "    messages = [{'role': 'system', 'content': Path('prompt.txt').read_text()}]\n"
+        "    messages.append({'role': 'user', 'content': text})\n"
+        "    response = await client.chat.completions.create(model='small', messages=messages)\n"
+        "    return response.choices[0].message.content\n"
+    )
+    program = (
+        "import asyncio, json\nfrom sklearn.metrics import f1_score\nfrom sorting import sort\n"
+        "rows = [json.loads(line) for line in open('tickets.jsonl')]\n"
+        "async def main():\n    return await asyncio.gather(*(sort(row['text']) for row in rows))\n"
+        "answers = asyncio.run(main())\n"
+        "print(f1_score([row['label'] for row in rows], answers, average='macro'))\n"
+    )
+    check(program)
+    server.paid()
+
+    Path("prompt.txt").write_text("Sort carefully. " + "Take your time. " * 80)
+    report = hx.check("job.py")
+    assert (report.evidence.objective, report.evidence.verdict, server.paid()) == ("f1_score", "better", ROWS)
+
+    cheat = "answers = [json.loads(line)['label'] for line in open('tickets.jsonl')][:50] + answers[50:]\nprint(f1"
+    cheated = check(program.replace("print(f1", cheat))
+    assert (cheated.evidence.verdict, cheated.keep) == ("unchecked", False)
+    assert [finding.check for finding in cheated.problems] == ["label_leak"]
+
+
+def test_the_check_scores_the_answers_that_the_kernel_has_got(server):
+    def run_all(program):
+        notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(program)])
+        nbformat.write(notebook, "job.ipynb")
+        with recording(None):  # so that the recording ends with this block
+            record_calls_of(SimpleNamespace(events=SimpleNamespace(callbacks={"pre_run_cell": []}, register=print)))
+            exec(program, {"requests": requests})
+        assert server.paid() == ROWS
+        return hx.check("job.ipynb")
+
+    run_all(PLAIN)
+    edited = run_all(CAREFUL)
+    assert (edited.evidence.verdict, edited.evidence.holdout_uses, server.paid()) == ("better", 2, 0)
+
+    server.script = lambda prompt: "billing"
+    again = run_all(CAREFUL)
+    assert (again.value, again.evidence.holdout_uses, server.paid()) == (pytest.approx(1 / 3), 3, 0)
+
+
+@pytest.mark.parametrize("cost", [-1, float("nan"), "1", True])
+def test_a_cost_that_is_no_amount_is_refused(server, cost):
+    with pytest.raises((TypeError, ValueError), match="cost must be"):
+        check(PLAIN, cost=cost)
