@@ -108,6 +108,15 @@ def test_two_versions_have_changed_rows_and_costs_whatever_the_order_of_the_rows
     assert "other labels" in edited(run, "labels", names=("odd", "even")).why
 
 
+def test_a_version_that_reuses_its_answers_has_their_cost(start):
+    run = start()
+    first = edited(run).row_changes
+    run.revert(to=1).wait(60)
+    run.wait(60)
+    back = run.compare(2, 3).evidence.row_changes
+    assert (back.broken, back.before, back.after) == (9, first.after, first.before)
+
+
 def test_an_assistant_is_not_shown_the_texts_of_changed_rows(start):
     run = start()
     edited(run)

@@ -50,12 +50,16 @@ class VersionPass:
         self.cost = cost_of(ledger, self.calls.values())
 
     def _first_made(self, name: str, rec: NodeRecord) -> NodeRecord:
-        """A result that was reused, as after a revert, has the calls of the attempt that made it."""
-        if rec.calls.calls or not rec.reuse.origin or rec.result is None:
+        """A result that a revert has brought back, or that was reused, has the calls of the attempt that made it."""
+        if rec.result is None or not (rec.calls.calls or rec.reuse.origin):
             return rec
-        earlier = (version.nodes.get(name) for version in reversed(self._view.state.versions))
-        same = (old for old in earlier if old and old.result and old.result.sha256 == rec.result.sha256)
-        return next((old for old in same if old.calls.calls), rec)
+        for version in self._view.state.versions[: self.number]:
+            old = version.nodes.get(name)
+            if old is None or old.result is None or old.result.sha256 != rec.result.sha256 or not old.calls.calls:
+                continue
+            if not rec.calls.calls or (old.calls, old.seconds) == (rec.calls, rec.seconds):
+                return old
+        return rec
 
     @cached_property
     def rows(self) -> TracedRows | None:
