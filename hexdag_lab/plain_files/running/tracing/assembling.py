@@ -25,7 +25,7 @@ its rows, a loss or a result of `evaluate` that is no known metric."""
 class _SeenCount(NamedTuple):
     """`call` is None while it waits for the end of `loop`, and if it is no metric."""
 
-    count: Count
+    found: Count
     sites: tuple[CallSite, ...]
     call: MetricCall | None
     loop: object = None
@@ -44,15 +44,15 @@ class ScoreAssembler(CodeListener):
         self.calls: list[CallSite] = []
         self.passes = Passes()
         self.rows_behind: JoinedRows | None = None
-        self._tallies = Tallies()
-        self._counts: list[_SeenCount] = []
+        self._tallies = Tallies(self.uncounted)
+        self._seen_counts: list[_SeenCount] = []
         self._is_prediction_constant = False
 
     def release(self) -> None:
         """Free the user's tables and models."""
         self.passes.clear()
         self._tallies.recent.clear()
-        self._counts.clear()
+        self._seen_counts.clear()
 
     def on_metric(self, call: MetricCall) -> None:
         """Get a score."""
@@ -74,6 +74,7 @@ class ScoreAssembler(CodeListener):
 
     def note_model_call(self, call: ModelCall) -> None:
         """Note that a model gets some rows."""
+        self._tallies.has_model = True
         loop = self._innermost_loop()
         call = call._replace(loop=loop)
         item = None if loop is None else self.loop_items[loop][1]
@@ -123,9 +124,9 @@ class ScoreAssembler(CodeListener):
         """Pass on the scores of all batches of a loop, and its running counts."""
         for score in self.passes.end_loop(loop):
             self._pass_on(score)
-        for seen in [seen for seen in self._counts if seen.loop is loop]:
-            if seen.count.span.stop == len(seen.count.tally.parts):  # not if only each hundredth turn prints it
-                self._finish_count(seen.count, seen.sites)
+        for seen in [seen for seen in self._seen_counts if seen.loop is loop]:
+            if seen.found.span.stop == len(seen.found.tally.parts):  # not if only each hundredth turn prints it
+                self._finish_count(seen.found, seen.sites)
 
     # -- counts
 
@@ -143,13 +144,15 @@ class ScoreAssembler(CodeListener):
 
     def on_quotient(self, site: RawSite, total: Any, rows: Any) -> None:
         """Report a score if a count is divided by its number of rows."""
-        if not self._tallies.recent or (count := self._tallies.find(total, rows)) is None:
+        if not self._tallies.recent or (count := self._tallies.find(site, total, rows)) is None:
             return
         sites = (*self.calls, CallSite(*site))
-        if any((seen.count.tally, seen.count.span) == (count.tally, count.span) for seen in self._counts if seen.call):
+        if any(
+            (seen.found.tally, seen.found.span) == (count.tally, count.span) for seen in self._seen_counts if seen.call
+        ):
             return
         loop = self._innermost_loop()
-        is_running = any(seen.sites == sites and count.continues(seen.count) for seen in self._counts)
+        is_running = any(seen.sites == sites and count.continues(seen.found) for seen in self._seen_counts)
         if is_running and loop is not None:  # to join all rows in each turn would take quadratic time
             self._remember(_SeenCount(count, sites, None, loop))
         else:
@@ -190,13 +193,13 @@ class ScoreAssembler(CodeListener):
     def _remember(self, new: _SeenCount) -> None:
         """A count replaces those that it continues."""
         kept = []
-        for seen in self._counts:
-            is_continued = new.count.continues(seen.count)
+        for seen in self._seen_counts:
+            is_continued = new.found.continues(seen.found)
             if is_continued and seen.call is not None:
                 self.on_retraction(seen.call)
-            if not is_continued and seen.count[:2] != new.count[:2]:
+            if not is_continued and seen.found[:2] != new.found[:2]:
                 kept.append(seen)
-        self._counts = [*kept[-MAX_RECENT_COUNTS:], new]
+        self._seen_counts = [*kept[-MAX_RECENT_COUNTS:], new]
 
 
 def _sum_of(values: Any) -> float | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from math import isclose, prod
@@ -21,8 +21,10 @@ from ...rows.units import Units
 from .hooks import RawSite
 from .watching import MetricCall, MetricSource
 
-# An inner loop may compare millions of values that nobody counts. Beyond these limits, its place is given up.
+# An inner loop may compare or divide millions of values that are no score. Beyond these limits, its place is given up.
 MAX_PARTS = 100_000
+MAX_PARTS_WITHOUT_MODEL = 15_000
+MAX_FAILED_DIVISIONS = 1_000  #: in a row
 MAX_ROWS = 5_000_000
 MAX_RECENT_TALLIES = 8
 MAX_RECENT_ENDS = 8
@@ -68,9 +70,9 @@ class Tally:
         self._loop: object = None
 
     @property
-    def is_full(self) -> bool:
-        """Whether it has more than a test set has."""
-        return len(self.parts) > MAX_PARTS or self._rows[-1] > MAX_ROWS
+    def rows(self) -> int:
+        """The number of rows of all parts."""
+        return self._rows[-1]
 
     def add(self, part: CountedPart, rows: int, loop: object) -> None:
         """Add a part. A function may count the test rows and then the training rows, before either is divided."""
@@ -142,13 +144,19 @@ class Count(NamedTuple):
 class Tallies:
     """The tallies of a run.
 
+    Args:
+        given_up: Gets the places that have passed a limit.
+
     Attributes:
         recent: The latest ones by their place.
+        has_model: Whether a model has predicted yet.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, given_up: set[RawSite]) -> None:
+        self.has_model = False
         self.recent: dict[RawSite, Tally] = {}
-        self._given_up: set[RawSite] = set()
+        self._given_up = given_up
+        self._failures = Counter[RawSite]()
         self._steps = 0
 
     def note_step(self) -> None:
@@ -159,7 +167,7 @@ class Tallies:
         self, site: RawSite, metric: str, part: CountedPart, loop: object, keywords: Mapping[str, Any] | None = None
     ) -> None:
         """Add a part to the tally of its place, if it has one value for each row."""
-        if site in self._given_up:
+        if not self.has_model and metric not in _OPPOSITES:  # a distance or a variance
             return
         rows = _count_values(part.terms)
         if not rows or (metric != "log_loss" and not _count_values(part.left) == _count_values(part.right) == rows):
@@ -170,15 +178,22 @@ class Tallies:
         if getattr(part.terms, "requires_grad", False):  # it would keep the whole graph alive
             part = CountedPart(*(side.detach() if hasattr(side, "detach") else side for side in part))
         tally.add(part, rows, loop)
-        if tally.is_full:
+        if tally.rows > MAX_ROWS or len(tally.parts) > (MAX_PARTS if self.has_model else MAX_PARTS_WITHOUT_MODEL):
             self._given_up.add(site)
             return
         self.recent[site] = tally
         if len(self.recent) > MAX_RECENT_TALLIES:
             del self.recent[next(iter(self.recent))]
 
-    def find(self, total: Any, rows: Any) -> Count | None:
+    def find(self, site: RawSite, total: Any, rows: Any) -> Count | None:
         """Return the count whose sum is divided by its number of rows; None for any other division."""
+        count = self._find(total, rows)
+        self._failures[site] = self._failures[site] + 1 if count is None else 0
+        if self._failures[site] > MAX_FAILED_DIVISIONS:
+            self._given_up.add(site)
+        return count
+
+    def _find(self, total: Any, rows: Any) -> Count | None:
         count = as_number(rows)
         if count is None or count < 1 or count % 1:
             return None
@@ -210,8 +225,10 @@ def _match(tally: Tally, span: Span, total: float | None, rows: float) -> Count 
 
 def as_number(value: Any) -> float | None:
     """Return a number, also that of a tensor; None for anything else."""
-    if isinstance(value, int | float | np.integer | np.floating):
-        return float(value) if abs(value) < 1e300 else None
+    if isinstance(value, int):
+        return float(value) if value.bit_length() < 1000 else None  # a float cannot hold more
+    if isinstance(value, float | np.integer | np.floating):
+        return float(value)
     is_tensor = hasattr(type(value), "detach") and _count_values(value) == 1
     return float(value.item()) if is_tensor and not value.is_complex() else None
 

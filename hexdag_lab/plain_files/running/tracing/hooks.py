@@ -53,11 +53,16 @@ class ListedLoop:
 
 
 class CodeListener:
-    """Gets what her code does. This one only keeps the items of her loops, and the last slice with both bounds."""
+    """Gets what her code does. This one only keeps the items of her loops, and the last slice with both bounds.
+
+    Attributes:
+        uncounted: The places whose comparisons or divisions it no longer gets, so that an inner loop stays fast.
+    """
 
     def __init__(self) -> None:
         self.loop_items: dict[object, tuple[int, Any]] = {}
         self.last_slice: RowSlice | None = None
+        self.uncounted: set[RawSite] = set()
 
     def wrap(self, site: RawSite, function: AnyFunction) -> AnyFunction:
         """Return what is called in place of a function."""
@@ -177,13 +182,17 @@ def formula(site: RawSite, metric: str, operation: str, left: Any, right: Any) -
 def terms(site: RawSite, metric: str, operation: str, left: Any, right: Any) -> Any:
     """`hits += p == y` becomes `hits += terms(site, "accuracy_score", "eq", p, y)`."""
     result = getattr(operator, operation)(left, right)
-    _current.listener.on_terms(site, metric, left, right, result)
+    listener = _current.listener
+    if site not in listener.uncounted:
+        listener.on_terms(site, metric, left, right, result)
     return result
 
 
 def quotient(site: RawSite, operation: str, total: Any, rows: Any) -> Any:
     """`hits / n` becomes `quotient(site, "truediv", hits, n)`."""
-    _current.listener.on_quotient(site, total, rows)  # first, since `/=` changes a tensor in place
+    listener = _current.listener
+    if site not in listener.uncounted:
+        listener.on_quotient(site, total, rows)  # first, since `/=` changes a tensor in place
     return getattr(operator, operation)(total, rows)
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 import warnings
-from collections.abc import Iterator, Mapping, Sized
+from collections.abc import Iterable, Iterator, Mapping, Sized
 from contextlib import suppress
+from itertools import islice
 from math import isclose
 from typing import Any, NamedTuple
 
@@ -51,11 +52,13 @@ def evaluated_rows(arguments: Mapping[str, Any]) -> tuple[Any, Any] | None:
         return None
     if labels is not None:
         return features, labels
-    if not isinstance(features, Sized):  # a generator is used up, and may be endless
+    if not (
+        isinstance(features, Sized) and isinstance(features, Iterable)
+    ):  # a generator is used up, and may be endless
         return None
     batches = []
     size = 0
-    for _, (inputs, targets) in zip(range(len(features)), features, strict=False):
+    for inputs, targets in islice(features, len(features)):
         batches.append((np.asarray(inputs), np.asarray(targets)))
         size += batches[-1][0].nbytes
         if size > MAX_DATA_SET_BYTES:
