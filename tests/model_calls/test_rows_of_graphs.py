@@ -354,3 +354,19 @@ def test_a_call_that_all_rows_share_rules_out_one_pass(start):
     study = start(prompt, open_half, final).improve("valid", may_change="prompt", holdout="final", sandbox=False)
     assert not study.terms.calls.row_callers
     study.stop()
+
+
+@pytest.mark.slow
+def test_inputs_that_the_holdout_takes_for_its_rows_are_no_leaked_labels(start):
+    @hx.node
+    def held_out(texts):
+        return texts[20:]
+
+    @hx.node
+    def final(answers, labels, held_out):
+        return hx.score([one == other for one, other in zip(answers[20:], labels[20:], strict=True)], row=held_out)
+
+    run = start(open_half, held_out, final)
+    study = run.improve("valid", may_change="answers", holdout="final", sandbox=False)
+    assert study.terms.leak is None
+    study.stop()
