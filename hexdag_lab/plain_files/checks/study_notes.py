@@ -19,7 +19,7 @@ from ..running.first_run.unfit import why_score_is_lost
 def check_metric(checked: CheckedRun) -> Iterator[Finding]:
     """Does the chosen metric reward what she wants? And if the file seems to score but does not, why not?"""
     if (lost := why_score_is_lost(checked.run)) is not None:
-        yield not_run("metric", f"No score was found: {lost.message}", lost.fix)
+        yield not_run("metric", lost.message[0].upper() + lost.message[1:], lost.fix)
     if checked.main is not None and (near := printed_instead(checked.main)) is not None:
         printed, exact = rounded_pair(near.value, checked.main.score.call.score, None)
         yield remark("metric", f"The file prints {printed}, which is {near.reason}. The exact score is {exact}")

@@ -91,7 +91,7 @@ def why_score_is_lost(run: PlainRun) -> Refused | None:
             return Refused(f"in {run.where(statement)}, `{masked_code(site.text)}` {text}", rule="no-score", fix=fix)
     for fit in reversed(trace.flow.fits):
         if fit.keywords.get("validation_data") is not None or fit.keywords.get("validation_split"):
-            text = f"{run.file.name} has its scores only from the history of `fit`, which hides the predictions"
+            text = f"the scores of {run.file.name} are only in the history of `fit`, which hides the predictions"
             return Refused(text, rule="no-score", fix="add `model.evaluate(X_test, y_test)`, with your own names")
     return None
 
