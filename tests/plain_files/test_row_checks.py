@@ -459,7 +459,8 @@ def script(folder, text, table=None):
 def first_run(path):
     """The result of the checks, without waiting for a plan."""
     request = file_request(path, None, None)
-    with cell_process(partial(enter_private_copy, (), request.directory), _run_first, request, False, True) as process:
+    enter = partial(enter_private_copy, (), request.directory)
+    with cell_process(enter, _run_first, request, False, True, {}) as process:
         result, _recorded, _described, errors = (process.receive() for _ in range(4))
     return result._replace(errors=errors)
 
