@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from .agents.model_config import Endpoint
     from .agents.python_source import python_source
     from .built_in_agents.feature_finder.agent import FeatureFinder
+    from .built_in_agents.prompt_writer.agent import PromptWriter
     from .built_in_agents.tuner.agent import Tuner
     from .command_agents.agent import CommandAgent
     from .core.base.errors import (
@@ -83,7 +84,8 @@ __all__ = [
     "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds", "Majority", "Models",
     "NoRetry", "Node", "NodeSpec",
     "NodeState", "NotAllowed", "NotFinished", "Note", "Operation", "OwnerDecides", "Owners", "Policy",
-    "PoolUnavailable", "ProposalHandle", "ProposalState", "Quorum", "Refused", "Report", "Run", "RunContext",
+    "PoolUnavailable", "PromptWriter", "ProposalHandle", "ProposalState", "Quorum", "Refused", "Report", "Run",
+    "RunContext",
     "RunFailed", "RunStatus", "Sandbox", "SchemaError", "Score", "SharedDraft", "StaleBase", "StaleWarning",
     "StoreUnavailable", "Study", "Supermajority", "Tuner", "TypeMismatch", "Unanimous", "UnboundParameter",
     "UnknownNode", "Veto", "Webhook", "WouldBlock", "check", "context", "diff", "from_delayed", "from_functions",
@@ -129,6 +131,7 @@ _NAMES = {
     ".plain_files.reporting.report": "Report",
     ".runtime.agents.webhook": "Webhook",
     ".built_in_agents.feature_finder.agent": "FeatureFinder",
+    ".built_in_agents.prompt_writer.agent": "PromptWriter",
     ".built_in_agents.tuner.agent": "Tuner",
     ".worker": "Note RunContext context question",
     ".worker.scores.score": "Score score",

@@ -44,6 +44,8 @@ def file_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
     for argument, keys in (("cells", cells), ("files", plan.files)):
         if keys:
             whole.append(f'{argument}={{"{next(iter(keys))}": "…"}}')
+    if plan.prompt is not None:
+        return _prompt_rules(plan, " and ".join(whole))
     needed = f", also {listed(plan.model.later_attributes, most=MAX_ATTRIBUTES)}" if plan.model.later_attributes else ""
     rules = [
         f'Change only {plan.changeable_code}: call `experiment` with edits=[{{"old": "…", "new": "…"}}], '
@@ -67,6 +69,16 @@ def file_rules(plan: FilePlan, cells: Mapping[int, str]) -> list[str]:
     return rules
 
 
+def _prompt_rules(plan: FilePlan, whole: str) -> list[str]:
+    return [
+        f'Change only the words of {plan.changeable_code}: call `experiment` with edits=[{{"old": "…", "new": "…"}}], '
+        f"or with {whole}, each a whole text.",
+        "Keep all other code, each placeholder, and the form of answer that the code expects. Copy no row.",
+        f"An experiment asks {plan.model_name} about {plan.train_rows:,} rows, and costs money, so try few.",
+        "Of two prompts that do equally well, the shorter is better. There is nothing to `inspect`.",
+    ]
+
+
 def file_findings(plan: FilePlan) -> dict[str, str]:
     """Return the problems of the file that an agent may know, as part of an answer; nothing if there are none."""
     told = [finding for finding in worst_first(plan.findings) if finding.is_problem and finding.check in _TOLD_CHECKS]
@@ -88,6 +100,8 @@ def code_text(plan: FilePlan, cells: Mapping[int, str], files: Mapping[str, str]
     """Return the regions of an experiment and the code around them, without secrets."""
     regions = [cells_text(plan.file, {number: masked_code(text) for number, text in cells.items()})]
     regions += [f"# file {path}\n{masked_code(text).rstrip()}" for path, text in files.items()]
+    if plan.prompt is not None:  # the other code may have the hidden rows in it
+        return "# The prompt in these may change:\n\n" + "\n\n".join(filter(None, regions))
     sections = {
         "These calls must stay": "\n".join(map(masked_code, plan.context.kept_calls)),
         "These may change": "\n\n".join(filter(None, regions)),
@@ -99,6 +113,8 @@ def code_text(plan: FilePlan, cells: Mapping[int, str], files: Mapping[str, str]
 
 def file_inputs(plan: FilePlan) -> str:
     """Describe the table, and the variables that the regions get."""
+    if plan.prompt is not None:
+        return f"{plan.train_rows:,} rows, each with an input and a label; see wrong_rows"
     if not plan.columns:
         return "\n".join(framed_lines(f"{name}: {text}", name, MAX_INPUT_TOKENS) for name, text in plan.context.gets)
     # The table and the code already tell their columns.

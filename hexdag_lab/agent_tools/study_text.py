@@ -76,7 +76,7 @@ def overview(study: Study) -> dict[str, Any]:
     count = "any number of" if terms.max_experiments is None else terms.experiments - record.used
     left = f"{count} experiments, {span(record.seconds_left(time.time()))}"
     rules = _node_rules(state.dag, terms) if terms.plan is None else file_rules(terms.plan, study.cells)
-    if terms.sandbox is not None:
+    if terms.sandbox is not None and not terms.subject.holdout.is_in_code:  # no code of an agent runs there
         rules.append(f"Sandbox: {'; '.join(terms.sandbox.allows())}.")
     if terms.holdout:
         rules.append(f"The holdout {terms.holdout_label} is hidden until the end.")

@@ -16,12 +16,13 @@ from ..core.evidence.finding import Finding
 from ..lab import Lab
 from ..lab.histories import store_of_history
 from ..lab.lab import DEFAULT_STORE
-from ..plain_files.check import CheckOptions, CheckScreen, check_cost, check_request
+from ..plain_files.check import CheckOptions, CheckScreen, check_request
 from ..plain_files.reporting.first_answer import FirstAnswer
 from ..plain_files.reporting.report import Report
 from ..plain_files.reporting.report_text import refusal_in_markdown
 from ..plain_files.source.reading import file_request
 from ..plain_files.source.request import with_options
+from ..plain_files.study.options import check_cost
 from ..views.model.report_cell import changes_of
 from ..views.render.terminal_report import ReportCommands, first_answer_rows, print_report
 from .fix_file import NO_FIX, has_fix, offer_fix

@@ -64,6 +64,8 @@ from .study_limits import ADD_AGAIN, advice_on_limits, asks_for_other_limits, is
 Data = dict[str, Any]
 WORKER_MODULES = ("hexdag_lab.plain_files.study.graph", "sklearn.metrics")  #: that each worker of a study needs
 MORE_EXPERIMENTS = 20  #: that come with more time
+NO_BETTER_MODEL = "No experiment beat your model clearly. Search longer with --seconds, or add an agent with --with."
+NO_BETTER_PROMPT = "No experiment beat your prompt. An agent with a stronger model may; add one with --with."
 _NARROWING = {"k": ask_about_columns, "p": ask_about_parts}
 
 
@@ -102,7 +104,7 @@ def improve_file(
                 stack.enter_context(lock_working_directory())
             while True:
                 with _advice_if_in_use(), ProgressLine() as progress:
-                    report = check_before_study(driver, request, lab, progress.show)
+                    report = check_before_study(driver, request, lab, progress.show, store=options.store)
                 checked = stack.enter_context(report.checked)
                 warned = _print_report_and_plan(report, driver.options, lab, with_reviewers=bool(options.reviewer))
                 planned = checked.planned()
@@ -166,6 +168,7 @@ def _study_options(options: argparse.Namespace, sandbox: Sandbox | bool) -> Stud
         again=options.again,
         keep_model=options.keep_model,
         change_inputs=options.change_inputs,
+        cost=options.cost,
     )
 
 
@@ -232,20 +235,20 @@ def _print_report_and_plan(
     if report.refusal is not None and report.problems:
         print(format_rows(*finding_rows(report.problems, "terminal")), flush=True)
     planned = report.checked.planned()
-    warned = print_plan(planned.plan, planned.texts, options.team())
+    warned = print_plan(planned.plan, planned.texts, options.team(plan=planned.plan))
     if with_reviewers:
         print(format_rows(("Reviewers", listed([*map(name_of, options.reviewers)]) or "none")))
     if lab is not None and (workers := describe_cluster(lab)):
         print(format_rows(("Workers", safe_line(workers))))
-    print(format_rows(("Limits", _limits_in_words(options))), flush=True)
+    print(format_rows(("Limits", _limits_in_words(options, planned.plan))), flush=True)
     return warned
 
 
-def _limits_in_words(options: StudyOptions) -> str:
-    if options.is_short_search:
+def _limits_in_words(options: StudyOptions, plan: FilePlan) -> str:
+    if options.is_short_search and plan.prompt is None:
         limits = f"{span(SHORT_SEARCH)} (more for a slow model) or {DEFAULT_EXPERIMENTS} experiments"
         return f"{limits}; --seconds 3600 searches longer"
-    return _describe_limits(options.time_limit(), options.max_experiments)
+    return _describe_limits(options.time_limit_for(plan), options.max_experiments)
 
 
 def _describe_limits(seconds: float, experiments: int) -> str:
@@ -339,9 +342,7 @@ def _follow(lab: Lab, study: Study, request: FileRequest, options: argparse.Name
     if proposal is None:
         say_nothing_is_proposed(study, request.file.name, console)
         if _is_unbeaten(study):
-            console.print(
-                "No experiment beat your model clearly. Search longer with --seconds, or add an agent with --with."
-            )
+            console.print(NO_BETTER_MODEL if study.plan is None or study.plan.prompt is None else NO_BETTER_PROMPT)
         _say_what_was_tried(study, console)
         return 1 if study.state is None else 0
     person = options.by or lab.owner.id

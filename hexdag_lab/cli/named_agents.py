@@ -44,8 +44,8 @@ def named_agents(options: argparse.Namespace) -> list[Agent | str] | None:
     flags = [name for name in ("url", "key", "cost") if getattr(options, name) is not None]
     if "cost" in flags and any(_is_program(text, options) for text in texts):
         flags.remove("cost")  # a program takes it, or says why it cannot
-    if "cost" in flags and getattr(options, "objective", None):
-        flags.remove("cost")  # the study of a run has a limit of its own
+    if "cost" in flags and hasattr(options, "objective"):
+        flags.remove("cost")  # a study has a limit of its own
     if flags and not any(_is_model(text, options) for text in (*texts, *_reviewing_models(options))):
         raise ValueError(f"--{flags[0]} is for a model; name one, as in --with openai:MODEL")
     if options.key and not options.url:

@@ -41,7 +41,11 @@ def options_of(request: ModelRequest) -> Iterator[tuple[str, str]]:
 
 
 def digest_of(request: ModelRequest, name: str, value: object) -> str:
-    return sha256(json.dumps([request.address, name, value], sort_keys=True).encode()).hexdigest()[:24]
+    return digest_at(request.address, name, value)
+
+
+def digest_at(address: str, name: str, value: object) -> str:
+    return sha256(json.dumps([address, name, value], sort_keys=True).encode()).hexdigest()[:24]
 
 
 def _fields_of(request: ModelRequest) -> Iterator[tuple[str, object]]:

@@ -7,8 +7,6 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from math import inf
-from numbers import Real
 from os import PathLike
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -29,6 +27,7 @@ from .source.bases.choosing import BaseName
 from .source.reading import file_request
 from .source.request import FileRequest, with_options
 from .source.running_cell import RunningCell, wait_until_saved
+from .study.options import check_cost
 
 if TYPE_CHECKING:
     from .facts.result import CheckOutcome
@@ -99,14 +98,6 @@ def check(
 
     with short_refusals():
         return check_in_cell(read, check_for, lab, in_place=in_place)
-
-
-def check_cost(cost: object) -> None:
-    """Raise `TypeError` or `ValueError` unless it is None or an amount of dollars."""
-    if isinstance(cost, bool) or not isinstance(cost, Real | None):
-        raise TypeError(f"cost must be a number of dollars, as in cost=0.5, not {cost!r}")
-    if cost is not None and not 0 <= float(cost) < inf:
-        raise ValueError(f"cost must be 0 or more dollars, as in 0.5, not {cost!r}")
 
 
 class CheckOptions(NamedTuple):

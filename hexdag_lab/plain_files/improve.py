@@ -62,12 +62,16 @@ def improve(
     reviewers: Iterable[Agent | str] | None = None,
     keep_model: bool = False,
     change_inputs: bool = False,
+    cost: float | None = None,
 ) -> Study:
     """Open a study on an ordinary notebook or script, or continue the one that it has.
 
     It runs the file once in a private copy of its project, checks it, and shows the plan. Experiments change its code,
     and are scored on folds of the training rows. The test rows give the verdict. The file changes only by your button
     in the cell, or by `study.run.pull(file)`.
+
+    If the file scores a language model, only the words of its prompt may change. Experiments ask about one half of its
+    rows, and the other half gives the verdict.
 
     In a notebook, the cell shows the experiments and then the review. Without a `file`, a call that only repeats the
     last one shows its result; `wait`, `submit`, `propose`, `cells` and `inspect` then open the next study.
@@ -83,11 +87,13 @@ def improve(
         cells: The cells that may change, as 7 or "6-7"; in a script, lines. Defaults to all between the table and
             the score.
         lab: The lab that keeps the study. Defaults to `Lab()`.
-        agents: Who may experiment besides you. Defaults to the built-in agents, such as `FeatureFinder` and `Tuner`.
-        goal: What the agents should know and try. The built-in agents cannot read it.
+        agents: Who may experiment besides you. Defaults to the built-in agents: `FeatureFinder` and `Tuner`, or
+            for a prompt `PromptWriter`.
+        goal: What the agents should know and try. Of the built-in agents, only the prompt writer uses it.
         experiments: The maximum number of experiments. Defaults to 100, or to no limit if `seconds` is given.
         seconds: How long the study stays open. Defaults to three minutes, or more for a slow model, and your own
-            `submit` or `propose` reopens it. With `agents` or `experiments`, it defaults to eight hours.
+            `submit` or `propose` reopens it. For a prompt it is at least half an hour. With `agents` or
+            `experiments`, it defaults to eight hours.
         timeout: The time limit for one experiment, in seconds of work.
         sandbox: What changed code may access, as for `Run.improve`.
         repeats: How often each side is fitted afresh for the verdict, if the code is random.
@@ -103,6 +109,8 @@ def improve(
             "statistician", "auditor" and "engineer". Defaults to these three.
         keep_model: Whether the built-in agents keep your kind of model. They still tune it, and add features.
         change_inputs: Whether they may add features although other code loads the model, or it has a constraint.
+        cost: The dollars that the study of a prompt may spend on language models. Defaults to 2. The file's own run
+            is not limited, and costs nothing if its answers are recorded.
 
     Returns:
         The study, with its `plan`, its `cells` and its `files`.
@@ -133,6 +141,7 @@ def improve(
         again=again,
         keep_model=keep_model,
         change_inputs=change_inputs,
+        cost=cost,
     )
     running = RunningCell.now()
     with short_refusals():

@@ -31,8 +31,8 @@ def ready(shell, monkeypatch):
     [
         ("--with ./absent.sh", "needs the program ./absent.sh"),
         ("--with codex", "needs the program codex"),
-        ("--with tunr", "or use features, tuner, claude"),
-        ("--cost 5", "--cost is for a model"),
+        ("--with tunr", "or use features, tuner, prompts, claude"),
+        ("--url http://127.0.0.1:9/v1", "--url is for a model"),
         pytest.param("--with openai:some-model", "OPENAI_API_KEY", marks=NEEDS_MODELS),
         pytest.param("--with qwen --url http://127.0.0.1:9/v1 --key ABSENT_KEY", "ABSENT_KEY", marks=NEEDS_MODELS),
     ],

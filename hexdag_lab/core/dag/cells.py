@@ -16,6 +16,8 @@ from .magics import ExportedWrappers, translate_cell
 from .node import NodeSpec
 
 CELLS, LOOK, CHECKS = "cells", "look", "checks"  #: the nodes that have the text, run `inspect`, and look for leaks
+#: In the study of a prompt: the nodes that ask the model, the key of their new calls, and the input with all rows.
+ANSWERS, NEW_CALLS, ROW_INPUTS = ("answers", "test_answers"), "calls", "row_inputs"
 
 Prompts = tuple[tuple[int, int], ...]
 """By cell, the number that Jupyter shows beside it. Her screens use these; programs and agents count from the top."""

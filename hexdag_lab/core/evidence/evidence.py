@@ -16,7 +16,7 @@ from .figures import SimplerExperiment as SimplerExperiment
 from .finding import Finding, Reader, worst_first
 from .text import evidence_lines, steps_of
 
-_NOT_IN_JSON = ("old_caveats", "found", "predictions", "row_changes")
+_NOT_IN_JSON = ("old_caveats", "found", "predictions", "row_changes", "whole_file")
 
 
 @record
@@ -75,6 +75,8 @@ class Evidence(EvidenceFigures):
         row_changes: For code that calls a model, the number of `mended` and `broken` rows, and what a pass costs
             `before` and `after`; else None.
         is_one_pass: Whether a study's verdict rests on one pass of each side, because only a model's answers can vary.
+        whole_file: In the study of a file's prompt, the score that the file prints for all its rows, as (before,
+            after); else None. The search has seen half of these rows.
     """
 
     @property
@@ -155,6 +157,8 @@ class Evidence(EvidenceFigures):
         data["metrics"] = dict(self.metrics)
         data["caveats"] = tuple(map(asdict, self.caveats))
         data["findings"] = [finding.to_dict() for finding in self.findings]
+        if self.whole_file is not None:
+            data["whole_file"] = self.whole_file
         if self.row_changes is not None:
             data["changed_rows"] = self.row_changes.to_dict()
         return data

@@ -125,6 +125,7 @@ class EvidenceFigures:
     predictions: str = ""
     row_changes: RowChanges | None = None
     is_one_pass: bool = False
+    whole_file: tuple[float, float] | None = None
 
     @property
     def asked_columns(self) -> tuple[str, ...]:

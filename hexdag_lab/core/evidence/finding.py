@@ -31,7 +31,7 @@ class Option:
     """An argument of `hx.improve` with its value. The command has a flag for each."""
 
     name: str
-    value: str | int | bool | tuple[str, ...] = True
+    value: str | int | float | bool | tuple[str, ...] = True
 
     def in_python(self) -> str:
         """Return `allow_columns=["tax"]`."""

@@ -93,6 +93,9 @@ def score_line(evidence: EvidenceFigures) -> str:
     if evidence.is_cross_validated:
         rows += f" ({ONE_FOLD})"
     parts = [name + rows, f"{better(evidence.holdout_best or evidence.best)} is better"]
+    if evidence.whole_file is not None:
+        before, after = evidence.style.round_scores(*evidence.whole_file, None)
+        parts.append(f"on all rows of your file {before} → {after}")
     if evidence.new_columns:
         parts.append(f"newly used: {listed(evidence.new_columns, most=MAX_NEW_COLUMNS)}")
     return safe_line("; ".join(parts))

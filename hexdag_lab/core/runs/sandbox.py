@@ -309,6 +309,7 @@ class Confined(NamedTuple):
     fit        the name of the fresh fit that it belongs to; "" in the search
     first_fold  when a file's predictions leave out the other folds
     planned    the graph that its node saw in the run, and the decisions that it got there
+    is_silent  nothing that it prints or draws is kept, because it has the rows of the holdout
     """
 
     study: str
@@ -328,3 +329,4 @@ class Confined(NamedTuple):
     fit: str = ""
     first_fold: FirstFoldRule | None = None
     planned: PlannerPast | None = None
+    is_silent: bool = False

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from ..base.codec import record
 from ..base.flat_records import parts_by_old_name, store_flat
-from ..base.wording import listed
+from ..base.wording import counted, dollars, listed, span
 from ..dag.cells import place
 from ..evidence.caveat import Caveat, as_caveats, as_findings
 from ..evidence.digits import rounded_as_printed
 from ..evidence.finding import Finding, Option, Reader, not_run, sentences, spell_options
-from ..runs.metrics import Direction
+from ..runs.metrics import Direction, better
 from ..runs.model_errors import ModelErrors
 from .plan_parts import (
     CellNames,
@@ -25,6 +25,7 @@ from .plan_parts import (
     ModelFacts,
     OldWarnings,
     ProjectFacts,
+    PromptFacts,
     RequestKeys,
 )
 from .plan_parts import CodePlace as CodePlace  # stores and programs name these two here
@@ -59,6 +60,7 @@ _NOT_IN_JSON = (
     "edit",
     "project",
     "uses",
+    "prompt",
 )
 
 
@@ -149,6 +151,8 @@ class FilePlan:
         request: What tells whether a later call asks for the same.
         old_warnings: What an earlier release has stored in place of `found`.
         uses: How often its test rows have been used; None up to release 0.5, whose studies keep their rule.
+        prompt: What an experiment costs, if the file scores a language model; else None. Then `train_rows` are the
+            open half of its rows, and `test_rows` the hidden half.
     """
 
     file: str
@@ -193,6 +197,7 @@ class FilePlan:
     request: RequestKeys = RequestKeys()
     old_warnings: OldWarnings = OldWarnings()
     uses: HoldoutUses | None = None
+    prompt: PromptFacts | None = None
 
     if not TYPE_CHECKING:  # so that new code cannot use the old names
 
@@ -275,7 +280,8 @@ class FilePlan:
         return self._with_modules(self.on_screen(*self.may_change))
 
     def _with_modules(self, cells: str) -> str:
-        return listed([cells, *self.files] if any(self.may_change) else self.files)
+        places = listed([cells, *self.files] if any(self.may_change) else self.files)
+        return places if self.prompt is None else f"the prompt in {places}"
 
     @property
     def value_text(self) -> str:
@@ -301,7 +307,7 @@ class FilePlan:
         """Return the plan without its findings, as pairs of a heading and a text.
 
         :meta private:"""
-        return _plan_rows(self, reader)
+        return _plan_rows(self, reader) if self.prompt is None else _rows_of_prompt(self, self.prompt, reader)
 
     def text(self, reader: Reader) -> str:
         """Return the plan with all findings that say something.
@@ -319,6 +325,8 @@ class FilePlan:
         data["findings"] = [finding.to_dict() for finding in self.findings]
         if self.edit is not None:
             data["edit"] = asdict(self.edit)
+        if self.prompt is not None:
+            data |= {"experiment_cost": self.prompt.experiment.to_dict(), "cost": self.prompt.limit}
         return data
 
     def __str__(self) -> str:
@@ -359,6 +367,34 @@ def _plan_rows(plan: FilePlan, reader: Reader) -> list[tuple[str, str]]:
         cost = f"{ceil(plan.seconds):,} s and {plan.first_run.memory / 1e9:.1f} GB of memory"
         rows.append(("Estimate", f"an experiment takes about {cost}"))
     return rows
+
+
+def _rows_of_prompt(plan: FilePlan, prompt: PromptFacts, reader: Reader) -> list[tuple[str, str]]:
+    score = f"{plan.metric} = {plan.value_text} on {plan.train_rows + plan.test_rows:,} rows"
+    rows = [
+        ("Model", plan.headline),
+        ("Score", f"{plan.on_screen(plan.cell)}   {score}, {better(plan.best)} is better"),
+    ]
+    if plan.edit is not None:
+        rows.append(("Last edit", str(plan.edit)))
+    fixed = "Its placeholders, the grader, the rows and the model stay"
+    rows.append(("May change", f"only the words of {plan.changeable_on_screen}. {fixed}"))
+    search = f"experiments ask about {plan.train_rows:,} open rows, whose wrong answers agents read"
+    rows.append(("Evidence", f"{search}; the other {plan.test_rows:,} stay hidden, and decide once"))
+    rows.append(("Cost", _describe_cost(prompt, reader)))
+    if plan.first_run.copy is not None:
+        rows.append(("Your files", _describe_first_run(plan)))
+    return rows
+
+
+def _describe_cost(prompt: PromptFacts, reader: Reader) -> str:
+    cost = prompt.experiment
+    size = f"{counted(cost.calls, 'call')} and {span(max(1.0, cost.seconds), digits=2)}"
+    if cost.dollars is None:
+        unknown = f"The price of {listed(cost.models)} is unknown, so only the number of experiments limits the cost"
+        return f"an experiment takes about {size}. {unknown}"
+    limit = f"{dollars(prompt.limit)} at most ({spell_options([Option('cost', prompt.limit)], reader)})"
+    return f"an experiment costs about {dollars(cost.dollars)}, for {size}; the study spends {limit}"
 
 
 def _describe_first_run(plan: FilePlan) -> str:

@@ -9,7 +9,9 @@ from ..base.codec import STORED_AS, record
 from ..dag.cells import Prompts
 from ..evidence.caveat import Caveat, caveats_of
 from ..evidence.digits import rounded_change
+from ..evidence.row_changes import PassCost
 from ..runs.files import Files
+from .prompt_template import TemplateStyle
 
 CopyKind = Literal["overlay", "files", "none"]
 """How the private copy of a file's first run was made; "none" if it ran in place."""
@@ -247,3 +249,36 @@ class HoldoutUses:
     baseline: str = ""
     count: int = 1
     predictions: tuple[str, ...] = ()
+
+
+@record
+class PromptText:
+    """A string that reaches the requests of a file, so that its words may change.
+
+    Attributes:
+        region: A key of `Study.cells` or of `Study.files`.
+        number: Its position among the strings there, from 0.
+        style: How its placeholders are filled in.
+    """
+
+    region: int | str
+    number: int
+    style: TemplateStyle
+
+
+@record
+class PromptFacts:
+    """What the study of a file that scores a language model adds to its plan.
+
+    Attributes:
+        experiment: One pass over the open half, with the present prompt.
+        limit: The dollars that all calls of the study may cost.
+        open_rows: A short digest of each input of the open half, so that a later study deals its rows alike.
+        hidden_rows: The same for the hidden half.
+    """
+
+    texts: tuple[PromptText, ...]
+    experiment: PassCost
+    limit: float = 0.0
+    open_rows: str = ""
+    hidden_rows: str = ""

@@ -30,6 +30,7 @@ class HoldoutFacts(NamedTuple):
         uses: Those that the file's history had at the opening; None for a graph, and up to release 0.5.
         is_ordered: Whether it is a later period.
         is_cross_validated: Whether it is one of the owner's folds.
+        is_in_code: Whether its rows pass through the code of each experiment, so that no output of that is kept.
     """
 
     checks: str = ""
@@ -38,6 +39,7 @@ class HoldoutFacts(NamedTuple):
     uses: HoldoutUses | None = None
     is_ordered: bool = False
     is_cross_validated: bool = False
+    is_in_code: bool = False
 
 
 class SubjectWords(NamedTuple):
@@ -168,6 +170,7 @@ class FileSubject:
             uses=self.plan.uses,
             is_ordered=self.plan.is_ordered,
             is_cross_validated=self.plan.is_cross_validated,
+            is_in_code=self.plan.prompt is not None,
         )
 
     def describe(self, rights: Sequence[str]) -> list[str]:
@@ -204,5 +207,8 @@ class FileSubject:
         return f"`hexdag-lab finish-study {run} {experiment}`"
 
     def describe_approval(self, taken: Sequence[str], running: Sequence[str]) -> str:
+        if self.plan.prompt is not None:
+            written = [self.plan.file] if any(self.plan.may_change) else []
+            return f"After an approval, a pull writes the prompt into {listed([*written, *self.plan.files])}."
         modules = " and its modules" if self.plan.files else ""
         return f"After an approval, a pull writes the change into {self.plan.file}{modules}."

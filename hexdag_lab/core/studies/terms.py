@@ -12,6 +12,7 @@ from ..dag.cells import Prompts
 from ..evidence.caveat import Caveat, as_caveats, as_findings, caveats_of
 from ..evidence.digits import rounded
 from ..evidence.finding import Finding, Reader, caution, sentences, worst_first
+from ..evidence.row_changes import PassCost
 from ..evidence.study_note import StudyNote as StudyNote  # stores and programs name it here
 from ..runs.experiment import Fingerprint
 from ..runs.metrics import Direction, better
@@ -101,6 +102,7 @@ class StudyCalls:
             belongs to one row. Each has the number of its rows, or 0 if it is a map.
         hidden_cost: The part of `holdout_cost` that an experiment does not include.
         are_made: Whether the score rests on calls, so that the evidence has changed rows. False in earlier releases.
+        recorded: What a pass of a file's baseline costs, whose calls are in no ledger; None for a graph.
     """
 
     limit: Fraction = Fraction(DEFAULT_COST)
@@ -114,6 +116,7 @@ class StudyCalls:
     row_callers: FrozenDict[int] = FrozenDict()
     hidden_cost: Fraction = Fraction(0)
     are_made: bool = False
+    recorded: PassCost | None = None
 
     @property
     def one_pass_cost(self) -> Fraction:
@@ -135,6 +138,8 @@ class StudyCalls:
             most = f"so an experiment may make twice the run's {counted(self.run_calls, 'call')}"
             return f"{text} The price of {self.unpriced} is unknown, {most}."
         text = f"{text} One experiment costs about {dollars(self.experiment_cost)}, for {calls}."
+        if self.recorded is not None:  # the baseline's answers are there already
+            return f"{text} A verdict costs about as much."
         if self.row_callers and self.hidden_cost:
             return f"{text} A verdict costs about {dollars(self.one_pass_cost)}."
         if self.holdout_cost and not self.row_callers:
@@ -340,12 +345,11 @@ class StudyTerms:
             said.append(f"The code runs in a sandbox: {'; '.join(self.sandbox.allows())}.")
         if self.calls.routes:
             said.append(self.calls.describe(self.repeats))
-        if self.agents:
+        if self.agents and not self.subject.holdout.is_in_code:
             said.append("These agents will see the rows that the code can read.")
         if self.agents and self.shares_rows:
-            said.append(
-                f"They will also see the wrong rows of {self.label} with their labels, but none of the holdout."
-            )
+            they = "These agents will" if self.subject.holdout.is_in_code else "They will also"
+            said.append(f"{they} see the wrong rows of {self.label} with their labels, but none of the holdout.")
         promise = f"{self.subject.words.whole} changes only if a person approves the study's proposal."
         return (*self.subject.describe(said), promise)
 

@@ -60,6 +60,6 @@ def _score_of(state: RunState, version: Version) -> RecordedScore:
     if proposal is None or proposal.evidence is None or plan is None:
         return RecordedScore()
     evidence = proposal.evidence
-    value = finite(evidence.holdout_after)
+    value = finite(evidence.holdout_after if evidence.whole_file is None else evidence.whole_file[1])
     score = replace(score_of_plan(plan), value=value, predictions=evidence.predictions)
     return replace(score, verdict=evidence.verdict, why=evidence.why, is_of_proposal=True)

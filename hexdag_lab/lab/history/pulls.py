@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import time
+import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 
 from ...core.base.errors import HexdagError
-from ...core.dag.cells import CELLS, cells_in, files_in, has_regions
-from ...core.evidence.file_history import RecordedScore
+from ...core.dag.cells import ANSWERS, CELLS, NEW_CALLS, cells_in, files_in, has_regions
+from ...core.evidence.file_history import AnswersRecorded, RecordedScore
 from ...core.machine.state import RunState
+from ...core.studies.prompt_literals import is_code
 from ..connection.connection import Connection
 from ..pull import pull as files
 from ..pull.changed_cells import cells_that_run
@@ -71,13 +74,22 @@ class _Step:
     def __init__(self, connection: Connection, state: RunState, number: int, file: Path, *, by_editor: bool) -> None:
         self._state = state
         self._number = number
-        self._before = read_code(file)
-        self._log = HistoryLog(lambda: nullcontext(connection), self._before.path)
+        self._connection = connection
+        code = read_code(file)
+        self._log = HistoryLog(lambda: nullcontext(connection), code.path)
+        self._before = self._with_prompt_files(code)
         self._is_measured = self._has_measured_code(connection)
         self._editors_cells = None
         if by_editor:
             edits, _ = files.edits_for(state, number, file, only_modules=False)
             self._editors_cells = cells_that_run(document_of(file.name, edits[0].data)) if edits else None
+
+    def _with_prompt_files(self, code: FileCode) -> FileCode:
+        """The pull of a prompt may change nothing but a text file."""
+        latest = self._log.latest
+        if latest is None or all(map(is_code, files_in(self._state.dag.nodes.get(CELLS)))):
+            return code
+        return code.with_settings_of(latest.stored_code)
 
     def _has_measured_code(self, connection: Connection) -> bool:
         """Her edits since, or other data, leave the pulled file without a score."""
@@ -90,7 +102,7 @@ class _Step:
 
     def record(self, *, may_have_run: bool) -> list[str]:
         """Record both versions. Return what an Undo has made outdated."""
-        after = read_code(self._before.path)
+        after = self._with_prompt_files(read_code(self._before.path))
         after = after._replace(cells=self._editors_cells or after.cells)
         record_code(self._log, self._before)
         if is_same_version(self._before, after):
@@ -112,6 +124,19 @@ class _Step:
         by, title, score = approved_change(self._state, pulled)
         version = record_code(self._log, after, by=by, title=title, origin="pull")
         record_score(self._log, version.number, score if self._is_measured else RecordedScore(), self._state.run)
+        self._keep_answers()
+
+    def _keep_answers(self) -> None:
+        """The study has paid for the answers to the new prompt, so the next check need not."""
+        plan = plan_of(self._state)
+        if plan is None or plan.prompt is None:
+            return
+        with suppress(HexdagError, OSError):  # they were pruned
+            results = [self._state.nodes[name].result for name in ANSWERS]
+            calls = "".join(self._connection.shipping.read(kept)[NEW_CALLS] for kept in results if kept is not None)
+            if calls:
+                blob = self._log.shelf.blobs.put(zlib.compress(calls.encode()))
+                self._log.append(lambda: [AnswersRecorded(time.time(), blob)])
 
     def _record_undo(self, after: FileCode) -> None:
         undone = approved_change(self._state, self._state.versions[self._number :])

@@ -18,10 +18,11 @@ from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import tidied_regions
 from ...core.machine.state import Version
 from ...core.studies.file_plan import FilePlan
+from ...core.studies.prompt_literals import is_code
 from ..source_check import module_path
-from .documents import Document, document_of
+from .documents import Document, document_of, text_document
 from .notebook_json import source_of, without_outputs
-from .region_merge import TextsOverTime, contains, merge_blocks, merge_cells, merge_module
+from .region_merge import TextsOverTime, contains, merge_blocks, merge_cells, merge_module, merge_text_file
 
 
 class FileEdit(NamedTuple):
@@ -110,12 +111,13 @@ def _module_edit(path: Path, texts: Sequence[str]) -> FileEdit:
     if not path.is_file():
         text = f"the change includes {path}, which does not exist, so nothing was written"
         raise Refused(text, rule="pull-file", fix="restore it, or pull into the file in its own project")
-    document = read_document(path)
+    document = read_document(path) if is_code(path.name) else text_document(str(path), path.read_bytes())
     old = document.cells[0].text
-    new = merge_module(document.name, old, texts)
+    new = (merge_module if is_code(path.name) else merge_text_file)(document.name, old, texts)
     diff = "".join(_diff(document.name, {1: old}, {1: new}))
     is_merged = new.rstrip().splitlines() != texts[-1].rstrip().splitlines()
-    return FileEdit(document, encode_script(document, new), diff, is_merged)
+    data = encode_script(document, new) if is_code(path.name) else new.encode(document.encoding)
+    return FileEdit(document, data, diff, is_merged)
 
 
 def encode_script(document: Document, text: str) -> bytes:

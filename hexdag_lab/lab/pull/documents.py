@@ -53,6 +53,15 @@ def document_of(name: str, data: bytes) -> Document:
     return Document(name, data, encoding, (SourceCell(name, 0, text),))
 
 
+def text_document(name: str, data: bytes) -> Document:
+    """Read a file that has a prompt. Raises `Refused`."""
+    encoding = "utf-8-sig" if data.startswith(_BOM) else "utf-8"
+    try:
+        return Document(name, data, encoding, (SourceCell(name, 0, data.decode(encoding)),))
+    except UnicodeError:
+        raise _unreadable(f"{name} is no longer UTF-8", "save it as UTF-8") from None
+
+
 def _notebook(name: str, data: bytes) -> Document:
     encoding = "utf-8-sig" if data.startswith(_BOM) else "utf-8"
     try:

@@ -17,6 +17,7 @@ from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import RegionKey
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.plan_parts import WholeFile
+from ...core.studies.prompt_literals import is_code
 from .alignment import edited_lines, equal_lines
 from .logical_lines import logical_lines, with_newlines
 from .three_way import SameLine, merge_text
@@ -35,6 +36,13 @@ def merge_module(file: str, text: str, versions: Sequence[str]) -> str:
         return _with_own_endings(text, merge_text(versions, text))
     except SameLine as line:
         raise _conflict(file, "it", str(line)) from None
+
+
+def merge_text_file(file: str, text: str, versions: Sequence[str]) -> str:
+    """Return the last version of a prompt's file. Two edits of one prompt are a conflict, even in different lines."""
+    if _bare_lines(text.rstrip()) not in [_bare_lines(version.rstrip()) for version in versions]:
+        raise _conflict(file, "it")
+    return _with_own_endings(text, versions[-1])
 
 
 def merge_cells(file: str, cells: Mapping[int, str], history: TextsOverTime, prompts: Prompts = ()) -> dict[int, str]:
@@ -185,7 +193,7 @@ def carry_over(
             if isinstance(key, int):
                 new_cells |= merge_cells("", new_cells, {key: texts})
             elif key in files:
-                new_files[key] = merge_module(key, files[key], texts)
+                new_files[key] = (merge_module if is_code(key) else merge_text_file)(key, files[key], texts)
             else:
                 conflicts.append(key)
         except Refused:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Protocol
 
 from ...core.base.encoding import composed
 from ...core.base.errors import Refused
-from ...core.dag.cells import CELLS, LOOK
+from ...core.dag.cells import CELLS, LOOK, ROW_INPUTS
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.proposed_text.names import new_packages
 from ...core.dag.dag import Dag
@@ -20,7 +20,7 @@ from ...core.studies.file_plan import FilePlan
 from ...core.studies.terms import StudyTerms, parent_of
 from ..connection.connection import Connection
 from ..notebook.live_graph import keep_out_of_live_runs
-from .cell_changes import cell_change, how_to_submit
+from .cell_changes import cell_change, how_to_submit, prompt_change, question_change
 from .changes import change_for, look_in
 from .ideas import NodeIdea, function_of, values_of, with_new_nodes
 
@@ -56,6 +56,8 @@ def builder_for(connection: Connection, terms: StudyTerms, baseline: Dag) -> Cha
     """Return the builder for a study's subject."""
     if terms.plan is None:
         return _NodeBuilder(connection, baseline)
+    if terms.plan.prompt is not None:
+        return _PromptBuilder(terms.plan, baseline, connection)
     return _RegionBuilder(terms.plan, baseline)
 
 
@@ -78,6 +80,17 @@ class _RegionBuilder:
     def build(self, state: RunState, parent: str, given: Submission, by: str) -> Changeset:
         look = str(given.code[LOOK]) if given.code else ""
         return cell_change(state, self.plan, parent, given.cells or {}, given.files or {}, look, by=by, like=given.like)
+
+
+@dataclass(frozen=True)
+class _PromptBuilder(_RegionBuilder):
+    connection: Connection
+
+    def build(self, state: RunState, parent: str, given: Submission, by: str) -> Changeset:
+        if given.code:
+            return question_change(state, str(given.code[LOOK]), by)
+        inputs = self.connection.shipping.read(state.inputs[ROW_INPUTS])
+        return prompt_change(state, self.plan, parent, given.cells or {}, given.files or {}, inputs)
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple
 
@@ -13,6 +13,7 @@ from ...core.dag.dag import Dag
 from ...core.dag.regions import RegionTexts
 from ...core.machine.studies.evolve_studies import study_of
 from ...core.machine.studies.pacing import allowed_seconds
+from ...core.runs.model_calls import ModelRoute
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.terms import StudyTerms
 from ...runtime.artifacts.shipping import Shipping
@@ -36,7 +37,7 @@ def time_budget(study: Study) -> TimeBudget:
 
 @dataclass(frozen=True)
 class BuiltInExperiments(ABC):
-    """The `experiment` function of an agent that needs no language model.
+    """The `experiment` function of an agent that needs no key of its own.
 
     It is stored with the run, and another process may call it next. So it keeps nothing between its turns.
     The command imports every such class, so slow libraries are imported where they are used.
@@ -45,6 +46,7 @@ class BuiltInExperiments(ABC):
         name: The agent's name in a study, and after `--with`.
         title: What a sentence calls it, such as "the tuner".
         is_default: Whether it works if the owner names no agents.
+        is_for_prompts: Whether it works on files that score a language model, and on no other files.
         goes_second: Whether it lets the others submit first, because it builds on their best.
         works_one_at_a_time: Whether it waits for each result, so that the others can have the further workers.
         no_foreign_code: It sends only code of its own making. So it needs no sandbox, must beat her model by more
@@ -55,6 +57,7 @@ class BuiltInExperiments(ABC):
     name: ClassVar[str]
     title: ClassVar[str]
     is_default: ClassVar[bool] = True
+    is_for_prompts: ClassVar[bool] = False
     goes_second: ClassVar[bool] = False
     works_one_at_a_time: ClassVar[bool] = False
     no_foreign_code: ClassVar[bool] = True
@@ -64,6 +67,18 @@ class BuiltInExperiments(ABC):
     @abstractmethod
     def __call__(self, study: Study) -> dict[str, Any] | None:
         """Return the arguments of `Study.submit` for its next experiment, with a `summary`; None without an idea."""
+
+    def why_unfit(self, plan: FilePlan | None) -> str:
+        """Say why it cannot work on the file of a plan; "" if it can."""
+        if plan is None or self.is_for_prompts == (plan.prompt is not None):
+            return ""
+        if self.is_for_prompts:
+            return f"{self.title} needs a prompt, and {plan.file} scores no language model"
+        return f"{self.title} changes code, and in {plan.file} only the prompt may change"
+
+    def route(self, routes: Sequence[ModelRoute]) -> ModelRoute | None:
+        """Return the model that it asks, given those that the user's code calls; None if it asks none."""
+        return None
 
     def warnings(self, dag: Dag, terms: StudyTerms, shipping: Shipping) -> Iterator[str]:
         """Yield what the owner should know about its work, before a study opens."""

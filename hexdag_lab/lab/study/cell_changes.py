@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import posixpath
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from difflib import SequenceMatcher
 from textwrap import dedent, indent
@@ -20,10 +20,12 @@ from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import parsed
 from ...core.dag.looks import mark_look
 from ...core.dag.node import NodeSpec
-from ...core.dag.regions import regions_in, tidying_in, with_regions, with_tidying
+from ...core.dag.regions import RegionKey, region_name, regions_in, tidying_in, with_regions, with_tidying
 from ...core.machine.state import RunState
-from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.evolve_studies import is_built_in, study_of
 from ...core.studies.file_plan import FilePlan
+from ...core.studies.prompt_literals import is_code
+from ...core.studies.prompt_rules import check_prompt_change
 from ..tidying.tidy import tidy
 
 
@@ -45,10 +47,61 @@ def cell_change(
     change is taken, if that is not its parent's: what built-in agents have done there is tidied here too."""
     study = study_of(state)
     baseline = state.dag.nodes[CELLS]
+    base = state.dag.apply(study.experiments[parent].change).nodes[CELLS]
+    regions = regions_in(base) | _checked_regions(plan, baseline, cells, files)
+    if look:
+        look = mark_look(_with_call(_cleaned("the cell", look)), is_owners=by == state.owner)
+    new = with_regions(baseline, regions, look)
+    if not look:
+        is_ours = is_built_in(state, by)
+        earlier = tidying_in(like or base)
+        with suppress(RecursionError):  # an expression of hers is too deep to follow, which is no reason to refuse
+            tidying = tidy(plan, regions_in(baseline), regions_in(base), regions, earlier, is_built_in=is_ours)
+            new = with_tidying(new, tidying)
+    return _change_to(state, new)
+
+
+@limited_nesting()
+def prompt_change(
+    state: RunState,
+    plan: FilePlan,
+    parent: str,
+    cells: Mapping[int, str],
+    files: Mapping[str, str],
+    inputs: Sequence[str],
+) -> Changeset:
+    """Like `cell_change`, for a file of which only the prompt may change. `inputs` are those of all its rows."""
+    assert plan.prompt is not None
+    baseline = state.dag.nodes[CELLS]
+    old = regions_in(baseline)
+    new = _checked_regions(plan, baseline, cells, files)
+    for key, text in new.items():
+        check_prompt_change(region_name(plan.file, key), key, old[key], text, plan.prompt.texts, inputs)
+    base = state.dag.apply(study_of(state).experiments[parent].change).nodes[CELLS]
+    return _change_to(state, with_regions(baseline, regions_in(base) | new))
+
+
+def question_change(state: RunState, question: str, by: str) -> Changeset:
+    """Return the look in which a built-in agent asks a model. Nobody's code may run beside the hidden rows."""
+    if not is_built_in(state, by):
+        fix = "read the wrong rows of the open half instead: study.wrong_rows(), or the tool `experiments`"
+        raise Refused("the study of a prompt runs no other code, so it has nothing to inspect", rule="inspect", fix=fix)
+    baseline = state.dag.nodes[CELLS]
+    return _change_to(state, with_regions(baseline, regions_in(baseline), question))
+
+
+def _change_to(state: RunState, new: NodeSpec) -> Changeset:
+    baseline = state.dag.nodes[CELLS]
+    nodes = {} if new.digest == baseline.digest else {CELLS: NodeChange(baseline.digest, new)}
+    return Changeset(state.dag.digest, nodes)
+
+
+def _checked_regions(
+    plan: FilePlan, baseline: NodeSpec, cells: Mapping[int, str], files: Mapping[str, str]
+) -> dict[RegionKey, str]:
     old_cells = cells_in(baseline)
     old_files = files_in(baseline)
-    base = state.dag.apply(study.experiments[parent].change).nodes[CELLS]
-    regions = regions_in(base)
+    regions: dict[RegionKey, str] = {}
     for key, text in cells.items():
         number = int(key) if str(key).isdecimal() else None
         if number not in old_cells:
@@ -59,17 +112,7 @@ def cell_change(
         if path not in old_files:
             raise _not_changeable(plan, baseline, name)
         regions[path] = _checked_module(path, text, old_files[path])
-    if look:
-        look = mark_look(_with_call(_cleaned("the cell", look)), is_owners=by == state.owner)
-    new = with_regions(baseline, regions, look)
-    if not look:
-        is_built_in = by in state.seats and state.seats[by].no_foreign_code
-        earlier = tidying_in(like or base)
-        with suppress(RecursionError):  # an expression of hers is too deep to follow, which is no reason to refuse
-            tidying = tidy(plan, regions_in(baseline), regions_in(base), regions, earlier, is_built_in=is_built_in)
-            new = with_tidying(new, tidying)
-    nodes = {} if new.digest == baseline.digest else {CELLS: NodeChange(baseline.digest, new)}
-    return Changeset(state.dag.digest, nodes)
+    return regions
 
 
 def _with_call(look: str) -> str:
@@ -99,9 +142,9 @@ def _not_changeable(plan: FilePlan, baseline: NodeSpec, key: object) -> Refused:
 def _checked_module(path: str, given: object, old: str) -> str:
     if given == old:
         return old
-    text = _with_secrets(old, _cleaned(path, given))
+    text = _with_secrets(old, _cleaned(path, given, is_python=is_code(path)))
     try:
-        parsed(text)
+        parsed(text if is_code(path) else "")
     except SyntaxError as error:
         raise _not_python(path, error) from None
     return text.rstrip("\n") + old[len(old.rstrip("\n")) :]
@@ -136,13 +179,13 @@ def _checked(plan: FilePlan, number: int, given: object, old: str, *, is_first: 
     return text
 
 
-def _cleaned(where: str, given: object) -> str:
+def _cleaned(where: str, given: object, *, is_python: bool = True) -> str:
     if not isinstance(given, str):
         raise SchemaError(f"{where} must be text, not {type(given).__name__}")
     text = re.sub(r"\r\n?", "\n", text_of(given))
     if len(text) > 5 * MOST_SOURCE:
         raise SchemaError(f"{where} has {len(text):,} characters, and the limit is {5 * MOST_SOURCE:,}")
-    return unfenced(text)
+    return unfenced(text) if is_python else text
 
 
 def _statements(where: str, text: str) -> list[ast.stmt]:

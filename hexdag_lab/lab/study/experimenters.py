@@ -247,6 +247,9 @@ def _ended(state: RunState) -> int:
 
 def _asked(function: Experimenter, study: Study) -> bool:
     """Ask an agent, and submit its answer. Returns whether it had one."""
+    if isinstance(function, BuiltInExperiments) and (why := function.why_unfit(study.plan)):  # it was invited
+        study.report_done(why)
+        return False
     answer = function(study)
     if inspect.isawaitable(answer):
         answer = asyncio.run(_awaited(answer))

@@ -9,11 +9,15 @@ from ...core.studies.file_plan import SHORT_SEARCH
 
 NIGHT = 8 * 3600.0  #: seconds, if nobody waits for the study
 MIN_FITS = 5  #: how often the unchanged cells could run in a short search
+MIN_PROMPT_SEARCH = 1800.0  #: seconds; an experiment that is cut off has been paid for in vain
+MIN_PASSES = 30  #: of the present prompt; a better one is often much longer, and so slower
 MIN_SECONDS_LEFT = 30.0  #: for an experiment of the owner
 
 
-def short_search_seconds(baseline_seconds: float) -> float:
+def short_search_seconds(baseline_seconds: float, *, is_of_prompt: bool = False) -> float:
     """Return the time of a short search: whole minutes, and more of them for a slow model."""
+    if is_of_prompt:  # it usually ends earlier, with its money or its ideas
+        return max(MIN_PROMPT_SEARCH, 60.0 * ceil(MIN_PASSES * baseline_seconds / 60))
     return max(SHORT_SEARCH, 60.0 * ceil(MIN_FITS * baseline_seconds / 60))
 
 
@@ -29,4 +33,4 @@ def seconds_to_add(study: StudyState, now: float) -> float:
         is_short_of_time = study.deadline - study.ended_at < needed
     else:
         is_short_of_time = study.ended_at >= study.deadline  # else somebody has ended it
-    return short_search_seconds(plan.seconds) if is_short_of_time else 0.0
+    return short_search_seconds(plan.seconds, is_of_prompt=plan.prompt is not None) if is_short_of_time else 0.0

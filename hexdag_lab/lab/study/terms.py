@@ -39,7 +39,7 @@ from ...core.runs.metrics import Direction, better, direction_of, named_directio
 from ...core.runs.sandbox import Measure, Sandbox
 from ...core.runs.value import Kept
 from ...core.studies.file_plan import FilePlan
-from ...core.studies.terms import DEFAULT_COST, DEFAULT_REPEATS, PAUSES, Basis, StudyTerms, study_id
+from ...core.studies.terms import DEFAULT_COST, DEFAULT_REPEATS, PAUSES, Basis, StudyCalls, StudyTerms, study_id
 from ...runtime.publish.run_view import RunView
 from ...worker.results import values
 from ...worker.sandbox.access import Readable
@@ -47,6 +47,7 @@ from ..connection.connection import Connection
 from ..file_check import checked_state
 from ..results import remake_lost
 from .baseline import fingerprint, holdout_doubts, objective_score, with_holdout
+from .built_in import BuiltInExperiments
 from .file_warnings import closed_files, open_labels
 from .label_leak import describe_leak
 from .reviewers import enlist_reviewer
@@ -78,6 +79,7 @@ class StudyRequest(NamedTuple):
     cost: Fraction = Fraction(DEFAULT_COST)
     shares_rows: bool = False
     row_callers: tuple[str, ...] | None = None  #: the nodes whose calls each belong to one row; None: find them
+    calls: StudyCalls | None = None  #: what experiments may call, if the run's own calls do not show that
 
 
 def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> StudyTerms:
@@ -133,7 +135,10 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
         terms = replace(terms, baseline_seconds=asked.plan.seconds, earlier_notes=asked.earlier_notes)
         terms = replace(terms, counts_from_first_experiment=True)
     reviewers = tuple(enlist_reviewer(connection, terms.id, reviewer) for reviewer in asked.reviewers)
-    terms = replace(terms, reviewers=reviewers, calls=calls_for(state, terms, asked.cost))
+    calls = calls_for(state, terms, asked.cost)
+    if asked.calls is not None:
+        calls = replace(asked.calls, limit=calls.limit, has_budget=calls.has_budget)
+    terms = replace(terms, reviewers=reviewers, calls=_with_routes_of_agents(connection, terms.agents, calls))
     readable = _readable(terms)
     terms = _with_cuts(view, terms, readable)
     terms = _with_findings(terms, *(exposure("exposed_labels", text) for text in _open_modules(withheld, terms)))
@@ -143,6 +148,15 @@ def terms_for(connection: Connection, run_id: str, asked: StudyRequest) -> Study
     if asked.repeats in (None, 1):
         terms = with_row_callers(state, terms, held_out, asked.row_callers)
     return _with_warnings(connection, view, terms, held_out, readable, is_assumed=stated is None)
+
+
+def _with_routes_of_agents(connection: Connection, agents: Iterable[str], calls: StudyCalls) -> StudyCalls:
+    """A built-in agent asks its model through the broker, so that the study's limit covers that too."""
+    routes = {route.name: route for route in calls.routes}
+    for agent in (connection.agents[name] for name in agents if name in connection.agents):
+        if isinstance(agent.experiment, BuiltInExperiments) and (route := agent.experiment.route(calls.routes)):
+            routes.setdefault(route.name, route)
+    return replace(calls, routes=tuple(routes.values()))
 
 
 def _with_findings(terms: StudyTerms, *findings: Finding) -> StudyTerms:

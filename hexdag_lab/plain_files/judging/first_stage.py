@@ -60,7 +60,7 @@ class PlannedFile(AbstractContextManager["PlannedFile"]):
 
     def __init__(self, request: FileRequest, planned: PreparedFile, process: CellProcess) -> None:
         self.request = request
-        self.plan, self.texts, self.files, _ = planned
+        self.plan, self.texts, self.files = planned[:3]
         self.process = process
         self._folds: PredictedFolds | Refused | None = None
         self._stack = ExitStack()
@@ -82,6 +82,17 @@ class PlannedFile(AbstractContextManager["PlannedFile"]):
 
     def __exit__(self, *_: object) -> None:
         self._stack.close()
+
+
+class PlannedPrompt(PlannedFile):
+    """The plan of a file that scores a language model. It has no folds, and so needs no process."""
+
+    def __init__(self, request: FileRequest, planned: PreparedFile, runs: PromptRuns, scored: ScoredPass) -> None:
+        self.request = request
+        self.plan, self.texts, self.files = planned[:3]
+        self.runs = runs
+        self.scored = scored
+        self._stack = ExitStack()
 
 
 class CheckedFile(AbstractContextManager["CheckedFile"]):
@@ -259,6 +270,7 @@ def check_file(
                 if inputs.is_complete:
                     checked.sources = sources
                 if checked.prompt_runs is not None:
+                    checked.go_on_with(_plan_prompt(checked, checked.prompt_runs, sources))
                     return checked
                 if measures:
                     measuring.enter_context(checked.measuring())
@@ -350,8 +362,21 @@ def _check_prompt(
     checked.prompt_runs = runs
     checked.scored_pass = scored
     checked.first_score = describe_pass(scored)
-    checked.go_on_with(scored if isinstance(scored, Refused) else Refused("it has no study yet", rule="no-score"))
     return checked
+
+
+def _plan_prompt(checked: CheckedFile, runs: PromptRuns, sources: Files) -> PlannedPrompt | Refused:
+    from .prompt_plan import plan_prompt_study
+
+    scored = checked.scored_pass
+    assert scored is not None
+    if isinstance(scored, Refused):
+        return scored
+    try:
+        planned = plan_prompt_study(runs.of_file.recorded, scored, checked.result, sources, runs.table.models)
+    except Refused as refused:
+        return refused
+    return PlannedPrompt(checked.request, planned, runs, scored)
 
 
 def _receive_draft(process: CellProcess, checked: CheckedFile, sandbox: Sandbox | None, began: int) -> PlanDraft:

@@ -32,22 +32,27 @@ class PromptRuns:
     Args:
         calls: Those of the file's first run.
         reruns: For other versions.
+
+    Attributes:
+        of_file: For the file as it is.
+        sent: The calls that all its further runs have paid for.
     """
 
     def __init__(self, calls: Sequence[RecordedCall], reruns: Reruns, table: AnswerTable) -> None:
         self.table = table
+        self.sent: list[RecordedCall] = []
         self._calls = calls
         self._reruns = reruns
         recorded = reruns.recorded
         self._request = recorded.request
         # This very code has just run with all of the user's rights, so its replay needs no further yes.
-        self._of_file = Reruns(recorded, None) if reruns.obstacle else reruns
+        self.of_file = Reruns(recorded, None) if reruns.obstacle else reruns
 
     def read_file(self) -> ScoredPass:
         """Return the pass that the file has made."""
         metric, _, rival = self._request.metric.partition(":")
         job = ReplayJob(by_digest(self._calls), self._calls, ScoreName(metric, self._request.cell, rival))
-        result = _replay(self._of_file, Variant(), job)
+        result = _replay(self.of_file, Variant(), job)
         if isinstance(result, ScoredPass):
             return result
         text = f"{self._request.file.name} sends other requests each time that it runs, so its rows cannot be followed"
@@ -61,7 +66,7 @@ class PromptRuns:
         """Return the pass of the file with another try for each call that has failed by chance."""
         answered = [call for call in self._calls if not call.is_transient]
         job = ReplayJob(by_digest(answered), answered, scored.name)
-        return self._complete(self._of_file, Variant(), job, allowance, "Your file")
+        return self._complete(self.of_file, Variant(), job, allowance, "Your file")
 
     def read_base(self, base: BaseCode, scored: ScoredPass, allowance: CallAllowance | None) -> ScoredPass:
         """Return the pass of another version, beside that of the file. Without an allowance, nothing is sent."""
@@ -106,6 +111,7 @@ class PromptRuns:
                 process.receive()
         finally:  # also after an interrupt, nothing is paid twice
             sent = allowance.sent[first:]
+            self.sent += sent
             answers = _with_calls(job.answers, sent)
             self.table.add(call for digest in by_digest(sent) for call in answers[digest])
         return sent

@@ -32,7 +32,7 @@ class Reruns:
         self._running: set[CellProcess] = set()
         allowed = seen_from(recorded.request.directory, sandbox) or Sandbox()
         # Whatever she allows experiments, these runs are of her whole file, which may upload its results.
-        self._sandbox = replace(allowed, read=(*allowed.read, *_readable(recorded.inputs)), network=False)
+        self._sandbox = replace(allowed, read=(*allowed.read, *readable_inputs(recorded.inputs)), network=False)
 
     @property
     def obstacle(self) -> str:
@@ -72,7 +72,7 @@ class Reruns:
             raise Refused(text, rule="sandbox", fix="use Linux with Landlock, or agree to a run without a sandbox")
         cells = request.file.texts if variant.cells is None else variant.cells
         code = "\n".join([*cells.values(), *self.recorded.module_texts.values(), *variant.modules.values()])
-        sandbox = replace(self._sandbox, read=(*self._sandbox.read, *_readable(files)))
+        sandbox = replace(self._sandbox, read=(*self._sandbox.read, *readable_inputs(files)))
         enter: Callable[[Path], object]
         enter = partial(isolate, sandbox, request.directory, "\n".join([code, *request.args]), not obstacle())
         if wrap_enter is not None:
@@ -92,7 +92,7 @@ class Reruns:
             process.kill()
 
 
-def _readable(inputs: Sequence[str]) -> list[str]:
+def readable_inputs(inputs: Sequence[str]) -> list[str]:
     """Not every way to read a file can be recorded, so what her own run has opened stays readable."""
     paths = [path for path in inputs if "\n" not in path and Path(path).is_file()]
     if len(paths) <= MAX_ALLOWED_FILES:

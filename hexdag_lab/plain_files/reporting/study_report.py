@@ -9,25 +9,31 @@ from ...core.base.safe_text import safe_line
 from ...core.evidence.file_check import BaseComparison, finite
 from ...core.studies.plan_parts import LastEdit
 from ...lab import Lab
+from ...lab.histories import history_in_store
 from ..judging.first_stage import PlannedFile, Reporter
 from ..judging.versions import VersionJudge
+from ..prompts.answer_table import AnswerTable
 from ..source.request import FileRequest
 from ..study.driver import Driver
 from .report import Report
 
 
 def check_before_study(
-    driver: Driver, request: FileRequest, lab: Lab | None, progress: Reporter | None = None
+    driver: Driver, request: FileRequest, lab: Lab | None, progress: Reporter | None = None, *, store: str = ""
 ) -> Report:
     """Run and check a file once. Its study can go on until `report.checked` is closed. Raises `Refused` if it fails.
 
-    Without a lab, or an earlier version in it, nothing is compared or recorded."""
-    judge = None if lab is None else VersionJudge(request, lab)
-    if judge is None or judge.base is None:
-        return Report(driver.check(request, lab), lab)
+    Without a lab, or an earlier version in it, nothing is compared or recorded. Only the answers of language models
+    are, in the `store` that a lab would have, so that they are never paid for twice."""
+    if lab is None:
+        answers = AnswerTable(history_in_store(store, request.path)) if store else None
+        return Report(driver.check(request, answers=answers), None)
+    judge = VersionJudge(request, lab, cost=driver.options.cost)
+    if judge.base is None:
+        return Report(driver.check(request, lab, answers=judge.answers), lab)
     judged = judge.earlier_result()
     with ExitStack() as stack:
-        checked = stack.enter_context(driver.check(request, lab, will_rerun=judged is None))
+        checked = stack.enter_context(driver.check(request, lab, will_rerun=judged is None, answers=judge.answers))
         if judged is None:
             judged = judge.judge(checked, is_final=False, report=progress)
         if isinstance(planned := checked.study, PlannedFile):

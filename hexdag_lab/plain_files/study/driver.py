@@ -13,6 +13,7 @@ from ...core.base.safe_text import safe_line
 from ...core.evidence.finding import Finding
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.plan_parts import HoldoutUses
+from ...core.studies.terms import DEFAULT_COST
 from ...lab import Lab, Run, Study
 from ...lab.histories import open_history
 from ...lab.history.code import FileCode, is_same_version
@@ -21,12 +22,14 @@ from ...lab.history.reading import read_code
 from ...lab.history.settings import UNKNOWN, FileSettings
 from ...lab.lab import connection_of
 from ...lab.study.experimenters import agents_held_back
-from ..judging.first_stage import CheckedFile, PlannedFile, Reporter, check_file, prepare_folds
+from ..judging.first_stage import CheckedFile, PlannedFile, PlannedPrompt, Reporter, check_file, prepare_folds
 from ..judging.folds.prepared_file import PreparedFile
 from ..judging.run_settings import settings_of_run
+from ..prompts.answer_table import AnswerTable
+from ..prompts.calls import cost_of
 from ..source.request import FileRequest
 from .cluster import check_cluster
-from .earlier_studies import free_run_id, take_over_from_last, unfinished_study
+from .earlier_studies import free_run_id, studies_of_file, take_over_from_last, unfinished_study
 from .opening import open_file_study, start_file_run
 from .options import StudyOptions
 from .project_facts import read_project
@@ -101,19 +104,31 @@ class Driver:
             version = history.record(_code_of(request)._replace(settings=self._settings.pop(request.path, UNKNOWN)))
             if uses is not None:
                 uses = history.uses_of(uses.test_rows, uses.baseline)
+                if plan is not None and plan.prompt is not None:  # each fresh pass of the same code is a use too
+                    uses = replace(uses, count=max(uses.count, len(uses.predictions)))
             if plan is not None:
                 history.record_score(version.number, score_of_plan(plan), run_id)
         except (HexdagError, OSError) as error:  # the study matters more
             self._screen.note(f"The history of {request.file.name} lacks this version: {error}")
         return uses
 
-    def check(self, request: FileRequest, lab: Lab | None = None, *, will_rerun: bool = False) -> CheckedFile:
+    def check(
+        self,
+        request: FileRequest,
+        lab: Lab | None = None,
+        *,
+        will_rerun: bool = False,
+        answers: AnswerTable | None = None,
+    ) -> CheckedFile:
         """Run the file once, check it, and plan its study if it fits one. Raises `Refused` if it fails.
 
-        It needs no lab. With one that could not take the study, she learns that before she has waited for the file."""
+        It needs no lab. With one that could not take the study, she learns that before she has waited for the file.
+        `answers` are those of language models that are paid for. They default to those in the lab."""
         if lab is not None:
             connection_of(lab).must_be_led("start a study")
-            request = request._replace(answers=tuple(open_history(lab, request.path).answers.items()))
+            history = open_history(lab, request.path)
+            request = request._replace(answers=tuple(history.answers.items()))
+            answers = answers or AnswerTable(history, lab.models)
         options, screen = self.options, self._screen
         checked = check_file(
             request,
@@ -123,20 +138,37 @@ class Driver:
             on_result=screen.file_has_run,
             on_cell=screen.cell_runs,
             will_rerun=will_rerun,
+            answers=answers,
         )
         if isinstance(planned := checked.study, PlannedFile):
             self._settings[request.path] = settings_of_run(checked, _code_of(request))
             plan = replace(planned.plan, project=read_project(request, planned.plan))
-            plan = with_wishes(plan, options, () if lab is None else lab.agents)
+            try:
+                plan = with_wishes(plan, options, () if lab is None else lab.agents)
+                planned.plan = plan
+                if isinstance(planned, PlannedPrompt):
+                    plan = self._with_limit(planned)
+            except Refused:
+                checked.__exit__()
+                raise
             planned.plan = plan.with_findings(*self._check_time_limit(plan))
         return checked
+
+    def _with_limit(self, planned: PlannedPrompt) -> FilePlan:
+        """The verdict on the user's last edit may have taken a part of the limit."""
+        from .prompt_opening import with_limit  # pandas takes a while to load
+
+        if self.options.cost is None:
+            return with_limit(planned.plan, DEFAULT_COST)
+        spent = cost_of(planned.runs.sent, planned.runs.table.models).dollars or 0.0
+        return with_limit(planned.plan, max(0.0, float(self.options.cost) - spent))
 
     def plan(self, request: FileRequest, lab: Lab | None = None) -> PlannedFile:
         """Check the file, and return the plan of its study. Raises `Refused` if it does not fit."""
         return self.check(request, lab).planned()
 
     def _check_time_limit(self, plan: FilePlan, told: Iterable[Finding] = ()) -> Iterator[Finding]:
-        return check_time_limit(plan, self.options.time_limit(plan.seconds), told)
+        return check_time_limit(plan, self.options.time_limit_for(plan), told)
 
     def open(self, lab: Lab, planned: PlannedFile) -> Study:
         """Open the study of a planned file, whoever has planned it. The file does not run again."""
@@ -144,6 +176,8 @@ class Driver:
 
     def prepare(self, lab: Lab, planned: PlannedFile) -> PreparedFile:
         """Return the inputs of the study. They need no process, so they can wait for her, and nothing is recorded."""
+        if isinstance(planned, PlannedPrompt):
+            return self._prepare_prompt(lab, planned)
         prepared = prepare_folds(planned, report=self._screen.report)
         findings = [*check_cluster(lab, prepared.plan), *self._check_time_limit(prepared.plan, planned.plan.findings)]
         known = tuple(column.name for column in prepared.plan.columns if planned.request.knows(column.name))
@@ -153,6 +187,16 @@ class Driver:
             project = read_project(planned.request, plan)
         plan = with_wishes(replace(plan, project=project), self.options, lab.agents)
         return prepared._replace(plan=plan.with_findings(*findings))
+
+    def _prepare_prompt(self, lab: Lab, planned: PlannedPrompt) -> PreparedFile:
+        from .prompt_opening import prepare_prompt
+
+        planned.plan = with_wishes(self._with_limit(planned), self.options, lab.agents)
+        plans = (study.terms.plan for study in reversed(studies_of_file(lab, planned.plan.path)))
+        earlier = next((plan.prompt for plan in plans if plan is not None and plan.prompt is not None), None)
+        with self._screen.starting("Dealing the rows in two"):
+            prepared = prepare_prompt(planned, lab.models, earlier, self.options.allowed)
+        return prepared._replace(plan=prepared.plan.with_findings(*check_cluster(lab, prepared.plan)))
 
     def open_prepared(self, lab: Lab, request: FileRequest, prepared: PreparedFile) -> Study:
         """Compute the baseline, and open the study, in a run that has the file's name. Its time runs from here."""

@@ -137,7 +137,7 @@ def unfinished_study(lab: Lab, request: FileRequest, options: StudyOptions) -> S
         for finding in check_cluster(lab, plan):
             if plan.with_findings(finding) != plan:  # the workers are others than at its start
                 print(safe_line(str(finding)))
-    for agent in options.team(lab.agents):
+    for agent in options.team(lab.agents, plan):
         if isinstance(agent, Agent) and agent.id in study.terms.agents and agent.id not in lab.agents:
             lab.add_agent(agent)
     study = lab.attach(study.run.id).studies[-1]

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from ...agents import name_of
 from ...core.base.errors import HexdagError, Refused, RunFailed
-from ...core.dag.cells import CELLS
+from ...core.dag.cells import ANSWERS, CELLS
+from ...core.dag.options import exact
 from ...core.machine.studies.notes import latest_notes
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.plan_parts import RequestKeys
@@ -30,10 +31,14 @@ from .options import StudyOptions
 def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None = None) -> Run:
     """Start the run of a prepared file, and wait for its baseline."""
     from .graph import graph, spread_folds  # pandas takes a while to load
+    from .prompt_graph import prompt_graph
 
     connection = connection_of(lab)
-    dag = graph(prepared.plan.file, prepared.texts, prepared.files)
-    if connection.cluster is not None:  # on one machine, a process for each fold costs more than it gains
+    make_graph = graph if prepared.plan.prompt is None else prompt_graph
+    dag = make_graph(prepared.plan.file, prepared.texts, prepared.files)
+    if (
+        connection.cluster is not None and prepared.plan.prompt is None
+    ):  # on one machine, a process for each fold costs more than it gains
         dag = spread_folds(dag, len(prepared.inputs["folds"].fits))
         dag = with_worker_memory(dag, prepared.plan)
     run = lab.start(dag, prepared.inputs, run_id)
@@ -49,7 +54,8 @@ def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None = None) 
             versions = connection.other_versions(prepared.plan.first_run.packages)
             fix = versions or f"see the logs of its workers, or {STAY_HERE}"
             raise Refused(text, rule="baseline", fix=fix) from None
-        text = f"{prepared.plan.call} cannot be computed on folds of the training rows: {error}"
+        rows = "folds of the training rows" if prepared.plan.prompt is None else "each half of the rows"
+        text = f"{prepared.plan.call} cannot be computed on {rows}: {error}"
         raise Refused(text, rule="baseline", fix="choose another score, or use more rows") from None
     if connection.cluster is not None:
         connection.keep_results_of(run.id)  # or a lost worker would take the baseline along
@@ -72,11 +78,11 @@ def open_file_study(
         may_change=(CELLS,),
         best=None,
         holdout="test_score",
-        agents=agents_for(connection, run.id, options.team(lab.agents)),
+        agents=agents_for(connection, run.id, options.team(lab.agents, plan)),
         goal=options.goal,
         experiments=options.max_experiments,
-        seconds=options.time_limit(plan.seconds),
-        timeout=options.timeout,
+        seconds=options.time_limit_for(plan),
+        timeout=options.timeout_for(plan),
         sandbox=seen_from(plan.directory, options.allowed),
         repeats=options.repeats,
         plan=plan,
@@ -84,6 +90,15 @@ def open_file_study(
         is_shown=is_shown,
         reviewers=options.reviewers,
     )
+    if plan.prompt is not None:
+        asked = asked._replace(
+            sandbox=options.allowed and prepared.inputs["program"].sandbox,
+            repeats=None,
+            cost=exact(plan.prompt.limit, "cost"),
+            shares_rows=True,
+            row_callers=ANSWERS,
+            calls=prepared.calls,
+        )
     return open_study(connection, run.id, asked, name_of(options.by or lab.owner))
 
 

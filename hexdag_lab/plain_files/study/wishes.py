@@ -6,6 +6,7 @@ from collections.abc import Container, Iterator
 from dataclasses import replace
 
 from ...agents import Agent
+from ...core.base.errors import Refused
 from ...core.base.wording import listed
 from ...core.evidence.finding import Finding, Option, remark
 from ...core.studies.file_plan import FilePlan
@@ -19,9 +20,15 @@ _OBEYED = (Option("keep_model"), Option("cells", "A-B"), Option("hide_columns", 
 
 def with_wishes(plan: FilePlan, options: StudyOptions, members: Container[str]) -> FilePlan:
     """Return a plan with the options that the built-in agents obey. `members` are the names of the lab's agents."""
+    team = options.team(members, plan)
+    for agent in team:
+        if isinstance(agent, Agent) and isinstance(agent.experiment, BuiltInExperiments):
+            if why := agent.experiment.why_unfit(plan):
+                raise Refused(why, rule="agents", fix=f"leave out {agent.id}")
+    if plan.prompt is not None:
+        return plan
     depends_on_inputs = bool(plan.project.loaders or plan.model.constraints)
     plan = replace(plan, keep_model=options.keep_model, keep_inputs=depends_on_inputs and not options.change_inputs)
-    team = options.team(members)
     built_in = [agent for agent in team if _is_built_in(agent)]
     if not built_in:
         return plan

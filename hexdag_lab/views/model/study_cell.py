@@ -119,6 +119,8 @@ def _is_news(finding: Finding) -> bool:
 def plan_data(plan: FilePlan) -> PlanData:
     """Return a plan as one line, with the rest for a fold."""
     basis = "in your cross-validation" if plan.is_cross_validated else f"on {plan.test_rows:,} test rows"
+    if plan.prompt is not None:
+        basis = f"on {plan.train_rows + plan.test_rows:,} rows"
     changeable = range(plan.may_change[0], plan.may_change[1] + 1)
     return {
         "score": f"{metric_name(plan.metric)} {plan.value_text} {basis}",

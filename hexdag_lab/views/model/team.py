@@ -35,7 +35,9 @@ def team_data(state: RunState, viewer: str, *, may_invite: bool) -> TeamData:
     present = {*study.terms.agents, state.owner, EXECUTOR} - study.left
     able = {name for name, seat in state.seats.items() if seat.role is not Role.OBSERVER}
     if study.terms.plan is not None and viewer == state.owner:
-        able |= set(built_in_names()) - state.seats.keys()  # she can invite them before they are members
+        able |= (
+            set(built_in_names(study.terms.plan)) - state.seats.keys()
+        )  # she can invite them before they are members
     return {
         "lanes": lanes,
         "earlier_notes": notes_data(study.terms.earlier_notes, state.run),

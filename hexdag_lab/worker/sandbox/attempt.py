@@ -234,7 +234,7 @@ class _ConfinedAttempt:
         door = None if self._broker is None else self._broker.door
         for preload, more in (imports, imports, ((), ())):
             server = warm_server(preload, self._environment, self._sandbox, self._home, self._allowed_in_home())
-            show = LiveOutput(self._task, self._say).write
+            show = LiveOutput(self._task, _ignore if self._confined.is_silent else self._say).write
             got = exchange(server, job, self._task.timeout, self._memory, wanted, more, show, door)
             if got.code is None and not got.withdrawn:
                 server.ended.wait(1.0)  # so that the next attempt gets a new one
@@ -349,7 +349,7 @@ class _ConfinedAttempt:
         return ms.Succeeded(time.time(), task.node, task.fence, 0.0, result, self._world.worker, measure=change)
 
     def _output(self, data: bytes) -> Kept | None:
-        items = checked_output(data)
+        items = [] if self._confined.is_silent else checked_output(data)
         return self._display(items) if items else None
 
     def _display(self, data: Any) -> Kept | None:
@@ -368,6 +368,10 @@ class _ConfinedAttempt:
         else:
             digest = self._world.keep(blob)
         return Kept(codec, len(blob), digest, where="blob")
+
+
+def _ignore(message: object) -> None:
+    pass
 
 
 @lru_cache(maxsize=16)

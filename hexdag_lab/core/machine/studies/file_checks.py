@@ -32,6 +32,7 @@ class FileChecks(NamedTuple):
         is_broken_by_tidying: Whether less of her file fails if the change is not tidied.
         folds: Its change on the folds; None in a study of 0.5 or before, whose rule does not ask for that.
         predictions: The digest of what it predicts for the test rows; "" if that is not known.
+        whole: For a prompt, the score of both halves together; else None.
     """
 
     findings: tuple[Finding, ...] = ()
@@ -42,6 +43,7 @@ class FileChecks(NamedTuple):
     is_broken_by_tidying: bool = False
     folds: Measure | None = None
     predictions: str = ""
+    whole: float | None = None
 
     @property
     def remarks(self) -> list[Finding]:
@@ -63,6 +65,8 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
     if checks.failed is not None:
         kind = checks.failed.failure.kind if checks.failed.failure else "an error"  # its text may quote labels
         fix = "Open the study with a longer timeout=." if kind == "TimeoutError" else "Run the changed file yourself."
+        if study_of(state).terms.subject.holdout.is_in_code:
+            return _not_checked(f"The changed file could not be scored on all its rows: {kind}. {fix}")
         return _not_checked(f"The changed file could not be run with other test labels: {kind}. {fix}")
     result = checks.records[checks.target].result
     if result is None or result.codec != "json" or result.inline is None:
@@ -80,6 +84,7 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
         is_broken_by_tidying=answer.get("is_broken_by_tidying", False),
         folds=decode(answer.get("folds")),
         predictions=answer.get("predictions", ""),
+        whole=answer.get("whole"),
     )
 
 

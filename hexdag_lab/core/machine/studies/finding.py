@@ -107,6 +107,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         found=tuple(dict.fromkeys((*of_study, *checks.findings, *_check_libraries(study, chosen), *of_file))),
         row_changes=_row_changes(state, chosen, fits),
         is_one_pass=fits.is_one_pass,
+        whole_file=None if terms.plan is None or checks.whole is None else (terms.plan.value, checks.whole),
     )
 
 
@@ -116,6 +117,7 @@ def _row_changes(state: RunState, chosen: ExperimentRecord, fits: Fits) -> RowCh
         return None
     sides = compared_fits(state, chosen, is_one_pass=fits.is_one_pass, repeats=len(fits.before))
     before, after = (_cost_of_pass(state, fit) for fit in sides)
+    before = study_of(state).terms.calls.recorded or before
     change = fits.change or Measure(0.0)
     rows = [ChangedRow(number, gain) for number, gain in change.gains]
     return row_changes(rows, change.rows or 0, before=before, after=after)

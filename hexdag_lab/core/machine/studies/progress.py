@@ -231,6 +231,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         try_plain=_is_read_outside(state, found.dag, name),
         outputs=tuple(path for up, done in found.done.items() if up in found.dag.above(name) for path in done.wrote),
         fit=found.fit,
+        is_silent=terms.subject.holdout.is_in_code and name != experiment.look,
         first_fold=_first_fold_rule(state, experiment, found.fit, name),
         planned=None if planners is None else planners.past_of(name),
     )

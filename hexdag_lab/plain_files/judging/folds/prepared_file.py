@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ....core.studies.file_plan import FilePlan
+from ....core.studies.terms import StudyCalls
 
 if TYPE_CHECKING:  # NumPy loads only while the file runs
     from ...rows.labels import Array, RowNumbers
@@ -27,9 +28,12 @@ class PredictedFolds(NamedTuple):
 
 
 class PreparedFile(NamedTuple):
-    """A plan, the text of the changeable cells and modules, and the inputs of the run that `graph` makes."""
+    """A plan, the text of the changeable cells and modules, and the inputs of the run that `graph` makes.
+
+    `calls` is what the study of a prompt may call; None for any other."""
 
     plan: FilePlan
     texts: dict[int, str]
     files: dict[str, str]
     inputs: dict[str, Any]
+    calls: StudyCalls | None = None

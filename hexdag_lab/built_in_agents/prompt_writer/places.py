@@ -1,0 +1,127 @@
+"""Finds the prompt in an experiment of a file or of a graph, and makes the submission that gives it another text."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from textwrap import dedent, indent
+from typing import Any, NamedTuple
+
+from ...core.dag.cells import CELLS
+from ...core.dag.code.source.text_nodes import is_text, own_params, undecorated
+from ...core.dag.node import NodeSpec
+from ...core.dag.regions import regions_in
+from ...core.machine.studies.scope import chain
+from ...core.studies.plan_parts import PromptFacts
+from ...core.studies.prompt_literals import StringLiteral, literals_in, with_template
+from ...core.studies.prompt_search import find_prompt_texts, is_in_most, is_sentence
+from ...core.studies.prompt_template import PromptTemplate, style_of
+from ...lab.source_change import source_of
+from ...lab.study.experiment import Experiment
+from ...lab.study.study import Study
+
+Submission = dict[str, Any]
+_CODE = "node.py"  #: the key under which a definition is read as Python
+
+
+class PlacedPrompt(NamedTuple):
+    """The longest text of a prompt. `write` returns the arguments of `Study.submit` for another one."""
+
+    written: PromptTemplate
+    write: Callable[[PromptTemplate], Submission]
+
+    @property
+    def template(self) -> PromptTemplate:
+        """It without the indentation that the code takes off, or that means nothing."""
+        return self.written._replace(text=dedent(self.written.text))
+
+    def submission(self, template: PromptTemplate) -> Submission:
+        """Return the arguments for a new `template`, indented as the old one."""
+        margins = [re.findall(r"^([ \t]*)\S", text, re.MULTILINE) for text in (self.written.text, self.template.text)]
+        margin = margins[0][0].removesuffix(margins[1][0]) if margins[0] else ""
+        text = template.text
+        if margin and self.written.text.startswith("\n"):
+            text = "\n" + text.lstrip("\n")
+        return self.write(template._replace(text=indent(text, margin)))
+
+
+def find_prompt(study: Study, experiment: Experiment) -> PlacedPrompt | None:
+    """Return the prompt of an experiment; None if no changeable string is in the requests."""
+    plan = study.plan
+    if plan is not None and plan.prompt is not None:
+        return _in_file(plan.prompt, experiment)
+    return _in_graph(study, experiment)
+
+
+def _in_file(facts: PromptFacts, experiment: Experiment) -> PlacedPrompt:
+    regions = regions_in(experiment.dag.nodes[CELLS])
+    found = []
+    for text in facts.texts:
+        literal = literals_in(text.region, regions[text.region])[text.number]
+        write = partial(_write_region, text.region, regions[text.region], literal)
+        found.append(PlacedPrompt(literal.template(text.style), write))
+    return max(found, key=lambda prompt: len(prompt.written.text))
+
+
+def _write_region(key: int | str, region: str, literal: StringLiteral, template: PromptTemplate) -> Submission:
+    return {"cells" if isinstance(key, int) else "files": {key: with_template(key, region, literal, template)}}
+
+
+# -- a graph
+
+
+class _NodePrompt(NamedTuple):
+    node: str
+    argument: str
+    template: PromptTemplate
+    write: Callable[[PromptTemplate], Any]
+
+
+def _in_graph(study: Study, experiment: Experiment) -> PlacedPrompt | None:
+    terms = study.terms
+    askers = chain(study.baseline.dag, terms.may_change, terms.objective)
+    of_nodes: dict[str, list[str]] = {}
+    for call in study.run.calls:
+        if call.node in askers and call.messages:
+            of_nodes.setdefault(call.node, []).append("\n".join(message["content"] for message in call.messages))
+    dag = experiment.dag
+    specs = [dag.nodes[name] for name in terms.may_change if name in dag]
+    found = [one for prompts in of_nodes.values() for spec in specs for one in _prompts_of(spec, study, prompts)]
+    if not found:
+        return None
+    longest = max((one.template for one in found), key=lambda template: len(template.text))
+    return PlacedPrompt(longest, partial(_write_nodes, [one for one in found if one.template == longest]))
+
+
+def _write_nodes(places: Sequence[_NodePrompt], template: PromptTemplate) -> Submission:
+    """The nodes for the open rows and for the holdout may each have the prompt."""
+    submission: Submission = {}
+    for place in places:
+        if not any(place.node in by_node for by_node in submission.values()):  # a parameter wins over its default
+            submission.setdefault(place.argument, {})[place.node] = place.write(template)
+    return submission
+
+
+def _prompts_of(spec: NodeSpec, study: Study, prompts: Sequence[str]) -> Iterator[_NodePrompt]:
+    function = source_of(spec, study.shipping)
+    function = function if is_text(spec) else undecorated(function)
+    source = spec.source
+    parts = () if source is None else source.definitions
+    helpers = [part for part in parts if part.kind in ("constant", "function") and not part.lacks]
+    texts = [part.text for part in helpers if source is not None and part.place != (source.module, source.call)]
+    code = "\n".join([*texts, function])
+    for name, value in own_params(spec).items():
+        if isinstance(value, str):
+            template = PromptTemplate.parse(value, style_of(value, code))
+            if is_sentence(template) and is_in_most(template, prompts):
+                yield _NodePrompt(spec.name, "params", template, partial(_write_param, name))
+    # An experiment's text is the node's function, with those of its helpers that are new.
+    for text in (function, *(f"{helper}\n\n\n{function}" for helper in texts)):
+        for place, template in find_prompt_texts({_CODE: text}, prompts):
+            literal = literals_in(_CODE, text)[place.number]
+            yield _NodePrompt(spec.name, "code", template, partial(with_template, _CODE, text, literal))
+
+
+def _write_param(name: str, template: PromptTemplate) -> dict[str, str]:
+    return {name: template.value()}

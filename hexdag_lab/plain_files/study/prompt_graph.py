@@ -1,0 +1,218 @@
+"""The graph of the run of a file that scores a language model. Only `cells` changes, and only in its prompt.
+
+cells ─┬─ answers ─────── score         the open half
+       ├─ test_answers ── test_score    the hidden half, with test_labels
+       ├─ (both answers) ─ checks       once, for the proposal: the score of the whole file
+       └─ look                          a built-in agent's question to a model
+
+Stores hold these functions by name.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ...core.base.codec import decode, encode
+from ...core.base.errors import SchemaError
+from ...core.base.wording import counted, listed
+from ...core.dag.cells import ANSWERS, CELLS, CHECKS, LOOK, NEW_CALLS, numbered
+from ...core.dag.dag import Dag
+from ...core.dag.node import NodeSpec
+from ...core.evidence.finding import Finding, caution, failed, passed
+from ...core.runs.model_calls import ModelRoute
+from ...model_calls.question import ask_model
+from ...worker import context
+from ...worker.context import Skip
+from ...worker.scores.score import Score
+from ...worker.scores.score import score as score_with_interval
+from ..prompts.calls import RecordedCall, encode_calls
+from ..prompts.figures import group_rows
+from ..prompts.scored_pass import AnsweredRow, ScoredPass
+from .attempts import enter_attempt
+from .graph import cells
+from .prompt_pass import AnsweredHalf, HalfPass, PromptProgram
+
+Result = dict[str, Any]
+
+
+class HalfInput(NamedTuple):
+    """The baseline's pass, with the rows of one half and without calls. `served`: the models of its recent answers."""
+
+    scored: ScoredPass
+    served: Sequence[str]
+
+
+def prompt_graph(file: str, texts: Mapping[int, str], files: Mapping[str, str]) -> Dag:
+    """Return the graph for the cells and files that have a prompt."""
+    params = {"file": file, "texts": {str(key): text for key, text in texts.items()}, "files": dict(files), "look": ""}
+    names = (*ANSWERS, "score", "test_labels", "test_score", LOOK, CHECKS)
+    nodes = (answers, test_answers, score, test_labels, test_score, look, checks)
+    others = (NodeSpec(name, node, preview=without_rows) for name, node in zip(names, nodes, strict=True))
+    return Dag.of(NodeSpec(CELLS, cells, params=params), *others)
+
+
+def without_rows(result: Any) -> Any:
+    """Agents can read previews, so these have only the score."""
+    values = result.items() if isinstance(result, dict) else ()
+    return {name: float(value) for name, value in values if isinstance(value, Score)}
+
+
+def answers(cells: Result, program: Any, open_rows: Any) -> Result:
+    """What the model answers for the open half."""
+    return _answer(cells, program, open_rows, asks_beside_rows=False)
+
+
+def test_answers(cells: Result, program: Any, hidden_rows: Any) -> Result:
+    """What it answers for the hidden half. With the calls that belong to no row, the whole file is paid for."""
+    return _answer(cells, program, hidden_rows, asks_beside_rows=True)
+
+
+def score(answers: Result, open_rows: Any) -> Result:
+    """The score of the open half, and its rows for agents."""
+    return _score_with_rows(answers, open_rows)
+
+
+def test_labels(hidden_rows: Any) -> Any:
+    """The rows of the hidden half."""
+    return hidden_rows
+
+
+def test_score(test_answers: Result, test_labels: Any) -> Result:
+    """The score of the hidden half, and its rows for the owner."""
+    return _score_with_rows(test_answers, test_labels)
+
+
+def look(cells: Result, program: Any) -> None:
+    """Print a model's answer to the question of a built-in agent."""
+    if not cells["look"] or context().task.confined is None:
+        return
+    question = json.loads(cells["look"])
+    route: ModelRoute = decode(question["route"])
+    keys = {}
+    if route.key_variable:
+        keys = {route.key_place: os.environ[route.key_variable]}
+    elif route.key_place:  # it stands in the user's code
+        requests = _enter(program, cells).requests()
+        keys = next(request.keys for request in requests if route.key_place in request.keys)
+    print(json.dumps(ask_model(route.address, route.model, keys, question["text"], question["max_tokens"])))
+
+
+def checks(
+    answers: Result, test_answers: Result, open_rows: Any, hidden_rows: Any, row_inputs: Any, look: Any
+) -> Result:
+    """What the file as a whole gives with this prompt.
+
+    It takes `look` and `row_inputs` so that the study computes every node, and keeps every input."""
+    whole: ScoredPass = open_rows.scored
+    whole = whole._replace(rows=(*_rows_of(answers, open_rows), *_rows_of(test_answers, hidden_rows)))
+    findings = [
+        *_check_answers(whole, answers["cut"] + test_answers["cut"], answers["failed"] + test_answers["failed"]),
+        *_check_served_model(hidden_rows.served, test_answers["served"]),
+    ]
+    return {"findings": encode(findings), "predictions": whole.predictions_key(), "whole": float(_score_of(whole))}
+
+
+def served_models(calls: Iterable[RecordedCall]) -> list[str]:
+    """Return the names that the provider has given in its answers."""
+    return sorted({call.receipt.served_model or call.receipt.model for call in calls if not call.has_failed})
+
+
+# -- a pass
+
+
+def _enter(program: PromptProgram, cells: Result) -> HalfPass:
+    confined = context().task.confined
+    assert confined is not None
+    request = program.recorded.request
+    enter_attempt(program.sandbox, confined, "\n".join([*request.file.texts.values(), *request.args]))
+    return HalfPass(program, numbered(cells["texts"]), cells["files"])
+
+
+def _answer(cells: Result, program: PromptProgram, half: HalfInput, *, asks_beside_rows: bool) -> Result:
+    rows = list(half.scored.rows)
+    if context().task.confined is not None:
+        answered = _enter(program, cells).answer(rows, asks_beside_rows=asks_beside_rows)
+    elif (numbered(cells["texts"]), cells["files"]) == (program.cells, program.files):  # the file itself has run
+        answered = AnsweredHalf(rows, program.scored._replace(rows=tuple(rows)).own_calls(), [])
+    else:  # no limit of money applies here
+        raise Skip("the study has no answers for the approved prompt; the next check of the file gets them")
+    worst = program.scored.worst_mark
+    # A row that has no answer, or that the file drops, is wrong.
+    rows = [
+        row._replace(mark=worst, prediction=None) if row.failure or row.mark is None else row for row in answered.rows
+    ]
+    return {
+        "predictions": [row.prediction for row in rows],
+        "answers": [row.answer for row in rows],
+        "marks": [row.mark for row in rows],
+        "failed": sum(bool(row.failure) for row in rows),
+        "cut": sum(call.receipt.is_cut for call in answered.calls),
+        "served": served_models(answered.calls),
+        NEW_CALLS: encode_calls(call for call in answered.sent if not call.has_failed).decode(),
+    }
+
+
+def _rows_of(answers: Result, half: HalfInput) -> list[AnsweredRow]:
+    columns = zip(half.scored.rows, answers["predictions"], answers["answers"], answers["marks"], strict=True)
+    return [row._replace(prediction=parsed, answer=answer, mark=mark) for row, parsed, answer, mark in columns]
+
+
+def _score_with_rows(answers: Result, half: HalfInput) -> Result:
+    rows = _rows_of(answers, half)
+    return {
+        half.scored.name.metric: _score_of(half.scored._replace(rows=tuple(rows))),
+        "row": [row.input for row in rows],
+        "label": ["" if row.label is None else str(row.label) for row in rows],
+        "answer": [row.answer if row.prediction is None else str(row.prediction) for row in rows],
+    }
+
+
+def _score_of(scored: ScoredPass) -> Score:
+    rows = scored.rows
+    inputs = [row.input for row in rows]
+    groups = group_rows([rows])
+    shared = None if len(set(groups)) == len(rows) else groups
+    if scored.scorer is None:
+        marks = [scored.scale * (row.mark or 0.0) for row in rows]
+        return score_with_interval(marks, row=inputs, groups=shared, best=scored.best)
+    labels = [row.label for row in rows]
+    predictions = [row.prediction for row in rows]
+    with suppress(SchemaError):  # its message may quote labels
+        metric = scored.scorer.load()
+        return score_with_interval(metric, labels, predictions, row=inputs, groups=shared, best=scored.best)
+    raise SchemaError(f"{scored.name.metric} cannot score these answers; ask for one of the labels alone")
+
+
+# -- the checks of a proposal. They replace the warnings about the old prompt, and quote no row.
+
+
+def _check_answers(whole: ScoredPass, cut: int, lost: int) -> Iterator[Finding]:
+    if lost:
+        text = f"With the new prompt, the calls for {counted(lost, 'row')} have failed, and count as wrong answers"
+        yield caution("failed_calls", text)
+    else:
+        yield passed("failed_calls", "Each row has got its answer")
+    if cut:
+        text = f"With the new prompt, the token limit has cut off {counted(cut, 'answer')}"
+        yield caution("cut_answers", text, "raise the limit, or ask for a shorter answer")
+    else:
+        yield passed("cut_answers", "No answer was cut off")
+    labels = {str(row.label) for row in whole.rows}
+    if not whole.has_predictions or whole.judge_calls or 2 * len(labels) > len(whole.rows):
+        return
+    outside = sum(str(row.prediction) not in labels and row.mark == whole.worst_mark for row in whole.rows) - lost
+    if outside > 0:
+        verb = "is none of your labels, and counts" if outside == 1 else "are none of your labels, and count"
+        yield caution("unparsed_answers", f"With the new prompt, {counted(outside, 'answer')} {verb} as wrong")
+    else:
+        yield passed("unparsed_answers", "Each answer is one of your labels")
+
+
+def _check_served_model(before: Sequence[str], after: Sequence[str]) -> Iterator[Finding]:
+    if before and not set(after) <= set(before):
+        text = f"The provider now serves {listed(after)}, and your recorded answers are of {listed(before)}"
+        yield failed("served_model", text, "pull the prompt and check your file, which asks both versions anew")
