@@ -103,9 +103,8 @@ def layout_ideas(text: str, labels: Sequence[str], *, has_other_answers: bool) -
         options = f"Options:\n{as_list}"
         yield PromptIdea("List the labels line by line", parts.with_instruction(parts.instruction, options, form))
     if is_listed and (listing := _listing_in(text, labels)):
-        relisted = (
-            f"{text[: listing.start()].rstrip()}\n{as_list}\n{text[listing.end() :].lstrip(' ').removeprefix(chr(10))}"
-        )
+        below = text[listing.end() :].lstrip(" ").removeprefix("\n")
+        relisted = f"{text[: listing.start()]}\n{as_list}\n{below}"
         yield PromptIdea("Give each label a line of its own", relisted)
     if is_listed and has_other_answers:
         form = f"Answer with the {noun} only, exactly as it is written here, and add nothing."

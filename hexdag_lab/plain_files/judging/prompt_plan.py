@@ -46,7 +46,7 @@ def plan_prompt_study(
     """Return the plan with the code that may change. Raises `Refused` if the file does not fit a study."""
     request = recorded.request
     file = request.file
-    _refuse_unfit(file.name, scored, outcome.findings, models)
+    refuse_unfit(file.name, scored, outcome.findings, models)
     texts, cells, files = find_changeable(request, recorded.module_texts, recorded.inputs, scored)
     last = max(cells, default=0)
     if cells and not is_notebook(file.name):
@@ -101,7 +101,8 @@ def cost_of_rows(scored: ScoredPass, rows: Sequence[AnsweredRow], models: Models
     return cost_of(scored._replace(rows=tuple(rows)).own_calls(), models)
 
 
-def _refuse_unfit(name: str, scored: ScoredPass, findings: Sequence[Finding], models: Models) -> None:
+def refuse_unfit(name: str, scored: ScoredPass, findings: Sequence[Finding], models: Models) -> None:
+    """Raise `Refused` if a study could prove nothing about a pass."""
     for finding in findings:
         if finding.spoils_score:
             text = f"the score of {name} cannot be trusted. {replace(finding, advice='', honest_value=None)}"

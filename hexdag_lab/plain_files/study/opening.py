@@ -36,9 +36,8 @@ def start_file_run(lab: Lab, prepared: PreparedFile, run_id: str | None = None) 
     connection = connection_of(lab)
     make_graph = graph if prepared.plan.prompt is None else prompt_graph
     dag = make_graph(prepared.plan.file, prepared.texts, prepared.files)
-    if (
-        connection.cluster is not None and prepared.plan.prompt is None
-    ):  # on one machine, a process for each fold costs more than it gains
+    # On one machine, a process for each fold costs more than it gains.
+    if connection.cluster is not None and prepared.plan.prompt is None:
         dag = spread_folds(dag, len(prepared.inputs["folds"].fits))
         dag = with_worker_memory(dag, prepared.plan)
     run = lab.start(dag, prepared.inputs, run_id)

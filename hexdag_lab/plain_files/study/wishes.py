@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from dataclasses import replace
 
-from ...agents import Agent
+from ...agents import Agent, name_of
 from ...core.base.errors import Refused
 from ...core.base.wording import listed
 from ...core.evidence.finding import Finding, Option, remark
@@ -22,9 +22,9 @@ def with_wishes(plan: FilePlan, options: StudyOptions, members: Container[str]) 
     """Return a plan with the options that the built-in agents obey. `members` are the names of the lab's agents."""
     team = options.team(members, plan)
     for agent in team:
-        if isinstance(agent, Agent) and isinstance(agent.experiment, BuiltInExperiments):
-            if why := agent.experiment.why_unfit(plan):
-                raise Refused(why, rule="agents", fix=f"leave out {agent.id}")
+        function = agent.experiment if isinstance(agent, Agent) else None
+        if isinstance(function, BuiltInExperiments) and (why := function.why_unfit(plan)):
+            raise Refused(why, rule="agents", fix=f"leave out {name_of(agent)}")
     if plan.prompt is not None:
         return plan
     depends_on_inputs = bool(plan.project.loaders or plan.model.constraints)
