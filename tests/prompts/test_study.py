@@ -110,7 +110,8 @@ def test_the_writer_improves_a_notebook_and_nothing_is_paid_twice(server, lab, t
     questions = sum("<prompt>" in prompt for prompt in before_verdict)
     assert len(before_verdict) - questions == len(scores) * ROWS // 2  # the baseline has cost nothing
 
-    proposal.vote("dana", "approve").wait()
+    proposal.vote("dana", "approve")
+    proposal.wait()
     study.run.pull("sort.ipynb")
     names = {}
     exec(nbformat.read("sort.ipynb", 4).cells[2].source, names)
@@ -169,7 +170,10 @@ def test_an_assistant_changes_only_the_words_and_never_meets_a_hidden_row(server
     use("finish_study")
     proposal = study.wait()
     assert (proposal.evidence.verdict, proposal.evidence.whole_file) == ("better", (0.6, 1))
-    proposal.vote("dana", "approve").wait()
+    changes = proposal.evidence.row_changes
+    assert changes.before.calls == changes.after.calls == 2 * ROWS
+    proposal.vote("dana", "approve")
+    proposal.wait()
     study.run.wait()
     for tool in ("study", "experiments", "source", "get_dag", "metrics", "versions"):
         use(tool)
@@ -249,6 +253,7 @@ def test_the_writer_improves_the_prompt_of_a_graph(server, lab, node):
     study = run.improve("valid.score", may_change=["prompt"], holdout="final", agents=[writer])
     proposal = study.wait()
     assert (proposal.evidence.verdict, proposal.evidence.holdout_after) == ("better", 1), json.dumps(study.errors)
-    proposal.vote("dana", "approve").wait()
+    proposal.vote("dana", "approve")
+    proposal.wait()
     run.wait()
     assert run.result("prompt").format(text="{text}") == STRONG_WORDING

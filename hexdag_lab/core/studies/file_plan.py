@@ -393,7 +393,7 @@ def _describe_cost(prompt: PromptFacts, reader: Reader) -> str:
     if cost.dollars is None:
         unknown = f"The price of {listed(cost.models)} is unknown, so only the number of experiments limits the cost"
         return f"an experiment takes about {size}. {unknown}"
-    limit = f"{dollars(prompt.limit)} at most ({spell_options([Option('cost', prompt.limit)], reader)})"
+    limit = f"{dollars(prompt.limit)} at most, which {'--cost' if reader == 'terminal' else 'cost='} sets"
     return f"an experiment costs about {dollars(cost.dollars)}, for {size}; the study spends {limit}"
 
 

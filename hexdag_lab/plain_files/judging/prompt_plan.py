@@ -38,6 +38,7 @@ from .folds.prepared_file import PreparedFile
 MIN_ROWS = 60  #: half of them judge, and fewer than thirty can prove next to nothing
 MIN_GROUPS = 4  #: each half needs two for an interval
 MAX_TITLE_LENGTH = 40
+OWN_PACKAGES = ("genai_prices.data", f"{THIS}.plain_files.study.prompt_graph")  #: that each experiment needs
 
 
 def plan_prompt_study(
@@ -147,7 +148,7 @@ def _packages_of(recorded: RecordedRun) -> tuple[str, ...]:
     uses = modules_imported([part for node in nodes for part in ast.walk(node)])
     others = {*sys.stdlib_module_names, *map(package_of, recorded.modules), THIS}
     home = Path(recorded.request.path).parent
-    packages = set()
+    packages = set(OWN_PACKAGES)
     for name in (use.module for use in uses if not use.level and package_of(use.module) not in others):
         with suppress(ImportError, ValueError):
             if find_spec(package_of(name)) is not None and not (home / f"{package_of(name)}.py").exists():

@@ -23,13 +23,14 @@ from ...core.dag.cells import ANSWERS, CELLS, CHECKS, LOOK, NEW_CALLS, numbered
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
 from ...core.evidence.finding import Finding, caution, failed, passed
+from ...core.evidence.row_changes import PassCost
 from ...core.runs.model_calls import ModelRoute
 from ...model_calls.question import ask_model
 from ...worker import context
 from ...worker.context import Skip
 from ...worker.scores.score import Score
 from ...worker.scores.score import score as score_with_interval
-from ..prompts.calls import RecordedCall, encode_calls
+from ..prompts.calls import RecordedCall, cost_of, encode_calls
 from ..prompts.figures import group_rows
 from ..prompts.scored_pass import AnsweredRow, ScoredPass
 from .attempts import enter_attempt
@@ -113,7 +114,18 @@ def checks(
         *_check_answers(whole, answers["cut"] + test_answers["cut"], answers["failed"] + test_answers["failed"]),
         *_check_served_model(hidden_rows.served, test_answers["served"]),
     ]
-    return {"findings": encode(findings), "predictions": whole.predictions_key(), "whole": float(_score_of(whole))}
+    return {
+        "findings": encode(findings),
+        "predictions": whole.predictions_key(),
+        "whole": float(_score_of(whole)),
+        "cost": encode(_added(*(decode(json.loads(half["cost"])) for half in (answers, test_answers)))),
+    }
+
+
+def _added(one: PassCost, other: PassCost) -> PassCost:
+    dollars = None if one.dollars is None or other.dollars is None else one.dollars + other.dollars
+    models = tuple(dict.fromkeys((*one.models, *other.models)))
+    return PassCost(one.calls + other.calls, dollars, one.seconds + other.seconds, models)
 
 
 def served_models(calls: Iterable[RecordedCall]) -> list[str]:
@@ -151,6 +163,7 @@ def _answer(cells: Result, program: PromptProgram, half: HalfInput, *, asks_besi
         "marks": [row.mark for row in rows],
         "failed": sum(bool(row.failure) for row in rows),
         "cut": sum(call.receipt.is_cut for call in answered.calls),
+        "cost": json.dumps(encode(cost_of(answered.calls, program.models))),
         "served": served_models(answered.calls),
         NEW_CALLS: encode_calls(call for call in answered.sent if not call.has_failed).decode(),
     }

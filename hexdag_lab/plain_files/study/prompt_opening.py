@@ -73,7 +73,7 @@ def prepare_prompt(
     current = tuple(call for call in scored.calls if call.at >= oldest and not call.is_transient)
     variables = _variables_of(reruns.recorded)
     keys = tuple(filter(is_secret_name, variables))
-    program = PromptProgram(reruns.recorded, scored, planned.texts, planned.files, current, keys)
+    program = PromptProgram(reruns.recorded, scored, planned.texts, planned.files, current, models, keys)
     program = program._replace(sandbox=_sandbox_for(program, seen_from(planned.plan.directory, allowed)))
     with reruns.start(_send_requests, Variant(), program) as process:
         requests: list[MissingRequest] = process.receive()

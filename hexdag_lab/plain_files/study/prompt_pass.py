@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 from ...core.base.errors import Refused, SchemaError
 from ...core.dag.cells import is_notebook
 from ...core.dag.code.syntax import lines_of
+from ...core.runs.model_calls import Models
 from ...core.runs.sandbox import Sandbox
 from ...core.studies.prompt_literals import is_code
 from ...lab.history.settings import path_of
@@ -57,6 +58,7 @@ class PromptProgram(NamedTuple):
     Attributes:
         cells: The text of the cells that may change. `files` has that of the modules and text files.
         current: Those of its calls whose answers are recent enough to count for the baseline.
+        models: The prices.
         key_variables: The variables with a key that its code reads. The sandbox has only stand-ins for them.
         sandbox: What it needs, with what the user has allowed.
     """
@@ -66,6 +68,7 @@ class PromptProgram(NamedTuple):
     cells: Mapping[int, str]
     files: Mapping[str, str]
     current: tuple[RecordedCall, ...]
+    models: Models
     key_variables: tuple[str, ...] = ()
     sandbox: Sandbox | None = None
 

@@ -11,6 +11,7 @@ _LAST_STEPS = {
     "predictions": "second fit",
     "test_predictions": "test score",
     "test_score": "test score",
+    "test_answers": "answers to the hidden rows",
     "reshuffled": "leak check",
     "whole_file": "last run",
 }
@@ -26,7 +27,8 @@ def waits_for(study: StudyState) -> str:
     if study.control is None and (study.terms.counts_from_first_experiment or not running):
         return "running your unchanged code as a control"
     if running and all(record.look for record in running):
-        return safe_line(f"screening the data for {running[0].by[:40]}")
+        work = "asking a model" if study.terms.subject.holdout.is_in_code else "screening the data"
+        return safe_line(f"{work} for {running[0].by[:40]}")
     if study.terms.counts_from_first_experiment and not study.tried:
         return "waiting for the first experiment"
     return ""

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from ...base.codec import decode
 from ...base.wording import listed
 from ...evidence.finding import Finding, caution, doubt, failed, not_run, remark
+from ...evidence.row_changes import PassCost
 from ...runs.experiment import ExperimentRecord
 from ...runs.sandbox import Measure
 from ...studies.file_plan import FilePlan
@@ -33,6 +34,7 @@ class FileChecks(NamedTuple):
         folds: Its change on the folds; None in a study of 0.5 or before, whose rule does not ask for that.
         predictions: The digest of what it predicts for the test rows; "" if that is not known.
         whole: For a prompt, the score of both halves together; else None.
+        cost: What a pass over both costs; likewise.
     """
 
     findings: tuple[Finding, ...] = ()
@@ -44,6 +46,7 @@ class FileChecks(NamedTuple):
     folds: Measure | None = None
     predictions: str = ""
     whole: float | None = None
+    cost: PassCost | None = None
 
     @property
     def remarks(self) -> list[Finding]:
@@ -85,6 +88,7 @@ def file_checks(state: RunState, chosen: ExperimentRecord) -> FileChecks:
         folds=decode(answer.get("folds")),
         predictions=answer.get("predictions", ""),
         whole=answer.get("whole"),
+        cost=decode(answer.get("cost")),
     )
 
 

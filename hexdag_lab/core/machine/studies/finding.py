@@ -93,7 +93,7 @@ def evidence_of(state: RunState, chosen: ExperimentRecord, fits: Fits) -> Eviden
         noise=_noise_of_lineage(study, chosen),
         metrics=FrozenDict(metrics),
         much_worse=much_worse_in(study, chosen),
-        seconds=_seconds(study, chosen, fits),
+        seconds=_seconds(study, chosen, fits, checks.cost),
         simpler=_simpler(state, chosen),
         notes=notes_for_proposal(study, chosen),
         new_columns=checks.new_columns,
@@ -117,7 +117,8 @@ def _row_changes(state: RunState, chosen: ExperimentRecord, fits: Fits) -> RowCh
         return None
     sides = compared_fits(state, chosen, is_one_pass=fits.is_one_pass, repeats=len(fits.before))
     before, after = (_cost_of_pass(state, fit) for fit in sides)
-    before = study_of(state).terms.calls.recorded or before
+    if (recorded := study_of(state).terms.calls.recorded) is not None:  # the ledger lacks what a file has replayed
+        before, after = recorded, file_checks(state, chosen).cost
     change = fits.change or Measure(0.0)
     rows = [ChangedRow(number, gain) for number, gain in change.gains]
     return row_changes(rows, change.rows or 0, before=before, after=after)
@@ -182,7 +183,7 @@ def _verdict(state: RunState, chosen: ExperimentRecord, fits: Fits) -> _Ruling:
         test=fits.change,
         folds=checks.folds,
         uses=uses_for_rule(state, chosen),
-        only_seeds=do_seeds_matter and only_seeds(state.dag, chosen.change),
+        only_seeds=do_seeds_matter and not holdout.is_in_code and only_seeds(state.dag, chosen.change),
         too_short=checks.unclear,
         is_ordered=holdout.is_ordered,
         is_of_file=holdout.is_managed,
@@ -231,8 +232,10 @@ def _is_much_worse(study: StudyState, name: str, before: float, after: float) ->
     return loss > MUCH_WORSE * abs(before)
 
 
-def _seconds(study: StudyState, chosen: ExperimentRecord, fits: Fits) -> tuple[float, float]:
+def _seconds(study: StudyState, chosen: ExperimentRecord, fits: Fits, cost: PassCost | None) -> tuple[float, float]:
     """Return the run time of both sides. Both are those of the sandbox, unless a side has failed there."""
+    if (recorded := study.terms.calls.recorded) is not None:  # there, the baseline has not waited for its model
+        return (0.0, 0.0) if cost is None else (recorded.seconds, cost.seconds)
     before = study.experiments[BASELINE].seconds
     if study.control is not None and study.control.record.failure is None:
         before = study.control.record.seconds
