@@ -38,6 +38,15 @@ test("a split view has every line once, and similar lines side by side with thei
   deepEqual(marked, [["0.1"], [], [], ["0.05"], []]);
 });
 
+test("a long prompt is paired with its own old form, and has its changed words marked", () => {
+  const task = Array.from({ length: 400 }, (_, k) => `word${k}`);
+  const comment = `-# P = "${task.slice(0, 250).join(" ")} ${task.slice(250).join("x ")}"`;
+  const { lines } = hunkOf(comment, `-P = "${task.join(" ")} briefly"`, `+P = "${task.join(" ")} kindly"`);
+  rowsOf(lines);
+  const marked = lines.map((line) => changedWords(line).map((span) => line.text.slice(...span)));
+  deepEqual(marked, [[], ["briefly"], ["kindly"]]);
+});
+
 test("tokens keep their places after markup characters, and a string spans lines", () => {
   const hunk = hunkOf(`+x = "<b>&😀" if y else '''a`, "+b'''  # c");
   const named = hunk.lines.map((line) =>

@@ -112,6 +112,14 @@ def test_the_rows_come_first_and_the_terminal_is_not_overfilled(count, words, fi
         assert re.search("no → .*yes", shown)
 
 
+def test_warnings_leave_room_for_the_rows_and_the_price_in_a_terminal():
+    warnings = [Finding(check, "warned", "Some are off", "mend that") for check in ("cut_answers", "unparsed_answers")]
+    text = report_of(changes_of(before=UNPRICED, after=UNPRICED))._replace(findings=warnings)
+    shown = "\n".join(on_screen(text, changes=CHANGED_LINES))
+    assert min(shown.count("\n  ✓ "), shown.count("\n  ✕ "), shown.count("⚠")) == 2
+    assert "(0.1, 0.4)})))" in shown
+
+
 def test_a_few_of_each_kind_are_in_view_and_with_thirty_rows_more():
     def in_view(changes):
         rows = card_of_edit(report_of(changes), None, with_texts=True)["passes"]["rows"]

@@ -71,7 +71,8 @@ def _edits_of_prose(old: str, new: str) -> Iterator[str]:
 
 
 def _changed_words(stretches: Sequence[Stretch]) -> str:
-    words = " … ".join(" ".join(text.split()) for text, is_changed in stretches if is_changed and text)
+    phrases = [" ".join(text.split()) for text, is_changed in stretches if is_changed and text]
+    words = " … ".join(filter(None, (phrase.strip(" ,:;") for phrase in phrases)))
     return words and f"“{words}”"
 
 

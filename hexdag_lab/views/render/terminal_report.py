@@ -58,7 +58,7 @@ def print_report(
     width = min(console.width, MAX_WIDTH)
     answer = _answer_rows(text, width)
     details = _detail_rows(text, width)
-    foot = _rows(text.counts, width, "dim")
+    foot = _rows(text.price_advice, width, "dim") + _rows(text.counts, width, "dim")
     if changes is not None and changes["lines"]:
         details += _change_rows(changes, width)
     elif cells is not None:
@@ -70,10 +70,15 @@ def print_report(
     gap = [Text()] if text.having("failed", "warned") and text.row_changes is None else []
     room = console.height - PROMPT_ROWS - len(answer) - len(details) - len(foot) - 2 * len(gap)
     body = [row for entry in entries for row in entry.whole]
-    table = [] if text.row_changes is None else row_table(text.row_changes, width, room - len(body))
+    # The changed rows matter more than the details of a warning.
+    is_first_whole = text.row_changes is None or bool(text.having("failed"))
+    table = []
+    if text.row_changes is not None:
+        needed = len(entries) + 1 + (len(entries[0].whole) - 1 if is_first_whole else 0)
+        table = row_table(text.row_changes, width, room - min(len(body), needed))
     room -= len(table)
     if body and len(body) > room:  # in a low terminal, even the other rows may not fit
-        body = _fit(entries, room, width, commands.full)
+        body = _fit(entries, room, width, commands.full, is_first_whole=is_first_whole)
     for row in (*answer, *table, *details, *gap, *body, *gap, *foot):
         console.print(row, soft_wrap=True)
 
@@ -173,20 +178,20 @@ def _entries(text: ReportText, width: int) -> list[_ReportEntry]:
         entries.append(_ReportEntry(whole, _rows(short, width, style, most=1)))
     remarks = [spell_problem(finding, "terminal") for finding in text.remarks]
     doubts = [] if text.leading_edit is None else text.leading_edit.doubts
-    for line in filter(None, (*text.not_checked("terminal"), *remarks, " ".join(doubts), text.price_advice)):
+    for line in filter(None, (*text.not_checked("terminal"), *remarks, " ".join(doubts))):
         entries.append(_ReportEntry(_rows(line, width, "dim"), _rows(line, width, "dim", most=1)))
     return entries
 
 
-def _fit(entries: list[_ReportEntry], room: int, width: int, full_command: str) -> list[Text]:
-    """The first stays whole. Then each gets one row, and what is left goes to the details of the next ones."""
+def _fit(entries: list[_ReportEntry], room: int, width: int, full_command: str, *, is_first_whole: bool) -> list[Text]:
+    """The first may stay whole. Then each gets one row, and what is left goes to the details of the next ones."""
     room -= len(_rows(f"… and {len(entries)} more. For all of it: {full_command}", width))
-    shown = entries[: max(1, room - len(entries[0].whole) + 1)]
+    shown = entries[: max(1, room - len(entries[0].whole) + 1 if is_first_whole else room)]
     spare = room - len(shown)
     rows = []
     for index, entry in enumerate(shown):
         spare -= len(entry.whole) - 1
-        rows += entry.whole if spare >= 0 or index == 0 else entry.short
+        rows += entry.whole if spare >= 0 or (index == 0 and is_first_whole) else entry.short
     more = f"… and {len(entries) - len(shown)} more. " if len(shown) < len(entries) else ""
     return rows + _rows(f"{more}For all of it: {full_command}", width, "dim")
 

@@ -26,10 +26,13 @@ def row_table(changes: RowChanges, width: int, height: int) -> list[Text]:
     """Return as many changed rows as fit. Each has one line, or two if its answers leave its input too little room."""
     if not has_texts(changes):
         return [_cut(Text(f"  {line}"), width) for line in number_lines(changes)]
-    for most in range(room_for(changes), MIN_ROWS, -1):
-        if len(lines := _table(changes, most, width)) <= height:
-            return lines
-    return _table(changes, MIN_ROWS, width)
+    most = room_for(changes)
+    while len(lines := _table(changes, most, width)) > height and most > MIN_ROWS:
+        most -= 1
+    more = changes.mended + changes.broken - min(most, len(changes.rows))
+    if more and len(lines) < height:  # else the counts above have to tell
+        lines.append(_cut(Text(f"  … and {more:,} more in Python: evidence.changed_rows", "dim"), width))
+    return lines
 
 
 def _table(changes: RowChanges, most: int, width: int) -> list[Text]:
@@ -49,8 +52,6 @@ def _table(changes: RowChanges, most: int, width: int) -> list[Text]:
         lines.append(_cut(line, width))
         if answer:
             lines.append(_cut(Text(" " * indent + answer, "dim"), width))
-    if more := changes.mended + changes.broken - len(inputs):
-        lines.append(_cut(Text(f"  … and {more:,} more in Python: evidence.changed_rows", "dim"), width))
     return lines
 
 

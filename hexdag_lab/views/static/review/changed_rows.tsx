@@ -5,6 +5,7 @@ import type { ChangedRowsData, ShownRow } from "../messages.d.ts";
 import { Prose } from "./controls.tsx";
 import { counted } from "./numbers.ts";
 
+const SHORT_TEXT = 24; // characters; a label of that length is never broken
 const LONG_TEXT = 120; // characters; a longer one may be cut until the rows are unfolded
 
 /** A page that may be passed on has no texts, and only names the rows by their numbers. */
@@ -36,6 +37,11 @@ export function ChangedRows({ of: { count, limits, numbers, rows, rest } }: { of
 }
 
 const isLong = (text: string) => text.length > LONG_TEXT;
+
+function sizeOf(text: string): string {
+  if (text.length <= SHORT_TEXT) return "is-short";
+  return isLong(text) ? "is-long" : "";
+}
 
 function RowTable({ rows }: { rows: readonly ShownRow[] }) {
   const hasLabels = rows.some((row) => row.label);
@@ -70,6 +76,6 @@ function RowTable({ rows }: { rows: readonly ShownRow[] }) {
 /** It is never `Prose`, in which backticks have a meaning. */
 const UserText = ({ name, text, tone = "" }: { name: string; text: string; tone?: string }) => (
   <td data-name={name} class={tone}>
-    <bdi class={isLong(text) ? "is-long" : ""}>{text}</bdi>
+    <bdi class={sizeOf(text)}>{text}</bdi>
   </td>
 );

@@ -95,9 +95,25 @@ function partners(removed: Line[], added: Line[]): [number, number][] {
   if (left.length * right.length > MOST_COMPARED) {
     return left.flatMap((words, k): [number, number][] => (areAlike(words, right[k] ?? new Set()) ? [[k, k]] : []));
   }
+  // The closest lines pair up first. Else a prompt may be paired with an older one in a comment above it.
   const found: [number, number][] = [];
   let [i, j] = [0, 0];
-  for (const change of diffArrays(left, right, { comparator: areAlike })) {
+  const pairUpTo = (one: number, two: number) => {
+    for (const [a, b] of pairsOf(left.slice(i, one), right.slice(j, two), areAlike)) found.push([i + a, j + b]);
+    [i, j] = [one + 1, two + 1];
+  };
+  for (const [one, two] of pairsOf(left, right, areClose)) {
+    pairUpTo(one, two);
+    found.push([one, two]);
+  }
+  pairUpTo(left.length, right.length);
+  return found;
+}
+
+function pairsOf(left: Set<string>[], right: Set<string>[], comparator: typeof areAlike): [number, number][] {
+  const found: [number, number][] = [];
+  let [i, j] = [0, 0];
+  for (const change of diffArrays(left, right, { comparator })) {
     if (change.removed) i += change.count;
     else if (change.added) j += change.count;
     else for (let n = 0; n < change.count; n++) found.push([i++, j++]);
@@ -107,8 +123,13 @@ function partners(removed: Line[], added: Line[]): [number, number][] {
 
 const wordsOf = (text: string) => new Set(text.match(/[\p{L}\p{N}_]+/gu));
 
+const countShared = (one: Set<string>, two: Set<string>) => [...one].filter((word) => two.has(word)).length;
+
+const areClose = (one: Set<string>, two: Set<string>) =>
+  areAlike(one, two) && 5 * countShared(one, two) >= 4 * Math.min(one.size, two.size);
+
 function areAlike(one: Set<string>, two: Set<string>): boolean {
-  const shared = [...one].filter((word) => two.has(word)).length;
+  const shared = countShared(one, two);
   return shared > 0 && 2 * shared >= Math.min(one.size, two.size) && 5 * shared >= Math.max(one.size, two.size);
 }
 
