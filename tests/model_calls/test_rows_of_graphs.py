@@ -14,10 +14,14 @@ from hexdag_lab.agent_tools.pages import as_text
 from hexdag_lab.agent_tools.toolbox import Toolbox
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.testing.endpoint import Misbehaviour
+from hexdag_lab.views.render.proposal import card_pictures
+from hexdag_lab.views.web.api import state_of
 from hexdag_lab.worker.sandbox.confine import obstacle
 from hexdag_lab.worker.scores.paired import measure_pair
 from tests.agent_tools.test_tools import caller
 from tests.model_calls.billing import MODELS
+from tests.runtime.kit import until
+from tests.views.screens import Screen
 
 TEXTS = [f"secret ticket {number}" for number in range(40)]
 LABELS = ["even", "odd"] * 20
@@ -250,6 +254,18 @@ def noisy():
     return script
 
 
+def check_who_reads_the_rows(lab, run, proposal):
+    """The review has their texts, and nothing that is saved or that a program reads."""
+    screen = Screen(lab, page="Review", proposal=proposal.id)
+    until(lambda: "review" in screen.parts)
+    screen.bench.stop()
+    assert screen.parts["review"]["card"]["evidence"]["card"]["passes"]["rows"]["rows"][0]["row"] == TEXTS[21]
+    state = run.view.state
+    saved = card_pictures(state, state.proposals[proposal.id], css_class="card")["text/html"]
+    for text in (saved, json.dumps(state_of(lab, "claude"))):
+        assert ("Mended: rows" in text, "secret ticket" in text) == (True, False)
+
+
 def study_of(run, **options):
     study = run.improve("valid", may_change="prompt", holdout="final", **options)
     study.control.wait(100)
@@ -295,6 +311,7 @@ def test_a_study_asks_once_for_each_side_and_shows_agents_only_the_open_rows(sta
         journaled = proposal.view.evidence.row_changes
         assert [(row.number, row.gain) for row in journaled.rows] == [*evidence.changed_rows.gain.items()]
         assert "secret" not in repr(journaled) + proposal.to_markdown() + as_text(claude("finish_study"))
+        check_who_reads_the_rows(lab, run, proposal)
     assert not audit(f"sqlite:///{tmp_path}/lab.db", run.id).findings
     with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db", owner="dana") as lab:
         assert lab.open_run(run.id).studies[0].proposal.evidence.row_changes == evidence.row_changes

@@ -106,14 +106,16 @@ def diff_fold(heading: str, diff: Sequence[str], max_bytes: int) -> str:
 
 
 def changed_words(diff: Sequence[str]) -> str:
-    """Return the words that differ in the long lines of a diff, which a forge shows only behind a scroll bar."""
-    lines = [line for line in marked_lines(tuple(diff)) if line.has_changed_words and len(line.text) > LONG_LINE]
+    """Return the words that differ in a diff with long lines, whose ends a forge hides behind a scroll bar."""
+    lines = [line for line in marked_lines(tuple(diff)) if line.has_changed_words]
+    if all(len(line.text) <= LONG_LINE for line in lines):
+        return ""
     items = []
     for line in lines[:MAX_EXCERPTS]:
         side, tag = ("Now", "ins") if line.is_added else ("Before", "del")
         words = "".join(_with_tag(stretch, tag) for stretch in excerpt(line.stretches, EXCERPT_LENGTH))
         items.append(f"{side}: {words}")
-    return f"The changed words of long lines:\n\n{_list(items)}" if items else ""
+    return f"The changed words:\n\n{_list(items)}"
 
 
 def _with_tag(stretch: Stretch, tag: str) -> str:

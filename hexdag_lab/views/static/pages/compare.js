@@ -31,6 +31,8 @@ import { PassCost, SideBySide } from "./versions.js";
  */
 /** @typedef {{ one: string, two: string, error: string } & Differences} ComparePage With an error, it has no differences. */
 
+const LONG_PAIR = 60; // characters of both values, as of a prompt
+
 /**
  * Whether there is more to see of a result than its metrics, which have a table of their own.
  * @param {Result} result
@@ -49,7 +51,8 @@ function difference({ before, after }) {
 /** @param {{ title: string, head: string, names: string[], changes: Change[] }} props */
 function Values({ title, head, names, changes }) {
   if (changes.length === 0) return null;
-  const numbers = [...names, "difference"];
+  const hasLongText = changes.some(({ before, after }) => `${before}${after}`.length > LONG_PAIR);
+  const numbers = [...(hasLongText ? [] : names), "difference"]; // a column of numbers is never wrapped
   const rows = changes.map((one) => [
     one.node,
     one.name,
@@ -58,7 +61,7 @@ function Values({ title, head, names, changes }) {
     difference(one),
   ]);
   return html`<h3>${title}</h3>
-    <${Sheet} label=${title} heads=${["node", head, ...numbers]} rows=${rows} numbers=${numbers} />`;
+    <${Sheet} label=${title} heads=${["node", head, ...names, "difference"]} rows=${rows} numbers=${numbers} />`;
 }
 
 /** @param {{ node: string, shown: Result[], names: string[] }} props */
