@@ -69,8 +69,8 @@ MISTAKES = {
 }
 MISTAKES_WITH_DEFINITIONS = {"I paid on Monday and the parcel has not left yet": "billing"}
 TICKETS = dict.fromkeys(MISTAKES, "billing") | dict.fromkeys(MISTAKES_WITH_DEFINITIONS, "shipping")
-TICKETS |= {f"Where is order {number}?": "shipping" for number in range(4101, 4112)}
-TICKETS |= {f"The code {number} does not let me in": "login" for number in range(7301, 7312)}
+TICKETS |= {f"Where is order {number}?": "shipping" for number in range(4101, 4137)}
+TICKETS |= {f"The code {number} does not let me in": "login" for number in range(7301, 7337)}
 PIPELINE = """\
 from sklearn import datasets, metrics, model_selection, svm
 
@@ -195,7 +195,7 @@ def shoot_prompt(browser: Browser) -> None:
         mistakes = MISTAKES_WITH_DEFINITIONS if "means money" in prompt else MISTAKES
         return mistakes.get(text, label)
 
-    notebook = new_notebook().resolve()
+    notebook = new_notebook().rename("tickets.ipynb").resolve()
     rows = [f"{text},{label}" for text, label in TICKETS.items()]
     notebook.with_name("tickets.csv").write_text("\n".join(["text,queue", *rows]), "utf-8")
     with ScriptedEndpoint(answer) as endpoint:
