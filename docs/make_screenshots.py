@@ -195,7 +195,8 @@ def shoot_prompt(browser: Browser) -> None:
         mistakes = MISTAKES_WITH_DEFINITIONS if "means money" in prompt else MISTAKES
         return mistakes.get(text, label)
 
-    notebook = new_notebook().rename("tickets.ipynb").resolve()
+    of_demo = new_notebook().resolve()
+    notebook = of_demo.rename(of_demo.with_name("tickets.ipynb"))
     rows = [f"{text},{label}" for text, label in TICKETS.items()]
     notebook.with_name("tickets.csv").write_text("\n".join(["text,queue", *rows]), "utf-8")
     with ScriptedEndpoint(answer) as endpoint:

@@ -170,12 +170,27 @@ def _differences(old: ast.AST, new: ast.AST, name: str) -> Iterator[str]:
         case ast.Dict(), ast.Dict() if _texts(old.keys) == _texts(new.keys):
             for key, was, now in zip(_texts(new.keys), old.values, new.values, strict=True):
                 yield from _differences(was, now, f"{key}: ")
+        case ast.Attribute(was, attr), ast.Attribute(now, new_attr) if attr == new_attr and _is_long(new):
+            yield from _differences(was, now, name)  # as in create(…).choices[0].message.content
+        case ast.Await(was), ast.Await(now):
+            yield from _differences(was, now, name)
+        case ast.ListComp(was, loops), ast.ListComp(now, new_loops) if _is_long(new) and _are_same(loops, new_loops):
+            yield from _differences(was, now, name)
         case ast.expr(), ast.expr() if _is_long_text(old, new):
             place = name.rstrip("=: ")
             edits = _edits_of_prose(_string_of(old), _string_of(new))
             yield from (f"{place}: {words}" if place else words for words in edits)
         case ast.expr(), ast.expr():
             yield _instead(name, _text(old), _text(new))
+
+
+def _is_long(node: ast.AST) -> bool:
+    """Whether a title would end before the node does, and so perhaps before its difference."""
+    return len(_text(node)) > MAX_LENGTH
+
+
+def _are_same(old: Sequence[ast.AST], new: Sequence[ast.AST]) -> bool:
+    return list(map(ast.dump, old)) == list(map(ast.dump, new))
 
 
 def _is_long_text(old: ast.expr, new: ast.expr) -> bool:

@@ -111,6 +111,12 @@ def test_the_title_of_a_prompt_has_the_words_that_differ(form):
     assert title_of_edit(old, new).endswith("Add “Be brief”")
 
 
+def test_the_title_of_a_long_line_has_its_difference():
+    line = "found = [(await client.chat.completions.create(model={!r}, messages=m)).choices[0].text for m in rows]"
+    old, new = (notebook([line.format(model)]) for model in ("large", "small"))
+    assert title_of_edit(old, new) == "model='small' instead of 'large'"
+
+
 def test_a_title_names_the_module_and_stays_one_short_line():
     old, new = (notebook(CELLS, {"steps.py": f"def f():\n    return scale(x, by={by})"}) for by in (1, 2))
     assert title_of_edit(old, new) == "steps.py: by=2 instead of 1"
