@@ -168,6 +168,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.check
 	$(BIN)/python -m tests.benchmarks.edit_times
 	$(BIN)/python -m tests.benchmarks.edit_verdicts
+	$(BIN)/python -m tests.benchmarks.prompt_verdicts
 	$(BIN)/python -m tests.benchmarks.noise --jobs $(CORES)
 	$(BIN)/python -m tests.benchmarks.team
 	$(BIN)/python -m tests.benchmarks.large_table
