@@ -5,8 +5,8 @@
 Each row has its own chance of a right answer. An idle edit draws that chance anew for some rows, so that both versions
 are equally good in expectation. Each edit has new rows, and is their first use, where the rule is the least strict.
 
-A rate needs thousands of edits. So their answers go to the pairing and the rule of `check` in this process. The first
-edits of each row of the table also go through `hx.check`, against a local server that gives the same answers and errors.
+A rate needs thousands of edits. So their answers go to the pairing and the rule of `check` in this process. Two edits
+of each setting also go through `hx.check`, against a local server that gives the same answers and errors.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ class NoisyEdit:
 
 def table(edits: int) -> str:
     lines = [
-        '| rows | calls that fail | idle edits | "better" | "unchecked" | a gain of 10 points is "better" | `check` agrees |',
+        '| rows | calls that fail | idle edits | "better" | "unchecked" | finds 10 points | `check` agrees |',
         "| --- | --- | --- | --- | --- | --- | --- |",
     ]
     for rows, rate in product(SIZES, FAILURE_RATES):
@@ -114,11 +114,10 @@ def table(edits: int) -> str:
         agreeing = sum(edit.verdict_of_check() == edit.verdict_of_rule() for edit in checked)
         shares = [f"{100 * count:.1f} %" for count in (idle["better"] / edits, idle["unchecked"] / edits)]
         found = f"{100 * gains['better'] / gains.total():.0f} %"
-        lines.append(
-            f"| {rows} | {100 * rate:.0f} % | {edits:,} | {' | '.join(shares)} | {found} | {agreeing} of {len(checked)} |"
-        )
+        cells = [str(rows), f"{100 * rate:.0f} %", f"{edits:,}", *shares, found, f"{agreeing} of {len(checked)}"]
+        lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines)
 
 
 if __name__ == "__main__":
-    command("prompt_verdicts", __doc__, table, 2000, what="edits")
+    command("prompt_verdicts", __doc__, table, 1000, what="edits")
