@@ -1,11 +1,11 @@
-"""Asks a model one question, in the format of its address, without a provider's package."""
+"""One question to a model, in the format of its address, and without a provider's package."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from urllib.parse import urlsplit
+from typing import Any
+from urllib.parse import urlencode, urlsplit
 
-from ..core.base.errors import HexdagError
 from .formats import format_of
 from .formats.format import ApiFormat, Json
 from .response import read_response
@@ -14,25 +14,34 @@ TIMEOUT = 600.0  #: seconds, as in the SDKs
 ANTHROPIC_VERSION = "2023-06-01"
 
 
-def ask_model(address: str, model: str, keys: Mapping[str, str], question: str, max_tokens: int) -> str:
-    """Return the text of the answer. `keys` are by their header, or by "?NAME". Raises `HexdagError`."""
-    import httpx2
-
+def writes_text(address: str) -> bool:
+    """Return whether an address takes a question."""
     api_format = format_of(urlsplit(address).path)
-    if api_format is None or api_format.operation == "embeddings":
-        raise HexdagError(f"{model} writes no text")
+    return api_format is not None and api_format.operation != "embeddings"
+
+
+def post_for(address: str, model: str, keys: Mapping[str, str], question: str, max_tokens: int) -> dict[str, Any]:
+    """Return the arguments of `httpx2.post`. `keys` are by their header, or by "?NAME" in the query."""
+    api_format = _format_at(address)
     headers = {place: key for place, key in keys.items() if not place.startswith("?")}
     if "authorization" in headers:
         headers["authorization"] = f"Bearer {headers['authorization']}"
     if api_format.provider == "anthropic":
         headers["anthropic-version"] = ANTHROPIC_VERSION
-    parameters = {place[1:]: key for place, key in keys.items() if place.startswith("?")}
+    query = urlencode({place[1:]: key for place, key in keys.items() if place.startswith("?")})
     body = _body_for(api_format, address, model, question, max_tokens)
-    response = httpx2.post(address, params=parameters or None, headers=headers, json=body, timeout=TIMEOUT)
-    if not response.is_success:
-        raise HexdagError(f"{model} has answered with the status {response.status_code}")
-    content_type = response.headers.get("content-type", "")
-    return read_response(api_format, response.status_code, content_type, response.content).answer.text
+    return {"url": f"{address}?{query}".removesuffix("?"), "headers": headers, "json": body, "timeout": TIMEOUT}
+
+
+def answer_in(address: str, response: str) -> str:
+    """Return the text of the answer in the body of a response; "" if it has none."""
+    return read_response(_format_at(address), 200, "application/json", response.encode()).answer.text
+
+
+def _format_at(address: str) -> ApiFormat:
+    api_format = format_of(urlsplit(address).path)
+    assert api_format is not None
+    return api_format
 
 
 def _body_for(api_format: ApiFormat, address: str, model: str, question: str, max_tokens: int) -> Json:

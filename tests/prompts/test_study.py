@@ -193,19 +193,24 @@ def test_an_assistant_changes_only_the_words_and_never_meets_a_hidden_row(server
 
 
 PROMPT = "What is this ticket about?\n\nTicket: {text}\nTopic:"
+LOCAL = "none"
 
 
 def ask_about(text, url):
     import requests
 
     body = {"model": "small", "messages": [{"role": "user", "content": text}], "max_tokens": 10}
-    response = requests.post(f"{url}/chat/completions", json=body, headers={"Authorization": "Bearer none"})
+    response = requests.post(f"{url}/chat/completions", json=body, headers={"Authorization": f"Bearer {LOCAL}"})
     return response.json()["choices"][0]["message"]["content"]
+
+
+def template():
+    return PROMPT
 
 
 @hx.node
 def constant():
-    return PROMPT
+    return template()
 
 
 @hx.node

@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from textwrap import dedent, indent
 from typing import Any, NamedTuple
 
 from ...core.dag.cells import CELLS
+from ...core.dag.code.source.definitions import Definition
 from ...core.dag.code.source.text_nodes import is_text, own_params, undecorated
 from ...core.dag.node import NodeSpec
 from ...core.dag.regions import regions_in
 from ...core.machine.studies.scope import chain
 from ...core.studies.plan_parts import PromptFacts
 from ...core.studies.prompt_literals import StringLiteral, literals_in, with_template
-from ...core.studies.prompt_search import find_prompt_texts, is_in_most, is_sentence
+from ...core.studies.prompt_search import SAMPLED_PROMPTS, find_prompt_texts, is_in_most, is_sentence
 from ...core.studies.prompt_template import PromptTemplate, style_of
 from ...lab.source_change import source_of
 from ...lab.study.experiment import Experiment
 from ...lab.study.study import Study
+from .helpers import with_new_helper
 
 Submission = dict[str, Any]
 _CODE = "node.py"  #: the key under which a definition is read as Python
@@ -80,11 +82,7 @@ class _NodePrompt(NamedTuple):
 
 def _in_graph(study: Study, experiment: Experiment) -> PlacedPrompt | None:
     terms = study.terms
-    askers = chain(study.baseline.dag, terms.may_change, terms.objective)
-    of_nodes: dict[str, list[str]] = {}
-    for call in study.run.calls:
-        if call.node in askers and call.messages:
-            of_nodes.setdefault(call.node, []).append("\n".join(message["content"] for message in call.messages))
+    of_nodes = _sent_prompts(study, experiment)
     dag = experiment.dag
     specs = [dag.nodes[name] for name in terms.may_change if name in dag]
     found = [one for prompts in of_nodes.values() for spec in specs for one in _prompts_of(spec, study, prompts)]
@@ -92,6 +90,17 @@ def _in_graph(study: Study, experiment: Experiment) -> PlacedPrompt | None:
         return None
     longest = max((one.template for one in found), key=lambda template: len(template.text))
     return PlacedPrompt(longest, partial(_write_nodes, [one for one in found if one.template == longest]))
+
+
+def _sent_prompts(study: Study, experiment: Experiment) -> dict[str, list[str]]:
+    """Return some requests of each node on the way to the objective. Those of other agents may not be read."""
+    askers = chain(study.baseline.dag, study.terms.may_change, study.terms.objective)
+    own = [call for call in study.calls if call.experiment == experiment.id]
+    of_nodes: dict[str, list[str]] = {}
+    for call in own or reversed(list(study.run.calls)):
+        if call.node in askers and len(of_nodes.setdefault(call.node, [])) < SAMPLED_PROMPTS and call.messages:
+            of_nodes[call.node].append("\n".join(message["content"] for message in call.messages))
+    return of_nodes
 
 
 def _write_nodes(places: Sequence[_NodePrompt], template: PromptTemplate) -> Submission:
@@ -108,19 +117,29 @@ def _prompts_of(spec: NodeSpec, study: Study, prompts: Sequence[str]) -> Iterato
     function = function if is_text(spec) else undecorated(function)
     source = spec.source
     parts = () if source is None else source.definitions
-    helpers = [part for part in parts if part.kind in ("constant", "function") and not part.lacks]
-    texts = [part.text for part in helpers if source is not None and part.place != (source.module, source.call)]
-    code = "\n".join([*texts, function])
+    own = None if source is None else (source.module, source.call)
+    helpers = {part.name: part.text for part in parts if _is_helper(part) and part.place != own}
+    code = "\n".join([*helpers.values(), function])
     for name, value in own_params(spec).items():
         if isinstance(value, str):
             template = PromptTemplate.parse(value, style_of(value, code))
             if is_sentence(template) and is_in_most(template, prompts):
                 yield _NodePrompt(spec.name, "params", template, partial(_write_param, name))
-    # An experiment's text is the node's function, with those of its helpers that are new.
-    for text in (function, *(f"{helper}\n\n\n{function}" for helper in texts)):
+    for name, text in {"": function, **helpers}.items():
         for place, template in find_prompt_texts({_CODE: text}, prompts):
-            literal = literals_in(_CODE, text)[place.number]
-            yield _NodePrompt(spec.name, "code", template, partial(with_template, _CODE, text, literal))
+            write = partial(_write_code, function, helpers, name, place.number)
+            yield _NodePrompt(spec.name, "code", template, write)
+
+
+def _is_helper(part: Definition) -> bool:
+    return part.kind in ("constant", "function") and not part.lacks
+
+
+def _write_code(function: str, helpers: Mapping[str, str], name: str, number: int, template: PromptTemplate) -> str:
+    """Return a node's text with another string in one of its helpers, or else in its function."""
+    text = helpers.get(name, function)
+    text = with_template(_CODE, text, literals_in(_CODE, text)[number], template)
+    return with_new_helper(function, helpers, name, text) if name else text
 
 
 def _write_param(name: str, template: PromptTemplate) -> dict[str, str]:

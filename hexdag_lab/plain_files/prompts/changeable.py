@@ -35,7 +35,7 @@ def find_changeable(
     """Return what a study may change. Raises `Refused` if there is nothing."""
     regions: dict[RegionKey, str] = {}
     regions.update(_cells_of(request.file).items())
-    regions.update((modules | _text_files(request, read_files, scored)).items())
+    regions.update({**modules, **_text_files(request, read_files, scored)}.items())
     numbers = sorted({number for row in scored.rows for number in row.calls} - scored.judge_calls)
     found = find_prompt_texts(
         regions,

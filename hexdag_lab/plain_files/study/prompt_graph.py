@@ -11,13 +11,14 @@ Stores hold these functions by name.
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+import httpx2
+
 from ...core.base.codec import decode, encode
-from ...core.base.errors import SchemaError
+from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.wording import counted, listed
 from ...core.dag.cells import ANSWERS, CELLS, CHECKS, LOOK, NEW_CALLS, numbered
 from ...core.dag.dag import Dag
@@ -25,7 +26,8 @@ from ...core.dag.node import NodeSpec
 from ...core.evidence.finding import Finding, caution, failed, passed
 from ...core.evidence.row_changes import PassCost
 from ...core.runs.model_calls import ModelRoute
-from ...model_calls.question import ask_model
+from ...model_calls.broker.server import WITHHELD_KEY
+from ...model_calls.question import post_for
 from ...worker import context
 from ...worker.context import Skip
 from ...worker.scores.score import Score
@@ -88,18 +90,20 @@ def test_score(test_answers: Result, test_labels: Any) -> Result:
 
 
 def look(cells: Result, program: Any) -> None:
-    """Print a model's answer to the question of a built-in agent."""
+    """Print a model's response to the question of a built-in agent."""
     if not cells["look"] or context().task.confined is None:
         return
     question = json.loads(cells["look"])
     route: ModelRoute = decode(question["route"])
-    keys = {}
-    if route.key_variable:
-        keys = {route.key_place: os.environ[route.key_variable]}
-    elif route.key_place:  # it stands in the user's code
+    keys = {route.key_place: WITHHELD_KEY} if route.key_place else {}
+    if route.key_place and not route.key_variable:  # it stands in the user's code, so the broker does not have it
         requests = _enter(program, cells).requests()
         keys = next(request.keys for request in requests if route.key_place in request.keys)
-    print(json.dumps(ask_model(route.address, route.model, keys, question["text"], question["max_tokens"])))
+    post = post_for(route.address, route.model, keys, question["text"], question["max_tokens"])
+    response = httpx2.post(**post)
+    if not response.is_success:
+        raise HexdagError(f"{route.model} has answered with the status {response.status_code}")
+    print(response.text)
 
 
 def checks(
