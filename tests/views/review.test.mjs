@@ -47,6 +47,14 @@ test("a long prompt is paired with its own old form, and has its changed words m
   deepEqual(marked, [[], ["briefly"], ["kindly"]]);
 });
 
+test("a prompt that is broken into other lines has only its new words marked", () => {
+  const old = '-P = "What is it about?\\n\\nTicket: {text}\\nTopic:"';
+  const { lines } = hunkOf(old, '+P = "What is it about?', "+Be brief.", "+", "+Ticket: {text}", '+Topic:"');
+  rowsOf(lines);
+  const marked = lines.map((line) => changedWords(line).map((span) => line.text.slice(...span)));
+  deepEqual(marked, [[], [], ["Be brief."], [], [], []]);
+});
+
 test("tokens keep their places after markup characters, and a string spans lines", () => {
   const hunk = hunkOf(`+x = "<b>&😀" if y else '''a`, "+b'''  # c");
   const named = hunk.lines.map((line) =>

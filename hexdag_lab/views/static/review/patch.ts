@@ -10,8 +10,14 @@ export type Span = [start: number, end: number];
 const HUNK = /^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@/;
 const WORD = /\\[nt]|\d+\.\d+|[\p{L}\p{N}_]+|\s+|./gsu;
 const MOST_COMPARED = 10_000; // pairs of removed and added lines in one block
+const BLANKS = /^(?:\s|\\[nt])+$/;
+const WORD_OF_BLOCK = /(?:\s|\\[nt])+|\d+\.\d+|[\p{L}\p{N}_]+|./gsu;
 const LONGEST_MARKED = 50_000; // characters of a line whose changed words are looked for; a prompt may be one line
 const MOST_EDITS = 1000; // words; of more, the line is as good as new
+
+/** Changed lines whose words have moved to their neighbours, as when a prompt is broken into other lines. */
+type Block = { removed: Line[]; added: Line[]; marks?: Map<Line, Span[]> };
+const rewrapped = new WeakMap<Line, Block>();
 
 /** The counts in a hunk's header say where it ends, so that code which looks like a header stays code. */
 export function sectionsOf(source: readonly string[]): Section[] {
@@ -76,6 +82,10 @@ export function rowsOf(lines: readonly Line[]): [Line | undefined, Line | undefi
       [i, j] = [one + 1, two + 1];
     }
     beside(removed.slice(i), added.slice(j));
+    if (hasMovedWords(removed, added) || hasMovedWords(added, removed)) {
+      const block = { removed, added };
+      for (const line of [...removed, ...added]) rewrapped.set(line, block);
+    }
     [removed, added] = [[], []];
   };
   for (const line of lines) {
@@ -121,7 +131,19 @@ function pairsOf(left: Set<string>[], right: Set<string>[], comparator: typeof a
   return found;
 }
 
-const wordsOf = (text: string) => new Set(text.match(/[\p{L}\p{N}_]+/gu));
+/** Whether most of the words that some lines' partners lack are in other lines of that side. */
+function hasMovedWords(lines: Line[], others: Line[]): boolean {
+  const lacking = lines.flatMap(({ text, partner }) => {
+    const kept = wordsOf(partner?.text ?? "");
+    return partner ? [...wordsOf(text)].filter((word) => !kept.has(word)) : [];
+  });
+  const elsewhere = wordsOf(lacking.length ? textOf(others) : "");
+  const moved = lacking.filter((word) => elsewhere.has(word)).length;
+  return moved >= 2 && 2 * moved > lacking.length;
+}
+
+const textOf = (lines: Line[]) => lines.map(({ text }) => text).join("\n");
+const wordsOf = (text: string) => new Set(text.replace(/\\[nt]/g, " ").match(/[\p{L}\p{N}_]+/gu));
 
 const countShared = (one: Set<string>, two: Set<string>) => [...one].filter((word) => two.has(word)).length;
 
@@ -133,21 +155,41 @@ function areAlike(one: Set<string>, two: Set<string>): boolean {
   return shared > 0 && 2 * shared >= Math.min(one.size, two.size) && 5 * shared >= Math.max(one.size, two.size);
 }
 
-/** Returns the parts of a line that its partner lacks. */
-export function changedWords({ sign, text, partner }: Line): Span[] {
-  if (!partner || Math.max(text.length, partner.text.length) > LONGEST_MARKED) return [];
-  const [own = [], other = []] = [text, partner.text].map((each) => [...(each.match(WORD) ?? [])]);
-  const limit = { maxEditLength: MOST_EDITS };
-  const changes = (sign === "-" ? diffArrays(own, other, limit) : diffArrays(other, own, limit)) ?? [];
+/** Returns the parts of a line that its partner lacks, or in a rewrapped block, that the other side lacks. */
+export function changedWords(line: Line): Span[] {
+  const block = rewrapped.get(line);
+  if (!block) return line.partner ? lackingIn(line.partner.text, line.text, line.sign, WORD) : [];
+  block.marks ??= new Map([...marksOf(block.removed, block.added), ...marksOf(block.added, block.removed)]);
+  return block.marks.get(line) ?? [];
+}
+
+function marksOf(lines: Line[], others: Line[]): [Line, Span[]][] {
+  const spans = lackingIn(textOf(others), textOf(lines), lines[0]?.sign ?? " ", WORD_OF_BLOCK);
+  let next = 0;
+  return lines.map((line) => {
+    const start = next;
+    next += line.text.length + 1;
+    const own = spans.map(([from, to]): Span => [Math.max(0, from - start), Math.min(line.text.length, to - start)]);
+    return [line, own.filter(([from, to]) => from < to)];
+  });
+}
+
+/** Returns the parts of `text` that `otherText` lacks. In a block, a line break is like any other blank. */
+function lackingIn(otherText: string, text: string, sign: Line["sign"], word: RegExp): Span[] {
+  if (Math.max(text.length, otherText.length) > LONGEST_MARKED) return [];
+  const [own = [], other = []] = [text, otherText].map((each) => [...(each.match(word) ?? [])]);
+  const keyOf = (each: string) => (word === WORD_OF_BLOCK && BLANKS.test(each) ? " " : each);
+  const [before, after] = sign === "-" ? [own, other] : [other, own];
+  const changes = diffArrays(before.map(keyOf), after.map(keyOf), { maxEditLength: MOST_EDITS }) ?? [];
   const spans: Span[] = [];
-  let at = 0;
-  for (const { value: words, added, removed } of changes) {
-    const value = words.join("");
+  let [at, index] = [0, 0];
+  for (const { count, added, removed } of changes) {
     if (sign === "-" ? added : removed) continue;
+    const end = at + own.slice(index, index + count).join("").length;
     const last = spans.at(-1);
-    if ((added || removed) && last && /^\W{0,2}$/.test(text.slice(last[1], at))) last[1] = at + value.length;
-    else if (added || removed) spans.push([at, at + value.length]);
-    at += value.length;
+    if ((added || removed) && last && /^\W{0,2}$/.test(text.slice(last[1], at))) last[1] = end;
+    else if (added || removed) spans.push([at, end]);
+    [at, index] = [end, index + count];
   }
   return spans;
 }
