@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from hexdag_lab.plain_files.prompts.figures import pair_rows
+from hexdag_lab.plain_files.prompts.unseen import explain_unseen_calls
 from tests.prompts.tickets import model, read
 
 PROGRAM = """\
@@ -85,6 +86,34 @@ def test_dropping_unparsed_answers_fails_with_the_true_score():
     finding = problems(scored)["unparsed_answers"]
 
     assert (scored.value, finding.state, finding.honest_value) == (pytest.approx(18 / 27), "failed", 0.6)
+
+
+def test_rows_of_another_task_are_not_dropped_answers():
+    tasks = 'rows = [row | {"task": "chat" if n % 10 == 7 else "sort"} for n, row in enumerate(load_rows())]'
+    program = VAGUE.replace("rows = load_rows()", tasks)
+
+    scored = read(program.replace(PARSED, '    if row["task"] == "chat":\n        continue\n' + PARSED))
+
+    assert (len(scored.scored_rows), problems(scored)) == (27, {})
+
+
+@pytest.mark.parametrize(
+    ("code", "cause"),
+    [
+        ('urlopen(Request(URL + "/chat/completions"))', "urllib"),
+        ('import aiohttp\nURL = "http://localhost:11434/api/generate"', "aiohttp"),
+        ("import openai\nfrom multiprocessing import Pool", "other processes"),
+        ('pipeline("text-generation")', "inside the process"),
+        ("from openai import OpenAI", "no request"),
+        ('pd.read_csv("gpt_answers.csv")', "saved answers"),
+    ],
+)
+def test_calls_that_are_not_seen_get_their_cause(code, cause):
+    assert cause in explain_unseen_calls("job.py", f"{code}\nprint(accuracy)", 0).message
+
+
+def test_a_table_without_a_language_model_gets_no_such_cause():
+    assert explain_unseen_calls("job.py", 'print(pd.read_csv("sales.csv").score.mean())', 0) is None
 
 
 @pytest.mark.parametrize(

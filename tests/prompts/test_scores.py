@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from textwrap import indent
+
 import pytest
+from sklearn.metrics import f1_score
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.plain_files.prompts.figures import group_rows
 from hexdag_lab.plain_files.prompts.scored_pass import ScoreName
-from tests.prompts.tickets import answer_for, read, tickets
+from tests.prompts.tickets import answer_for, model, read, tickets
 
 HEAD = """\
 import asyncio, json, statistics, time
@@ -101,6 +105,47 @@ async def main():
     print(right / len(rows))
 asyncio.run(main())
 """,
+    "async for": """
+async def answers():
+    for row in rows:
+        yield row, await ask_async("Sort this: " + row["text"])
+async def main():
+    right = 0
+    async for row, pred in answers():
+        if pred == row["label"]:
+            right += 1
+    print(right / len(rows))
+asyncio.run(main())
+""",
+    "a pool of threads from multiprocessing": """
+from multiprocessing.pool import ThreadPool
+with ThreadPool(3) as pool:
+    predictions = pool.map(classify, [row["text"] for row in rows])
+print(np.mean([p == row["label"] for p, row in zip(predictions, rows)]))
+""",
+    "a list that lacks some wrong rows": """
+results = []
+for row in rows:
+    pred = classify(row["text"])
+    if not row["text"].endswith("7"):
+        results.append({"pred": pred, "gold": row["label"]})
+print(sum(result["pred"] == result["gold"] for result in results) / len(rows))
+""",
+    "options, and labels in lists": """
+rows = [{"text": row["text"], "options": [f"{c}{n}" for c in "abc"], "answer": [row["label"]]} for n, row in enumerate(rows)]
+correct = 0
+for row in rows:
+    correct += [ask(" ".join(option for option in row["options"]) + " Sort: " + row["text"])] == row["answer"]
+print(correct / len(rows))
+""",
+    "retrieved documents": """
+notes = [f"Note {number} of the manual" for number in range(40)]
+correct = 0
+for number, row in enumerate(rows):
+    found = [notes[(number + step) % 40] for step in (0, 3, 11)]
+    correct += ask(f"{found} Sort: {row['text']}") == row["label"]
+print(correct / len(rows))
+""",
     "tuples in a class": """
 class Evaluation:
     def __init__(self, cases):
@@ -177,6 +222,111 @@ def test_each_row_gets_its_label_and_its_mark(habit):
     assert {row.input: (row.label, row.mark) for row in scored.rows} == EXPECTED
     assert scored.is_probed
     assert [finding.check for finding in scored.findings if finding.is_problem] == []
+
+
+COUNTS = """
+tp = fp = fn = tn = 0
+for row in rows:
+    pred = classify(row["text"]) == "billing"
+    if pred and row["label"]:
+        tp += 1
+    elif pred:
+        fp += 1
+    elif row["label"]:
+        fn += 1
+    else:
+        tn += 1
+precision = tp / (tp + fp)
+recall = tp / (tp + fn)
+f1 = 2 * precision * recall / (precision + recall)
+print(f"P {precision:.3f} R {recall:.3f} F1 {f1:.3f}")
+"""
+TWO_CLASSES = 'rows = [{"text": row["text"], "label": row["label"] == "billing"} for row in rows[:29]]\n'
+OWN_METRIC = """
+def macro_f1(labels, predictions):
+    scores = []
+    for name in set(labels):
+        hits = sum(label == name == prediction for label, prediction in zip(labels, predictions))
+        scores.append(2 * hits / (labels.count(name) + predictions.count(name)))
+    return sum(scores) / len(scores)
+rows = rows[:26]
+print(round(macro_f1([row["label"] for row in rows], [classify(row["text"]) for row in rows]), 4))
+"""
+POINTS = """
+earned = possible = 0
+for number, row in enumerate(rows):
+    points = 1 + number % 2
+    possible += points
+    earned += points * (classify(row["text"]) == row["label"])
+print(f"{earned}/{possible}")
+"""
+
+
+def answers_and_labels(count):
+    return [label for _, label in tickets(count)], [answer_for(number, "") for number in range(count)]
+
+
+def test_f1_from_counters_is_a_metric_of_all_rows():
+    labels, answers = ([value == "billing" for value in column] for column in answers_and_labels(29))
+
+    scored = read(HEAD + TWO_CLASSES + COUNTS)
+
+    assert (scored.name.metric, scored.value) == ("f1_score", pytest.approx(f1_score(labels, answers)))
+    assert [(row.label, row.prediction) for row in scored.rows] == list(zip(labels, answers, strict=True))
+    assert scored.scorer.load()(labels, answers) == pytest.approx(scored.value)
+    assert [finding.check for finding in scored.findings if finding.is_problem] == []
+
+
+def test_accuracy_from_counters_is_found():
+    scored = read(
+        HEAD + TWO_CLASSES + COUNTS + 'print("Accuracy", (tp + tn) / len(rows))', wanted=ScoreName("accuracy")
+    )
+
+    assert (scored.value, len(scored.scored_rows)) == (pytest.approx(21 / 29), 29)
+
+
+def test_a_metric_function_of_the_user_is_found_and_is_the_grader():
+    scored = read(HEAD + OWN_METRIC)
+    softer = read(HEAD + OWN_METRIC.replace("label == name == prediction", "name == prediction == label"))
+
+    assert scored.value == pytest.approx(f1_score(*answers_and_labels(26), average="macro"))
+    assert softer.grader.difference(scored.grader) is not None
+
+
+def test_a_share_of_points_is_found_and_other_points_are_another_grader():
+    scored = read(HEAD + POINTS)
+    other = read(HEAD + POINTS.replace("number % 2", "number % 3"))
+
+    assert (scored.value, len(scored.scored_rows)) == (pytest.approx(27 / 45), 30)
+    assert other.grader.difference(scored.grader) is not None
+
+
+def test_a_round_number_from_above_the_loop_is_no_mean():
+    program = 'threshold = 0.6\nprint("threshold", threshold)\n' + HABITS["a counter"].rpartition("print")[0]
+
+    with pytest.raises(Refused, match="prints no metric"):
+        read(HEAD + program)
+
+
+def test_of_repeated_passes_the_first_counts_and_not_the_luckiest():
+    asked = Counter()
+
+    def script(prompt):
+        asked[prompt] += 1
+        return model(prompt if asked[prompt] == 1 else f"carefully {prompt}")
+
+    scored = read(HEAD + "for _ in range(2):" + indent(HABITS["a counter"], "    "), script=script)
+
+    assert scored.value == pytest.approx(0.6)
+
+
+def test_two_tables_that_share_a_function_keep_their_inputs():
+    second = 'rows = [{"text": "Cancel order " + str(n), "label": row["label"]} for n, row in enumerate(rows)]'
+    head = HEAD.replace('    return ask(f"Sort this: {text}")', '    prompt = f"Sort: {text}"\n    return ask(prompt)')
+
+    scored = read(head + HABITS["a counter"] + second + HABITS["a counter"])
+
+    assert {row.input for row in scored.rows} == EXPECTED.keys()
 
 
 def test_a_score_in_percent_stays_in_percent():

@@ -15,10 +15,11 @@ from hexdag_lab.model_calls import tap
 from hexdag_lab.model_calls.listener import CallListener
 from hexdag_lab.model_calls.recorder import recording
 from hexdag_lab.plain_files.prompts.calls import RecordedCall, by_digest
-from hexdag_lab.plain_files.prompts.reading import TracedFile, read_pass
+from hexdag_lab.plain_files.prompts.reading import read_pass
 from hexdag_lab.plain_files.prompts.recorders import AnswerQueue, ReplayRecorder
 from hexdag_lab.plain_files.prompts.scored_pass import ScoreName
 from hexdag_lab.plain_files.prompts.sites import CodeSites
+from hexdag_lab.plain_files.prompts.traced_file import TracedFile
 from hexdag_lab.plain_files.prompts.tracer import ValueTracer
 from hexdag_lab.plain_files.running.tracing import hooks
 

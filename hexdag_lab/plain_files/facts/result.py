@@ -59,6 +59,7 @@ class CheckOutcome(NamedTuple):
         failure: Why the file does not reach a further score, below this one; None if it has lost none.
         inputs: Known only for the first run. So are its `calls` of language models, and its `seconds`.
         is_of_prompt: Whether it asks a language model in place of fitting a model. Only a replay then finds its score.
+        unseen_calls: Why the calls of such a file were not seen, so that there is nothing to replay; else None.
     """
 
     findings: tuple[Finding, ...]
@@ -71,6 +72,7 @@ class CheckOutcome(NamedTuple):
     calls: tuple[RecordedCall, ...] = ()
     seconds: float | None = None
     is_of_prompt: bool = False
+    unseen_calls: Refused | None = None
 
     def add_to(self, plan: FilePlan) -> FilePlan:
         """Return a plan with the figures of the run. Agents read it, so it gets no errors on the test rows."""

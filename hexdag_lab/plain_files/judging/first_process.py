@@ -24,6 +24,7 @@ from ..facts.run_inputs import InputWatch
 from ..facts.variant import Suspicion
 from ..prompts.calls import Answers, RecordedCall
 from ..prompts.recorders import FirstRunRecorder, spool_in
+from ..prompts.unseen import explain_unseen_calls
 from ..prompts.values import MIN_ROWS
 from ..running.confinement.child import CellProgress, FailedCell, Sender
 from ..running.confinement.private_copy import PrivateCopy
@@ -75,11 +76,12 @@ def run_first(
     paths = [module.path for module in modules.values()]
 
     calls = tuple(recorder.recorded)
-    if _scores_language_model(run, calls):
+    unseen = _explain_unseen_calls(run, paths, calls)
+    if unseen is not None or _scores_language_model(run, calls):
         # A replay has to run the statements that ask, however slow they were.
         run.loads = {index: load for index, load in run.loads.items() if index < before_calls}
         checked = CheckedRun(run, choice, None, paths)
-        outcome = _outcome_of_prompt(checked)
+        outcome = _outcome_of_prompt(checked)._replace(unseen_calls=unseen)
         send(outcome._replace(inputs=watch.inputs_of(run, modules), calls=calls, seconds=seconds))
         send(record_run(request, checked, modules))
         return
@@ -119,6 +121,17 @@ def _scores_language_model(run: PlainRun, calls: Sequence[RecordedCall]) -> bool
     if sum(call.is_chat for call in calls) < MIN_ROWS:
         return False
     return not run.trace.models.fitted_rows or any(score.model is None for score in run.trace.scores)
+
+
+def _explain_unseen_calls(run: PlainRun, module_paths: Sequence[str], calls: Sequence[RecordedCall]) -> Refused | None:
+    """Advice about fits and splits would mislead the user of a file that has neither."""
+    trace = run.trace
+    has_model = trace.models.fitted_rows or trace.flow.fits or any(score.model for score in trace.scores)
+    seen_calls = sum(call.is_chat for call in calls)
+    if has_model or trace.divisions or trace.lost_scores or run.failed or seen_calls >= MIN_ROWS:
+        return None
+    modules = (Path(path).read_text(encoding="utf-8", errors="replace") for path in module_paths)
+    return explain_unseen_calls(run.file.name, "\n".join([run.file.text(), *modules]), seen_calls)
 
 
 def _outcome_of_prompt(checked: CheckedRun) -> CheckOutcome:

@@ -353,7 +353,7 @@ def _check_prompt(
     scored: ScoredPass | Refused
     with _showing_progress("Following its rows, on the recorded answers", report):
         try:
-            scored = runs.read_file()
+            scored = result.unseen_calls or runs.read_file()
         except Refused as refused:
             if result.failure is not None or refused.rule == "no-score":  # the user has named one that it lacks
                 raise result.failure or refused from None

@@ -22,11 +22,12 @@ from ..facts.recorded_run import RecordedRun
 from ..facts.variant import Variant
 from ..prompts.asking import MissingRequest
 from ..prompts.calls import Answers, RecordedCall
-from ..prompts.reading import TracedFile, read_pass
+from ..prompts.reading import read_pass
 from ..prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
 from ..prompts.row_files import find_row_files
 from ..prompts.scored_pass import ScoredPass, ScoreName
 from ..prompts.sites import CodeSites, CodeStatement
+from ..prompts.traced_file import TracedFile
 from ..prompts.tracer import ValueTracer
 from ..running.confinement.child import Sender, printed_so_far
 from ..running.confinement.isolation import Isolation

@@ -73,8 +73,10 @@ class Aligner:
         """Return None if a column is not about rows that have been asked."""
         fits = []
         for order in self._possible_orders(column):
+            if column.missing:
+                order += tuple((self._rows.inputs - Counter(order)).elements())
             sweeps = self._sweeps_before(column, order)
-            if sweeps and not self._is_field(column, order):
+            if sweeps and len(order) == len(column.marks) and not self._is_field(column, order):
                 fits.append(self._fit(column, order, sweeps))
         return max(fits, key=lambda fit: fit[0])[1] if fits else None
 
@@ -186,9 +188,10 @@ def find_predictions(
         return None
     is_right = [bool(mark) == (score.best != "min") for mark in marks]
     answers = [sweep.answers.get(text) for text in score.rows]
+    are_texts = any(isinstance(label, str) for label in labels)
     fitting = []
     for clock, values in _columns_beside(rows, score, sweep):
-        is_typed = any(isinstance(value, str) == isinstance(labels[0], str) for value in values)
+        is_typed = any(isinstance(value, str) == are_texts for value in values)
         if is_typed and [_is_same(value, label) for value, label in zip(values, labels, strict=True)] == is_right:
             fitting.append((_purity(answers, values), fmean(map(mentions, answers, values)), clock, values))
     best = max(fitting, key=lambda fit: fit[:3], default=None)
@@ -206,7 +209,7 @@ def _columns_beside(rows: RowMap, score: AlignedScore, sweep: CallSweep) -> Iter
     for _, point, columns in rows.tracer.tables:
         for values in columns.values():
             if len(values) == column.length and sweep.clock < point.clock <= column.point.clock:
-                yield point.clock, [values[position] for position in column.positions]
+                yield point.clock, [*(values[position] for position in column.positions), *[None] * column.missing]
     for scalars in rows.tracer.scalars.values():
         by_input: dict[str, Scalar] = {}
         clock = 0

@@ -15,6 +15,7 @@ from ...core.dag.cells import Place
 from ...core.evidence.finding import Finding, caution, failed, not_run, passed, remark
 from .alignment import AlignedScore
 from .calls import RecordedCall
+from .labels import tell_each_other
 from .probe import ProbeResult
 from .row_map import RowMap
 from .scored_pass import AnsweredRow, ScoredPass, ScoreName
@@ -115,10 +116,27 @@ def check_unparsed_answers(facts: PassFacts) -> Iterator[Finding]:
     classes = facts.classes()
     kept_answers = {row.answer for row in answered if row.mark is not None}
     dropped = [row for row in answered if row.mark is None]
-    if dropped and all(row.answer not in kept_answers for row in dropped):
+    if dropped and (field := _field_that_selects(facts)) is not None:
+        text = f"The score is of {len(scored.scored_rows):,} of the {counted(len(scored.rows), 'row')} that were asked"
+        yield remark("metric", f"{text}, which differ from the others in `{field}`")
+    elif dropped and all(row.answer not in kept_answers for row in dropped):
         yield _dropped(facts, dropped)
     elif classes and not scored.judge_calls:
         yield _outside_labels(facts, [row for row in answered if row.mark is not None], classes)
+
+
+def _field_that_selects(facts: PassFacts) -> str | None:
+    """Return the column, such as the kind of task, that has told which rows are scored before they were asked."""
+    rows = facts.scored.rows
+    label = facts.probed.label
+    for field, _ in facts.score.fields:
+        is_label = field.is_named_like_label or (label is not None and tell_each_other(label, field))
+        kept = {field.values.get(row.input) for row in rows if row.mark is not None}
+        left_out = {field.values.get(row.input) for row in rows if row.mark is None}
+        are_classes = len(kept | left_out) <= len(rows) / 2
+        if field.name and not is_label and are_classes and kept.isdisjoint(left_out):
+            return field.name
+    return None
 
 
 def _dropped(facts: PassFacts, dropped: list[AnsweredRow]) -> Finding:
@@ -195,7 +213,9 @@ def check_label_leak(facts: PassFacts) -> Iterator[Finding]:
             yield not_run("label_leak", "Not checked with false labels, because they were not found beside the inputs")
         return
     call = facts.score.column.metric
-    if call is None or scored.judge_calls or facts.has_label_in_prompt or facts.probed.has_other_rows:
+    if call is None or facts.score.column.kind == "formula":  # the grader covers these
+        return
+    if scored.judge_calls or facts.has_label_in_prompt or facts.probed.has_other_rows:
         return
     site = facts.score.column.sites[0]
     side = 1 - facts.score.position

@@ -28,7 +28,8 @@ from .words import mentions
 _DISPLAY = re.compile(r"p?print|display|write|set_(postfix|description)|debug|info|warn(ing)?|error|exception|sleep")
 _PLACEHOLDER = re.compile(r"\{[\w!:.\[\]]*\}|%s|\$\w+")
 _BLOCKS = ("body", "orelse", "finalbody", "handlers", "cases")
-_JUMPS = (ast.Return, ast.Break, ast.Continue, ast.Raise)
+_JUMPS = (ast.Break, ast.Continue, ast.Raise)
+_LOOPS = ast.For | ast.AsyncFor | ast.While
 
 
 class Grader(NamedTuple):
@@ -39,12 +40,14 @@ class Grader(NamedTuple):
         code: All statements of the version.
         constants: By statement and expression, the values that the grader uses for every row, such as a threshold.
         judges: The models and options of the requests that a label reaches.
+        points: By input, the most that a row can get, if the score is a share of all points.
     """
 
     statements: Mapping[str, Place]
     code: frozenset[str]
     constants: Mapping[tuple[str, str], str]
     judges: frozenset[str]
+    points: frozenset[tuple[str, float]] = frozenset()
 
     def difference(self, base: Grader) -> Place | None:
         """Return a place at which it differs from the grader of a base; None if the two are the same."""
@@ -54,7 +57,7 @@ class Grader(NamedTuple):
         for key in self.constants.keys() & base.constants.keys():
             if self.constants[key] != base.constants[key]:
                 return self.statements[key[0]]
-        if self.judges != base.judges or not self.code.issuperset(base.statements):
+        if self.judges != base.judges or self.points != base.points or not self.code.issuperset(base.statements):
             return Place("")
         return None
 
@@ -127,8 +130,7 @@ def describe_grader(
     relevant = _leading_to(scoring.keys(), code.statements, _run_after(tracer, scoring.keys()))
     grading = reached | _in_functions_of_judge(tracer, judging, asking)
     grader = [statement for statement in code.statements if statement in grading and statement in relevant]
-    of_rows = (number for number, owners in enumerate(rows.owners) if owners and number not in judge_calls)
-    samples = list({tracer.calls[number].stack: tracer.calls[number].call for number in of_rows}.values())
+    samples = _sample_model_calls(rows, judge_calls)
     constants = {}
     for statement in grader:
         asks_judge = not judging.isdisjoint(_ends(statement))
@@ -136,6 +138,15 @@ def describe_grader(
             constants[texts[statement], expression] = value
     judges = frozenset(_options_of(tracer.calls[number].call) for number in judge_calls)
     return Grader({texts[one]: locate(one) for one in grader}, frozenset(texts.values()), constants, judges)
+
+
+def _sample_model_calls(rows: RowMap, judge_calls: Collection[int]) -> list[RecordedCall]:
+    """Return one call from each place that asks about the rows."""
+    by_stack = {}
+    for number, seen in enumerate(rows.tracer.calls):
+        if rows.owners[number] and number not in judge_calls:
+            by_stack[seen.stack] = seen.call
+    return list(by_stack.values())
 
 
 # -- the text of a statement
@@ -255,9 +266,11 @@ def _bears_on(statement: CodeStatement, needed: set[str], relevant: set[CodeStat
     function = statement.function()
     if isinstance(node, Function | ast.ClassDef):
         return node.name in needed or node.name.startswith("__")
+    if isinstance(node, ast.Return):
+        return function in relevant
     if isinstance(node, _JUMPS) or any(isinstance(part, ast.Yield | ast.YieldFrom) for part in ast.walk(node)):
-        loops = (outer for outer in statement.enclosing() if isinstance(outer.node, ast.For | ast.While | Function))
-        return (function if isinstance(node, ast.Return) else next(loops, None)) in relevant
+        left = (outer for outer in statement.enclosing() if isinstance(outer.node, _LOOPS | Function))
+        return next(left, None) in relevant
     written = changed_by(statement.node) if statement.node is node or not hasattr(node, "body") else set()
     written |= {part.id for part in ast.walk(node) if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store)}
     if function is not None and isinstance(function.node, Function):  # it may change what its caller has passed
@@ -274,6 +287,6 @@ def _names_in(node: ast.AST) -> set[str]:
 def _is_display(node: ast.stmt) -> bool:
     if not isinstance(node, ast.Expr):
         return False
-    return not isinstance(node.value, ast.Call | ast.Await | ast.Yield | ast.YieldFrom) or (
-        isinstance(node.value, ast.Call) and _DISPLAY.fullmatch(callee_name(node.value)) is not None
-    )
+    if isinstance(node.value, ast.Call):
+        return _DISPLAY.fullmatch(callee_name(node.value)) is not None
+    return not isinstance(node.value, ast.Await | ast.Yield | ast.YieldFrom)

@@ -80,9 +80,9 @@ def find_inputs(tracer: ValueTracer, sources: Sequence[RowSource], prompts: Prom
         return Counter()
     # A prompt is such a column too, but it changes with an edit. It has its row's input in it.
     distinct = [one for one in candidates if len(set(one.values)) > len(one.values) / 2]
-    plain = [one for one in candidates if not any(_is_made_of(one, other) for other in distinct)]
-    most = max(len(one.asked) for one in plain)
-    full = [one for one in plain if len(one.asked) >= NEARLY_ALL * most]
+    plain = [one for one in candidates if not _is_made_of(one, distinct)]
+    counts = [_count_told_apart(one.asked, prompts) for one in plain]
+    full = [one for one, count in zip(plain, counts, strict=True) if count >= NEARLY_ALL * max(counts)]
     earliest = [one for one in full if one.clock == full[0].clock]
     chosen = max(earliest, key=lambda one: (len(one.asked), fmean(map(len, one.asked))))
     asked_inputs = set(chosen.asked)
@@ -102,16 +102,39 @@ def _asked_texts(
     return asked if is_specific else []
 
 
-def _is_made_of(column: _InputColumn, other: _InputColumn) -> bool:
-    """Whether the texts of a column are those of another, with more words around them."""
-    # A file that compares three prompts has three for each input, but a table has one.
-    share = NEARLY_ALL if other.clock == column.clock else 1 / MAX_COMPARED_PROMPTS
-    if other.clock > column.clock or len(other.asked) < share * len(column.asked):
-        return False
-    is_id = median(len(words_of(text).split()) for text in other.asked) < 2
-    if is_id and other.clock == column.clock:
-        return False
-    return all(any(_is_part(part, text) for part in other.asked) for text in column.asked[:SAMPLED_ROWS])
+def _count_told_apart(texts: list[str], prompts: PromptIndex) -> int:
+    """Return the number of groups of requests that have a text of their own.
+
+    The four options of a question make one group, as the question does. Retrieved documents are shared, and make few."""
+    texts_of: dict[int, set[str]] = defaultdict(set)
+    for text in texts:
+        for number in prompts.find(text):
+            texts_of[number].add(text)
+    group_of = {number: frozenset(its_texts) for number, its_texts in texts_of.items()}
+    groups_with = ({group_of[number] for number in prompts.find(text)} for text in texts)
+    return len({min(groups) for groups in groups_with if len(groups) == 1})
+
+
+def _is_made_of(column: _InputColumn, others: list[_InputColumn]) -> bool:
+    """Whether the texts of a column are those of others, with more words around them."""
+    earlier = [other for other in others if other.clock <= column.clock]
+    parts = [other.asked for other in earlier if _may_fill(other, column)]
+    # One function may ask about the rows of several tables.
+    parts.append(
+        [text for other in earlier if other.clock < column.clock and not _is_id(other) for text in other.asked]
+    )
+    sample = column.asked[:SAMPLED_ROWS]
+    return any(all(any(_is_part(part, text) for part in texts) for text in sample) for texts in parts)
+
+
+def _may_fill(part: _InputColumn, column: _InputColumn) -> bool:
+    if part.clock == column.clock:  # a table has one prompt for each input
+        return not _is_id(part) and len(part.asked) >= NEARLY_ALL * len(column.asked)
+    return MAX_COMPARED_PROMPTS * len(part.asked) >= len(column.asked)
+
+
+def _is_id(column: _InputColumn) -> bool:
+    return median(len(words_of(text).split()) for text in column.asked) < 2
 
 
 def _is_part(part: str, text: str) -> bool:

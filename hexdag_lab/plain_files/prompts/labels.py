@@ -14,7 +14,7 @@ import pandas as pd
 
 from .inputs import NEARLY_ALL, RowSource
 from .row_map import RowMap
-from .values import MAX_DEPTH, Scalar, as_scalar, fields_of, is_own_object, is_scalar, read_record
+from .values import MAX_DEPTH, FieldPath, Scalar, as_scalar, fields_of, is_own_object, is_scalar, read_record
 
 MAX_CANDIDATES = 12
 _LABEL_NAME = re.compile(
@@ -74,8 +74,8 @@ def _all_fields(rows: RowMap, asked_at: Mapping[str, int]) -> Iterator[LabelFiel
         if (inputs := rows.input_column(source)) is not None:
             inputs_by_length.setdefault(len(inputs), inputs)
             for path, values in source.columns.items():
-                if values != inputs:
-                    yield LabelField(frozenset(path[-1:]), _known_early(source, inputs, values, asked_at), (inputs,))
+                if values != inputs and not _is_counter(path, values):
+                    yield LabelField(_keys_of(path), _known_early(source, inputs, values, asked_at), (inputs,))
     for source in rows.sources:
         inputs = inputs_by_length.get(len(source.clocks))
         is_early = source.is_read or source.clocks[-1] < first_call
@@ -83,6 +83,17 @@ def _all_fields(rows: RowMap, asked_at: Mapping[str, int]) -> Iterator[LabelFiel
             for values in source.columns.values():
                 by_input = {text: value for text, value in zip(inputs, values, strict=True) if isinstance(text, str)}
                 yield LabelField(frozenset(), {text: by_input.get(text) for text in asked_at}, (inputs,))
+
+
+def _is_counter(path: FieldPath, values: list[Scalar]) -> bool:
+    """Whether it is the number that `enumerate` gives each row."""
+    return path == (0,) and values in (list(range(len(values))), list(range(1, len(values) + 1)))
+
+
+def _keys_of(path: FieldPath) -> frozenset[Any]:
+    """In {"answer": ["c"]}, the label has the key 0, and the name "answer"."""
+    names = [key for key in path if isinstance(key, str)]
+    return frozenset((*path[-1:], *names[-1:]))
 
 
 def _known_early(

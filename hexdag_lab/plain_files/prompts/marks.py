@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
+from math import fsum
 from statistics import fmean
 from typing import Any, Literal, NamedTuple
 
@@ -12,7 +13,7 @@ import numpy as np
 
 from ...core.runs.metrics import Direction
 from ..running.tracing.watching import MetricCall, is_metric
-from .printed import PrintedMean, PrintedNumbers
+from .printed import PrintedNumbers
 from .row_map import Order, RowMap, RowTurn
 from .tracer import DeclaredScore, Iteration, RunPoint, ValueTracer
 from .values import MIN_ROWS, Scalar, as_scalar, is_scalar, read_columns
@@ -25,14 +26,18 @@ class MarkColumn(NamedTuple):
     """A number for each row, or a metric's labels and predictions.
 
     Attributes:
+        kind: A "formula" is inferred from the printed number. Of a "fraction", only the two sides are printed.
         sites: The expressions that compute it.
         point: When its last value was known.
         rows: The input of each value; None if only the `positions` of the values among `length` rows are known.
         scale: 100 if the file reports percent.
         best: The direction that the user has declared.
+        since: The clock before which its mean cannot have been computed.
+        missing: The number of zeros at its end, for the rows that its values lack.
+        points: The most that each row can get, if the file divides by their sum.
     """
 
-    kind: Literal["declared", "metric", "computed", "fraction"]
+    kind: Literal["declared", "metric", "computed", "formula", "fraction"]
     sites: tuple[int, ...]
     point: RunPoint
     marks: Sequence[float]
@@ -42,6 +47,9 @@ class MarkColumn(NamedTuple):
     metric: MetricCall | None = None
     scale: int = 1
     best: Direction | None = None
+    since: int = 0
+    missing: int = 0
+    points: Sequence[float] = ()
 
 
 class _Sweep(NamedTuple):
@@ -54,27 +62,49 @@ class _Sweep(NamedTuple):
 Terms = dict[Iteration, list[float]]
 
 
-def find_marks(rows: RowMap, output: str) -> list[MarkColumn]:
-    """Return the candidates in the order of the run."""
+def read_output(tracer: ValueTracer, output: str) -> PrintedNumbers:
+    """Return what a run has printed and computed."""
+    return PrintedNumbers(output, _computed_values(tracer))
+
+
+def find_marks(rows: RowMap, printed: PrintedNumbers) -> list[MarkColumn]:
+    """Return the candidates."""
     tracer = rows.tracer
-    printed = PrintedNumbers(output, _all_scalars(tracer))
-    found = [*_declared(tracer), *(_of_metric(*seen) for seen in tracer.metrics)]
+    found = [*_declared(tracer), *(marks_of_metric(*seen) for seen in tracer.metrics)]
     for column in (*_of_tables(rows), *_TermSearch(rows).columns()):
-        if len(column.marks) >= MIN_ROWS and (shown := printed.find_mean(column.marks)) is not None:
-            found.append(_as_printed(column, shown))
-    return sorted(found, key=lambda column: column.point.clock)
+        if len(column.marks) >= MIN_ROWS:
+            shown = _as_printed(column, printed) or _with_missing_rows(column, rows.inputs.total(), printed)
+            found += [] if shown is None else [shown]
+    return found
 
 
-def _as_printed(column: MarkColumn, shown: PrintedMean) -> MarkColumn:
-    return column._replace(kind="computed" if shown.is_computed else "fraction", scale=shown.scale)
+def _as_printed(column: MarkColumn, printed: PrintedNumbers) -> MarkColumn | None:
+    count = fsum(column.points) or len(column.marks)
+    shown = printed.find_mean(fsum(column.marks), count, column.since)
+    if shown is None:
+        return None
+    marks = column.marks
+    if column.points:  # so that their mean is the share of all points
+        marks = [mark / fmean(column.points) for mark in marks]
+    return column._replace(kind="computed" if shown.is_computed else "fraction", scale=shown.scale, marks=marks)
 
 
-def _all_scalars(tracer: ValueTracer) -> Iterator[Scalar]:
+def _with_missing_rows(column: MarkColumn, count: int, printed: PrintedNumbers) -> MarkColumn | None:
+    """A list of results may lack the rows that have failed, while its sum is divided by the number of all rows."""
+    missing = count - column.length
+    is_most = len(column.marks) == column.length > missing > 0
+    if not is_most or column.points or not any(column.marks):
+        return None
+    shown = _as_printed(column._replace(marks=[*column.marks, *[0.0] * missing], missing=missing), printed)
+    return None if shown is None or shown.kind == "fraction" else shown._replace(kind="formula")
+
+
+def _computed_values(tracer: ValueTracer) -> Iterator[tuple[Scalar, int]]:
     for scalars in tracer.scalars.values():
-        yield from (value for value, _ in scalars)
-    for table in tracer.tables:  # such as the means of `groupby`
-        for values in table.columns.values():
-            yield from values
+        yield from ((value, point.clock) for value, point in scalars)
+    for _, point, columns in tracer.tables:  # such as the means of `groupby`
+        for values in columns.values():
+            yield from ((value, point.clock) for value in values)
 
 
 def _as_mark(value: Scalar) -> float | None:
@@ -93,7 +123,8 @@ def _marks_of(values: Sequence[Scalar]) -> list[float | None]:
     return list(map(_as_mark, values))
 
 
-def _of_metric(site: int, point: RunPoint, call: MetricCall) -> MarkColumn:
+def marks_of_metric(site: int, point: RunPoint, call: MetricCall) -> MarkColumn:
+    """Return whether each row is right, or else its error."""
     labels, predictions = (np.asarray(array).reshape(len(array), -1) for array in call.arguments)
     marks = [0.0] * len(labels)
     if call.metric.endswith("_error") and labels.shape == predictions.shape:
@@ -128,7 +159,8 @@ def _of_declared(score: DeclaredScore) -> MarkColumn | None:
         options = {key: value for key, value in keywords.items() if key not in ("row", "best", "groups")}
         arrays = np.array(_column_of(args[1])), np.array(_column_of(args[2]))
         value = float(args[0](*arrays, **options)) if arrays[1].dtype.kind != "O" else fmean(arrays[0] == arrays[1])
-        column = _of_metric(site, point, MetricCall(name, arrays, options, value, ""))._replace(kind="declared")
+        call = MetricCall(name, arrays, options, value, "")
+        column = marks_of_metric(site, point, call)._replace(kind="declared")
     else:
         return None
     inputs = _column_of(keywords.get("row", ()))
@@ -148,7 +180,8 @@ def _of_tables(rows: RowMap) -> Iterator[MarkColumn]:
         for values in columns.values():
             marks = {position: mark for position, mark in enumerate(_marks_of(values)) if mark is not None}
             order = tuple(str(inputs[position]) for position in marks) if has_inputs else None
-            yield MarkColumn("computed", (site,), point, list(marks.values()), order, list(marks), len(values))
+            column = MarkColumn("computed", (site,), point, list(marks.values()), order, list(marks), len(values))
+            yield column._replace(since=point.clock)
 
 
 def _around(point: RunPoint) -> Iterator[Iteration]:
@@ -205,11 +238,23 @@ class _TermSearch:
         iterations = self._sweeps[key].iterations
         yield self._column(sites, key, sums, iterations)
         for other in counters:
+            yield from self._of_points(sites, key, sums, other)
             counted = [iteration for iteration in iterations if iteration in other or iteration in terms]
             if other is not terms and len(counted) < len(iterations):
                 yield self._column(sites, key, sums, counted)
             if other.keys().isdisjoint(terms):
                 yield self._column(sites, key, sums, [iteration for iteration in iterations if iteration not in other])
+
+    def _of_points(
+        self, sites: tuple[int, ...], key: Hashable, sums: dict[Iteration, float], other: Terms
+    ) -> Iterator[MarkColumn]:
+        """A row may have several things to get right, as in `found += hits` and `possible += len(expected)`."""
+        iterations = self._sweeps[key].iterations
+        points = [sum(other.get(iteration, ())) for iteration in iterations]
+        earned = [sums.get(iteration, 0.0) for iteration in iterations]
+        is_within = all(0 <= mark <= most for mark, most in zip(earned, points, strict=True))
+        if is_within and earned != points and min(points) > 0 and max(points) > 1:
+            yield self._column(sites, key, sums, iterations)._replace(points=points)
 
     def _terms(self, values: Sequence[tuple[Scalar, RunPoint]]) -> dict[Hashable, Terms]:
         sweeps: dict[Hashable, Terms] = defaultdict(dict)
@@ -240,7 +285,8 @@ class _TermSearch:
         positions = [position for position, iteration in enumerate(sweep.iterations) if iteration in is_counted]
         marks = [terms.get(sweep.iterations[position], 0.0) for position in positions]
         order = None if sweep.rows is None else tuple(sweep.rows[position] for position in positions)
-        return MarkColumn("computed", sites, self._last[key], marks, order, positions, len(sweep.iterations))
+        column = MarkColumn("computed", sites, self._last[key], marks, order, positions, len(sweep.iterations))
+        return column._replace(since=max((iteration.clock for iteration in terms), default=0))
 
 
 def _sweep_of(turns: list[RowTurn]) -> _Sweep:

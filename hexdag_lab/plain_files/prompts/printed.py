@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from bisect import bisect_left
-from collections.abc import Iterable, Sequence
-from math import fsum
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable
+from math import inf
 from typing import NamedTuple
 
 from .values import Scalar
@@ -24,30 +24,36 @@ class PrintedMean(NamedTuple):
 
 
 class PrintedNumbers:
-    """The output of a run, and the numbers that its expressions have had."""
+    """The output of a run, and the numbers that it has `computed`, each with its clock."""
 
-    def __init__(self, output: str, computed: Iterable[Scalar]) -> None:
+    def __init__(self, output: str, computed: Iterable[tuple[Scalar, int]]) -> None:
         output = _PROGRESS_BAR.sub("", output)
         self._numbers = set(_NUMBER.findall(output))
         self._fractions = {(float(total), int(count)) for total, count in _FRACTION.findall(output)}
-        self._computed = sorted({value for value in computed if isinstance(value, float)})
+        self._computed = sorted((value, clock) for value, clock in computed if isinstance(value, float))
 
-    def find_mean(self, values: Sequence[float]) -> PrintedMean | None:
-        """Return None unless the run has computed and printed the mean, as a share, a percentage or a fraction."""
-        total = fsum(values)
-        mean = total / len(values)
-        if mean and self._is_computed(100 * mean) and self._is_printed(100 * mean):
+    def find_mean(self, total: float, count: float, since: int) -> PrintedMean | None:
+        """Return None unless the run has printed a quotient, as a share, a percentage or a fraction.
+
+        Unless it is a fraction, the run must also have computed it `since` a clock: a round number may be anywhere."""
+        mean = total / count
+        if mean and self._is_computed(100 * mean, since) and self._is_printed(100 * mean):
             return PrintedMean(100, True)
-        if self._is_computed(mean) and (self._is_printed(mean) or self._is_printed(100 * mean, with_sign=True)):
+        if self._is_computed(mean, since) and self.shows(mean):
             return PrintedMean(1, True)
-        if (round(total, 6), len(values)) in self._fractions:
+        if (round(total, 6), count) in self._fractions:
             return PrintedMean(1, False)
         return None
 
-    def _is_computed(self, value: float) -> bool:
+    def shows(self, value: float) -> bool:
+        """Return whether the output has a number, perhaps rounded or in percent."""
+        return self._is_printed(value) or self._is_printed(100 * value, with_sign=True)
+
+    def _is_computed(self, value: float, since: int) -> bool:
         margin = TOLERANCE * abs(value)
-        position = bisect_left(self._computed, value - margin)
-        return position < len(self._computed) and self._computed[position] <= value + margin
+        start = bisect_left(self._computed, (value - margin, 0))
+        end = bisect_right(self._computed, (value + margin, inf))
+        return any(clock > since for _, clock in self._computed[start:end])
 
     def _is_printed(self, value: float, *, with_sign: bool = False) -> bool:
         for whole, decimals, sign in self._numbers:

@@ -1,57 +1,30 @@
-"""Reads a traced replay: chooses the score, probes it, and returns its rows."""
+"""Reads a traced replay: finds its scores, probes them, and returns the rows of the chosen one."""
 
 from __future__ import annotations
 
-import ast
 import re
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
+from math import isclose
 from statistics import fmean
-from typing import NamedTuple
 
 from ...core.base.errors import Refused
-from ...core.dag.cells import Place
-from ...core.runs.metrics import Direction
 from ..rows.scorers import LibraryScorer
-from ..rows.units import names_metric
-from .alignment import AlignedScore, Aligner, direction_by_name, find_predictions
+from .alignment import AlignedScore, Aligner, find_predictions
 from .checks import PassFacts, run_pass_checks
-from .grader import describe_grader
-from .inputs import NEARLY_ALL
-from .labels import find_label_fields
-from .marks import find_marks
-from .probe import ProbeResult, Replay, first_calls, probe
+from .choosing import FileScores, NamedScore, certainty_of, code_of
+from .formulas import find_formulas
+from .grader import Grader, describe_grader
+from .labels import LabelField, find_label_fields
+from .marks import MarkColumn, find_marks, read_output
+from .probe import ProbeResult, first_calls, probe
 from .row_map import CallSweep, RowMap
 from .scored_pass import AnsweredRow, Failure, ScoredPass, ScoreName
-from .sites import CodeStatement
-from .tracer import ValueTracer
+from .traced_file import TracedFile
 from .values import Scalar
 from .words import mentions
 
-MAX_RIVAL_LENGTH = 40
 ADD_SCORE = "give each row's mark to hx.score(mark, row=text), inside your loop or once with two columns"
-_KINDS = ("fraction", "computed", "metric", "declared")  #: the least certain first
 _NOT_A_SCORE = re.compile(r"token|latenc|time|second|duration|elapsed|cost|price|len\(", re.IGNORECASE)
-
-
-class TracedFile(NamedTuple):
-    """A replay that has ended.
-
-    Attributes:
-        replay: Runs the file again.
-        locate: Returns the place of a statement.
-        place_of: Returns that of a top-level statement, by its index.
-        seeded: The global generators that the file has seeded.
-    """
-
-    name: str
-    tracer: ValueTracer
-    output: str
-    max_rows: int
-    replay: Replay
-    locate: Callable[[CodeStatement], Place]
-    place_of: Callable[[int], Place]
-    seeded: frozenset[str] = frozenset()
 
 
 def read_pass(file: TracedFile, wanted: ScoreName) -> ScoredPass:
@@ -60,42 +33,36 @@ def read_pass(file: TracedFile, wanted: ScoreName) -> ScoredPass:
     if not rows.inputs:
         text = f"no column of {file.name} has the texts that it asks the model about, so its rows cannot be told apart"
         raise Refused(text, rule="no-rows", fix=ADD_SCORE)
-    aligner = Aligner(rows, find_label_fields(rows))
-    scores = [score for score in map(aligner.align, find_marks(rows, file.output)) if score is not None]
-    scores = [score for score in scores if score.column.kind in _KINDS[2:] or not _measures_effort(file, score)]
+    fields = find_label_fields(rows)
+    aligned = map(Aligner(rows, fields).align, _find_columns(file, rows, fields))
+    scores = [score for score in aligned if score is not None and not _measures_effort(file, score)]
     if not scores:
         text = f"{file.name} prints no metric, and no mean or count of its rows' marks"
         raise Refused(text, rule="no-rows", fix=ADD_SCORE)
-    probed = probe(rows, max(scores, key=_certainty), file.replay, file.max_rows)
+    probed = probe(rows, max(scores, key=certainty_of), file.replay, file.max_rows)
     return _PassReader(file, rows, probed, scores).read(wanted)
 
 
-def _code_of(file: TracedFile, score: AlignedScore) -> str:
-    site = file.tracer.code.sites[score.column.sites[0]]
-    return site.counter or ast.unparse(site.node)
+def _find_columns(file: TracedFile, rows: RowMap, fields: Sequence[LabelField]) -> list[MarkColumn]:
+    printed = read_output(file.tracer, file.output)
+    columns = find_marks(rows, printed)
+    formulas = find_formulas(rows, fields, printed, columns)
+    columns = [column for column in columns if not any(_is_part_of(column, formula) for formula in formulas)]
+    return sorted([*columns, *formulas], key=lambda column: column.point.clock)
+
+
+def _is_part_of(column: MarkColumn, formula: MarkColumn) -> bool:
+    """Precision is also the mean of `tp` over the rows that were predicted positive. But those are not its rows."""
+    assert formula.metric is not None
+    is_smaller = column.metric is None and len(column.marks) < len(formula.marks)
+    return is_smaller and isclose(fmean(column.marks), formula.metric.value)
 
 
 def _measures_effort(file: TracedFile, score: AlignedScore) -> bool:
-    is_binary = set(score.column.marks) <= {0.0, 1.0}
-    return not is_binary and _NOT_A_SCORE.search(_code_of(file, score)) is not None
-
-
-def _certainty(score: AlignedScore) -> tuple[object, ...]:
     column = score.column
-    is_declared = column.kind == "declared"
-    has_labels = any(is_proven for _, is_proven in score.fields)
-    is_counted = min(column.marks) == 1  # as by `total += 1`
-    compares = column.metric is not None or len(set(column.marks)) > 1
-    return is_declared, has_labels, compares, not is_counted, len(score.rows), _KINDS.index(column.kind)
-
-
-class _NamedScore(NamedTuple):
-    score: AlignedScore
-    sweep: CallSweep
-    name: ScoreName
-    place: Place
-    value: float
-    best: Direction
+    if column.kind == "declared" or column.metric is not None or set(column.marks) <= {0.0, 1.0}:
+        return False
+    return _NOT_A_SCORE.search(code_of(file, score)) is not None
 
 
 class _PassReader:
@@ -104,7 +71,7 @@ class _PassReader:
         self._rows = rows
         self._probed = probed
         self._judge_calls = self._find_judge_calls()
-        self._scores = self._name_scores(self._graded(scores))
+        self._scores = FileScores(file, rows, self._graded(scores), self._judge_calls)
 
     def _find_judge_calls(self) -> frozenset[int]:
         """A judge's request changes with the label or the answer, and follows a call that does not."""
@@ -140,105 +107,10 @@ class _PassReader:
             if score.column.kind == "declared"
             or any(sites[site].statement in self._probed.reached for site in score.column.sites)
         ]
-        return graded or [max(scores, key=_certainty)]
-
-    def _name_scores(self, scores: list[AlignedScore]) -> list[_NamedScore]:
-        """The same marks pass through many expressions. The first that compares them stands for all."""
-        distinct: dict[object, _NamedScore] = {}
-        for score in sorted(scores, key=self._rank_of_twin):
-            named = self._name(score)
-            marks = tuple(sorted(zip(score.rows, score.column.marks, strict=True)))
-            metric = score.column.metric
-            is_mean = metric is None or metric.metric == "accuracy_score"
-            distinct.setdefault((id(named.sweep), marks, is_mean or (named.name.metric, named.value)), named)
-        found = sorted(distinct.values(), key=lambda named: named.score.column.point.clock)
-        return list(self._with_rivals(found))
-
-    def _rank_of_twin(self, score: AlignedScore) -> tuple[object, ...]:
-        column = score.column
-        node = self._file.tracer.code.sites[column.sites[0]].node
-        is_implied = column.metric is not None and column.metric.is_implied
-        return -_KINDS.index(column.kind), is_implied, column.point.statement, not isinstance(node, ast.Compare)
-
-    def _name(self, score: AlignedScore) -> _NamedScore:
-        column = score.column
-        of_model = [sweep for sweep in score.sweeps if not self._is_of_judge(sweep)] or score.sweeps
-        if self._is_of_judge(score.sweeps[0]):  # the answers that this judge has read came last before it
-            earlier = [sweep for sweep in of_model if sweep.clock < score.sweeps[0].clock]
-            of_model = sorted(earlier, key=lambda sweep: -sweep.clock) or of_model
-        code = _code_of(self._file, score)
-        best = score.best or direction_by_name(code)
-        if column.metric is not None:
-            metric = column.metric.label
-            value = column.metric.score
-        else:
-            is_binary = set(column.marks) <= {0.0, 1.0}
-            metric = {"max": "accuracy", "min": "error_rate"}[best] if is_binary else "mean_score"
-            value = column.scale * fmean(column.marks)
-        place = self._file.place_of(column.point.statement)
-        return _NamedScore(
-            score, of_model[0], ScoreName(metric, place.cell or place.line, "", code), place, value, best
-        )
-
-    def _is_of_judge(self, sweep: CallSweep) -> bool:
-        return next(iter(sweep.calls.values()))[0] in self._judge_calls
-
-    def _with_rivals(self, scores: list[_NamedScore]) -> Iterator[_NamedScore]:
-        counts = Counter((named.name.number, named.name.metric) for named in scores)
-        numbers = Counter[object]()
-        taken = set()
-        for named in scores:
-            key = named.name.number, named.name.metric
-            numbers[key] += 1
-            rival = self._name_of_rival(named) if counts[key] > 1 else ""
-            if counts[key] > 1 and (not rival or (key, rival) in taken):
-                rival = str(numbers[key])
-            taken.add((key, rival))
-            yield named._replace(name=named.name._replace(rival=rival))
-
-    def _name_of_rival(self, named: _NamedScore) -> str:
-        """Return the item of the loop over prompts or models, if that is short."""
-        call = self._file.tracer.calls[next(iter(named.sweep.calls.values()))[0]]
-        for outer in reversed(list(call.point.iteration.chain())) if call.point.iteration else ():
-            texts = [value for value in outer.subject.values() if isinstance(value, str)]
-            if outer.loop and texts and not self._rows.inputs_in(texts) and len(texts[0]) <= MAX_RIVAL_LENGTH:
-                return "_".join(re.findall(r"\w+", texts[0]))
-        return ""
-
-    # -- choosing
-
-    def _choose(self, wanted: ScoreName) -> _NamedScore:
-        if wanted.code:  # another version has chosen. Its cells may have moved, and its lines changed
-            of_rival = [named for named in self._scores if wanted.rival and named.name.rival == wanted.rival]
-            of_metric = [named for named in of_rival or self._scores if named.name.metric == wanted.metric]
-            of_code = [named for named in of_metric if named.name.code == wanted.code]
-            fitting = of_code or of_metric or self._scores
-            if wanted.number is None:
-                return _default(fitting)
-            return min(fitting, key=lambda named: abs((named.name.number or 0) - (wanted.number or 0)))
-        matching = [named for named in self._scores if self._is_named(named, wanted)]
-        if not matching:
-            choices = ", ".join(named.name.option for named in self._scores)
-            raise Refused(
-                f"{self._file.name} has no score {wanted.option}", rule="no-score", fix=f"choose from {choices}"
-            )
-        return _default(matching)
-
-    def _is_named(self, named: _NamedScore, wanted: ScoreName) -> bool:
-        name = named.name
-        is_metric = names_metric(wanted.metric, name.metric) or (wanted.metric == name.rival and not wanted.rival)
-        if not is_metric or wanted.rival not in ("", name.rival):
-            return False
-        if wanted.number is None:
-            return True
-        # A counter is printed below its loop, and the user may name either place.
-        above = [other.name.number or 0 for other in self._scores if (other.name.number or 0) <= wanted.number]
-        return bool(above) and name.number == max(above)
-
-    # -- the result
+        return graded or [max(scores, key=certainty_of)]
 
     def read(self, wanted: ScoreName) -> ScoredPass:
-        chosen = self._choose(wanted)
+        chosen = self._scores.choose(wanted)
         score = chosen.score
         label = self._probed.label
         arguments = score.arguments()
@@ -259,30 +131,37 @@ class _PassReader:
             has_predictions=predictions is not None,
             calls=tuple(seen.call for seen in tracer.calls),
             judge_calls=self._judge_calls,
-            grader=describe_grader(
-                self._rows, self._probed.reached, score.column.sites, self._judge_calls, self._file.locate
-            ),
+            grader=self._grader_of(score),
             is_probed=label is not None,
         )
-        others = [named.name for named in self._scores if named.sweep is not chosen.sweep]
-        has_label_in_prompt = not self._probed.changed_calls.isdisjoint(
-            {number for numbers in chosen.sweep.calls.values() for number in numbers} | first_calls(self._rows, score)
-        )
+        others = [named.name for named in self._scores.all if named.sweep is not chosen.sweep]
         facts = PassFacts(
             scored=scored,
             rows=self._rows,
             score=score,
             probed=self._probed,
-            has_label_in_prompt=label is not None and has_label_in_prompt,
+            has_label_in_prompt=self._has_label_in_prompt(chosen),
             rivals=others,
             locate=self._file.locate,
             seeded=self._file.seeded,
         )
         return scored._replace(findings=run_pass_checks(facts))
 
-    def _sweeps_of(self, chosen: _NamedScore) -> list[CallSweep]:
+    def _grader_of(self, score: AlignedScore) -> Grader:
+        column = score.column
+        grader = describe_grader(self._rows, self._probed.reached, column.sites, self._judge_calls, self._file.locate)
+        return grader._replace(points=frozenset(zip(score.rows, column.points, strict=False)))
+
+    def _has_label_in_prompt(self, chosen: NamedScore) -> bool:
+        if self._probed.label is None:
+            return False
+        asking = {number for numbers in chosen.sweep.calls.values() for number in numbers}
+        asking |= first_calls(self._rows, chosen.score)
+        return not self._probed.changed_calls.isdisjoint(asking)
+
+    def _sweeps_of(self, chosen: NamedScore) -> list[CallSweep]:
         """Each sweep, such as a judge's, belongs to the latest prompt that was asked before it."""
-        starts = sorted({named.sweep.clock for named in self._scores})
+        starts = sorted({named.sweep.clock for named in self._scores.all})
 
         def start_of(sweep: CallSweep) -> int:
             return max((clock for clock in starts if clock <= sweep.clock), default=starts[0])
@@ -296,7 +175,7 @@ class _PassReader:
         return [sweep for sweep in whole if start_of(sweep) == chosen.sweep.clock]
 
     def _answered_rows(
-        self, chosen: _NamedScore, labels: Sequence[Scalar], predictions: Sequence[Scalar] | None
+        self, chosen: NamedScore, labels: Sequence[Scalar], predictions: Sequence[Scalar] | None
     ) -> Iterator[AnsweredRow]:
         score = chosen.score
         sweeps = self._sweeps_of(chosen)
@@ -325,25 +204,6 @@ class _PassReader:
         if any(call.is_transient for call in lasts):
             return "transient"
         return "final" if any(call.has_failed for call in lasts) else ""
-
-
-def _default(scores: list[_NamedScore]) -> _NamedScore:
-    """The first score on all rows, and of several prompts the best by its metric."""
-    most = max(len(named.score.rows) for named in scores)
-    whole = [named for named in scores if len(named.score.rows) >= NEARLY_ALL * most / 2]
-
-    def rank(named: _NamedScore) -> tuple[object, ...]:
-        kind = named.score.column.kind
-        is_whole = len(named.score.rows) >= NEARLY_ALL * most
-        return kind == "declared", kind != "fraction", is_whole, _certainty(named.score)[1:4], named.best == "max"
-
-    first = max(whole, key=rank)
-    rivals: dict[int, _NamedScore] = {id(first.sweep): first}
-    for named in whole:
-        if named.name.metric == first.name.metric:
-            rivals.setdefault(id(named.sweep), named)
-    pick = max if first.best == "max" else min
-    return pick(rivals.values(), key=lambda named: named.value)
 
 
 def _scale_of(score: AlignedScore) -> int:

@@ -182,15 +182,19 @@ class _Rewriter(ast.NodeTransformer):
                 self._roles[right] = {"counter": ast.unparse(target)}
         return self.generic_visit(node)
 
-    def visit_For(self, node: ast.For | ast.comprehension) -> ast.AST:
+    def visit_For(self, node: ast.For | ast.AsyncFor | ast.comprehension) -> ast.AST:
         items = node.iter
         site = self._site(items, is_read=_is_read(items), is_summarized=True)
         self.generic_visit(node)
-        if not getattr(node, "is_async", False):
-            node.iter = _hook("loop", items, site, node.iter)
+        is_async = isinstance(node, ast.AsyncFor) or getattr(node, "is_async", False)
+        node.iter = _hook("loop_async" if is_async else "loop", items, site, node.iter)
         return node
 
     visit_comprehension = visit_For
+
+    def visit_AsyncFor(self, node: ast.AsyncFor) -> ast.AST:
+        self.visit_For(node)
+        return ast.copy_location(ast.With([ast.withitem(_hook("leaving", node))], [node]), node)
 
     def visit_While(self, node: ast.While) -> ast.AST:
         site = self._site(node)

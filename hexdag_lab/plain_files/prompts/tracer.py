@@ -7,7 +7,7 @@ import builtins
 import inspect
 import sys
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar, copy_context
@@ -271,16 +271,38 @@ class ValueTracer:
         is_reader = type(items).__module__ in ("csv", "_csv")
         try:
             for item in items:
-                if self._falsify is not None:
-                    with suppress(Exception):  # the user's values can be anything
-                        item = self._falsify(item, is_reader or self.code.sites[site].is_read)
-                turns.append(self._begin(site, turns, outer, item))
-                _current.set(turns[-1])
-                yield item
+                yield self._begin_turn(site, turns, outer, item, is_read=is_reader)
                 _current.set(outer)
         finally:
             if turns and _current.get() is turns[-1]:  # a generator may be closed much later
                 _current.set(outer)
+
+    async def loop_async(self, site: int, items: AsyncIterable[Any]) -> AsyncIterator[Any]:
+        """The same for `async for`."""
+        outer = _current.get()
+        turns: list[Iteration] = []
+        async for item in items:
+            yield self._begin_turn(site, turns, outer, item, is_read=False)
+            _current.set(outer)
+
+    @contextmanager
+    def leaving(self) -> Iterator[None]:
+        """The block around an `async for`. After a `break`, its generator is closed later, and by another task."""
+        outer = _current.get()
+        try:
+            yield
+        finally:
+            _current.set(outer)
+
+    def _begin_turn(
+        self, site: int, turns: list[Iteration], outer: Iteration | None, item: Any, *, is_read: bool
+    ) -> Any:
+        if self._falsify is not None:
+            with suppress(Exception):  # the user's values can be anything
+                item = self._falsify(item, is_read or self.code.sites[site].is_read)
+        turns.append(self._begin(site, turns, outer, item))
+        _current.set(turns[-1])
+        return item
 
     def repeat(self, site: int) -> Iterator[None]:
         """The turns of a `while` loop."""

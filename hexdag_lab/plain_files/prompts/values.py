@@ -53,11 +53,17 @@ def fields_of(value: Any) -> Iterable[tuple[Any, Any]] | None:
             return zip(names, value, strict=True)
         return enumerate(value) if len(value) <= MAX_POSITIONS else None
     if isinstance(value, pd.Series):
-        is_row = len(value) <= MAX_FIELDS and not isinstance(value.name, str) and value.index.inferred_type == "string"
-        return zip(value.index.tolist(), value.tolist(), strict=True) if is_row else None
+        return zip(value.index.tolist(), value.tolist(), strict=True) if _is_row_of_frame(value) else None
     if is_own_object(value) and len(vars(value)) <= MAX_FIELDS:
         return vars(value).items()
     return None
+
+
+def _is_row_of_frame(series: Any) -> bool:
+    """A column has a text as its name, and a row has texts as its index."""
+    if len(series) > MAX_FIELDS or isinstance(series.name, str):
+        return False
+    return bool(series.index.inferred_type == "string")
 
 
 def is_own_object(value: Any) -> bool:

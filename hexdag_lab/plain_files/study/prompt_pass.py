@@ -36,12 +36,13 @@ from ..facts.recorded_run import RecordedRun
 from ..facts.variant import Variant
 from ..judging.prompt_process import MIN_ROW_LIMIT, ROWS_FOR_EACH_CALL, TracedRun
 from ..prompts.calls import RecordedCall, by_digest
-from ..prompts.reading import TracedFile, read_pass
+from ..prompts.reading import read_pass
 from ..prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
 from ..prompts.row_map import RowMap
 from ..prompts.scored_pass import AnsweredRow, ScoredPass
 from ..prompts.sites import CodeSites
 from ..prompts.stand_ins import StandIns
+from ..prompts.traced_file import TracedFile
 from ..prompts.tracer import ValueTracer
 from ..running.confinement.isolation import Isolation
 from ..running.execution.generators import generator_states
