@@ -17,7 +17,7 @@ The rule of the draw:
 
 A search by meaning came first, and was dropped because it named hardly any evaluation. Names were added until there
 were enough files. The scores in `printed` are model-labelled, from a plain run. One is found if `check` reports it by
-default, with the right number of rows, and has followed these rows.
+default, with the right direction and number of rows, and has followed these rows.
 """
 
 import argparse
@@ -56,11 +56,29 @@ def script_for(answers_file):
     return script
 
 
+class Server(ScriptedEndpoint):
+    """It also has Ollama's paths /api/chat and /api/generate."""
+
+    def _answer(self, handler, body):
+        if "/api/" not in handler.path:
+            super()._answer(handler, body)
+            return
+        messages = body.get("messages") or [{"content": body["prompt"]}]
+        text = self._script("\n".join(message["content"] for message in messages))
+        answer = {"response": text} if "prompt" in body else {"message": {"role": "assistant", "content": text}}
+        data = json.dumps({"model": body["model"], "done": True, **answer}).encode()
+        handler.send_response(200)
+        handler.send_header("Content-Type", "application/json")
+        handler.send_header("Content-Length", str(len(data)))
+        handler.end_headers()
+        handler.wfile.write(data)
+
+
 @contextmanager
 def serving(checkout):
     """Work in a checkout, with its server and an empty history."""
     script = script_for(checkout.with_suffix(".answers.json"))
-    with ScriptedEndpoint(script) as endpoint, TemporaryDirectory() as folder, chdir(checkout):
+    with Server(script) as endpoint, TemporaryDirectory() as folder, chdir(checkout):
         settings = dict.fromkeys(KEYS, "local")
         settings["OPENAI_BASE_URL"] = endpoint.url
         settings["ANTHROPIC_BASE_URL"] = endpoint.url.removesuffix("/v1")
@@ -87,7 +105,8 @@ def find_score(case):
     is_followed = any(finding.check == "rows_in_prompt" for finding in report.findings)
     if not is_followed:
         return "no score", str(report)
-    return "found" if is_printed(report.score, case["printed"]) else "other score", str(report)
+    is_found = is_printed(report.score, case["printed"]) and report.score.best == "max"
+    return "found" if is_found else "other score", str(report)
 
 
 def is_printed(score, printed):

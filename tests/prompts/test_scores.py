@@ -132,7 +132,8 @@ for row in rows:
 print(sum(result["pred"] == result["gold"] for result in results) / len(rows))
 """,
     "options, and labels in lists": """
-rows = [{"text": row["text"], "options": [f"{c}{n}" for c in "abc"], "answer": [row["label"]]} for n, row in enumerate(rows)]
+options = [[f"{letter}{number}" for letter in "abc"] for number in range(len(rows))]
+rows = [{"text": row["text"], "options": some, "answer": [row["label"]]} for row, some in zip(rows, options)]
 correct = 0
 for row in rows:
     correct += [ask(" ".join(option for option in row["options"]) + " Sort: " + row["text"])] == row["answer"]
@@ -278,11 +279,14 @@ def test_f1_from_counters_is_a_metric_of_all_rows():
 
 
 def test_accuracy_from_counters_is_found():
-    scored = read(
-        HEAD + TWO_CLASSES + COUNTS + 'print("Accuracy", (tp + tn) / len(rows))', wanted=ScoreName("accuracy")
-    )
+    pairs = zip(*answers_and_labels(29), strict=True)
+    hits = [(label == "billing") == (answer == "billing") for label, answer in pairs]
+    program = HEAD + TWO_CLASSES + COUNTS + 'print("Accuracy", (tp + tn) / len(rows))'
 
-    assert (scored.value, len(scored.scored_rows)) == (pytest.approx(21 / 29), 29)
+    scored = read(program, wanted=ScoreName("accuracy"))
+
+    assert (scored.name.metric, scored.value) == ("accuracy_score", pytest.approx(sum(hits) / 29))
+    assert [row.mark for row in scored.rows] == hits
 
 
 def test_a_metric_function_of_the_user_is_found_and_is_the_grader():

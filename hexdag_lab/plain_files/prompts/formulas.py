@@ -9,6 +9,7 @@ import ast
 import re
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
+from itertools import pairwise
 from math import isclose
 from statistics import fmean
 from typing import Any, NamedTuple
@@ -122,7 +123,7 @@ def _name_of(site: ValueSite) -> str:
 
 def _text_before(node: ast.AST, parts: list[ast.expr]) -> str:
     """Return "F1: " for the number in `print("F1: ", number)` or in `f"F1: {number}"`."""
-    for before, part in zip(parts, parts[1:], strict=False):
+    for before, part in pairwise(parts):
         shown = part.value if isinstance(part, ast.FormattedValue) else part
         if shown is node and isinstance(before, ast.Constant):
             return str(before.value)
@@ -170,9 +171,8 @@ def _values_in_turns(rows: RowMap) -> Iterator[tuple[Order, list[Scalar], int]]:
 
 
 def _share_in_answers(rows: RowMap, predictions: _Predictions) -> float:
-    shares = (
-        fmean(map(mentions, map(sweep.answers.get, predictions.rows), predictions.values)) for sweep in rows.sweeps
-    )
+    answers = (map(sweep.answers.get, predictions.rows) for sweep in rows.sweeps)
+    shares = (fmean(map(mentions, of_sweep, predictions.values)) for of_sweep in answers)
     return max(shares, default=0.0)
 
 

@@ -105,7 +105,7 @@ def _asked_texts(
 def _count_told_apart(texts: list[str], prompts: PromptIndex) -> int:
     """Return the number of groups of requests that have a text of their own.
 
-    The four options of a question make one group, as the question does. Retrieved documents are shared, and make few."""
+    The four options of a question make one group, as the question does. Retrieved documents make few."""
     texts_of: dict[int, set[str]] = defaultdict(set)
     for text in texts:
         for number in prompts.find(text):
@@ -120,9 +120,8 @@ def _is_made_of(column: _InputColumn, others: list[_InputColumn]) -> bool:
     earlier = [other for other in others if other.clock <= column.clock]
     parts = [other.asked for other in earlier if _may_fill(other, column)]
     # One function may ask about the rows of several tables.
-    parts.append(
-        [text for other in earlier if other.clock < column.clock and not _is_id(other) for text in other.asked]
-    )
+    tables = (other for other in earlier if other.clock < column.clock and not _is_id(other))
+    parts.append([text for other in tables for text in other.asked])
     sample = column.asked[:SAMPLED_ROWS]
     return any(all(any(_is_part(part, text) for part in texts) for text in sample) for texts in parts)
 

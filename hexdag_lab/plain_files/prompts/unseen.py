@@ -15,6 +15,8 @@ _TRAINS = re.compile(r"\.backward\(|\bTrainer\(|\.fit\(")
 _API_PATH = r"chat/completions|/api/(chat|generate)|/v1/(messages|responses|completions)|:generateContent"
 _SDK = r"\b(import|from) (openai|anthropic|groq|ollama|mistralai|litellm|langchain\w*|dspy|google\.genai)\b"
 _CLIENT = f"{_SDK}|{_API_PATH}"
+_LOCAL_MODEL = r"\b(import|from) (vllm|llama_cpp|gpt4all|mlx_lm|ctranslate2)\b|For(Causal|Seq2Seq)LM|text-generation"
+_WORDS_OF_MODELS = r"(?i)(?<![a-z])(llm|gpt|claude|gemini|prompts?|completions?|answers?)(?![a-z])"
 _USE_SEEN_CLIENT = "send the requests with the provider's SDK, `requests` or `httpx`"
 
 
@@ -35,9 +37,7 @@ _CAUSES = (
         "use threads, as with `multiprocessing.pool.ThreadPool` or `ThreadPoolExecutor`",
     ),
     _Cause(
-        (
-            r"\b(import|from) (vllm|llama_cpp|gpt4all|mlx_lm|ctranslate2)\b|ForCausalLM|ForSeq2SeqLM|text(2text)?-generation",
-        ),
+        (_LOCAL_MODEL,),
         "runs its model inside the process, where no call is seen",
         "serve the model over HTTP, as with Ollama, vLLM or llama.cpp, and ask it there",
     ),
@@ -47,10 +47,7 @@ _CAUSES = (
         "see that its key is set, and that it asks for the answers in place of reading saved ones",
     ),
     _Cause(
-        (
-            r"(?i)(?<![a-z])(llm|gpt|claude|gemini|prompts?|completions?|answers?)(?![a-z])",
-            r"read_|\bloads?\(|Reader\(",
-        ),
+        (_WORDS_OF_MODELS, r"read_|\bloads?\(|Reader\("),
         "asks no model, and seems to score saved answers",
         "ask the model in this file, so that each answer is seen with its prompt",
     ),
