@@ -30,6 +30,7 @@ import sys
 from contextlib import chdir, contextmanager
 from math import isclose
 from pathlib import Path
+from shutil import copytree, ignore_patterns
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
@@ -76,14 +77,14 @@ class Server(ScriptedEndpoint):
 
 @contextmanager
 def serving(checkout):
-    """Work in a checkout, with its server and an empty history."""
+    """Work in a copy of a checkout, which has no history, with its server."""
     script = script_for(checkout.with_suffix(".answers.json"))
-    with Server(script) as endpoint, TemporaryDirectory() as folder, chdir(checkout):
+    with Server(script) as endpoint, TemporaryDirectory() as folder:
+        copytree(checkout, folder, ignore=ignore_patterns(".hexdag"), dirs_exist_ok=True)
         settings = dict.fromkeys(KEYS, "local")
         settings["OPENAI_BASE_URL"] = endpoint.url
         settings["ANTHROPIC_BASE_URL"] = endpoint.url.removesuffix("/v1")
-        settings["HEXDAG_STORE"] = f"sqlite:///{folder}/lab.db"
-        with patch.dict(os.environ, settings):
+        with patch.dict(os.environ, settings), chdir(folder):
             yield
 
 

@@ -132,7 +132,7 @@ for row in rows:
 print(sum(result["pred"] == result["gold"] for result in results) / len(rows))
 """,
     "options, and labels in lists": """
-options = [[f"{letter}{number}" for letter in "abc"] for number in range(len(rows))]
+options = [[f"{letter}{number} is what the customer may need" for letter in "abc"] for number in range(len(rows))]
 rows = [{"text": row["text"], "options": some, "answer": [row["label"]]} for row, some in zip(rows, options)]
 correct = 0
 for row in rows:

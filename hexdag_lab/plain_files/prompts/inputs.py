@@ -60,9 +60,13 @@ def _series_of_records(tracer: ValueTracer) -> Iterator[RowSource]:
 
 
 class _InputColumn(NamedTuple):
+    """`told_apart` counts groups of requests. It `is_in_list` if it is one of several in a field, as an option is."""
+
     values: list[Scalar]
     asked: list[str]
     clock: int
+    told_apart: int
+    is_in_list: bool
 
 
 def find_inputs(tracer: ValueTracer, sources: Sequence[RowSource], prompts: PromptIndex) -> Counter[str]:
@@ -72,19 +76,21 @@ def find_inputs(tracer: ValueTracer, sources: Sequence[RowSource], prompts: Prom
     first_call = {number: seen.point.clock for number, seen in enumerate(tracer.calls)}
     candidates: list[_InputColumn] = []
     for source in sources:
-        for values in source.columns.values():
+        for path, values in source.columns.items():
             asked = _asked_texts(values, source.clocks, prompts, first_call)
             if len(asked) >= MIN_ROWS and all(asked != other.asked for other in candidates):
-                candidates.append(_InputColumn(values, asked, source.clocks[0]))
+                is_in_list = len(path) > 1 and isinstance(path[-2], str) and isinstance(path[-1], int)
+                told_apart = _count_told_apart(asked, prompts)
+                candidates.append(_InputColumn(values, asked, source.clocks[0], told_apart, is_in_list))
     if not candidates:
         return Counter()
     # A prompt is such a column too, but it changes with an edit. It has its row's input in it.
     distinct = [one for one in candidates if len(set(one.values)) > len(one.values) / 2]
     plain = [one for one in candidates if not _is_made_of(one, distinct)]
-    counts = [_count_told_apart(one.asked, prompts) for one in plain]
-    full = [one for one, count in zip(plain, counts, strict=True) if count >= NEARLY_ALL * max(counts)]
+    most = max(one.told_apart for one in plain)
+    full = [one for one in plain if one.told_apart >= NEARLY_ALL * most]
     earliest = [one for one in full if one.clock == full[0].clock]
-    chosen = max(earliest, key=lambda one: (len(one.asked), fmean(map(len, one.asked))))
+    chosen = max(earliest, key=lambda one: (not one.is_in_list, one.told_apart, fmean(map(len, one.asked))))
     asked_inputs = set(chosen.asked)
     return Counter(value for value in chosen.values if isinstance(value, str) and value in asked_inputs)
 
