@@ -69,6 +69,12 @@ def test_answers_outside_the_labels_are_counted():
     assert "3 answers are none of your labels" in problems(read(VAGUE))["unparsed_answers"].text
 
 
+def test_answers_that_are_none_are_told():
+    scored = read(PROGRAM, script=lambda prompt: None if prompt.endswith("order 3") else model(prompt))
+
+    assert "empty or None" in problems(scored)["unparsed_answers"].advice
+
+
 def test_wordy_answers_with_the_right_label_are_told():
     finding = problems(read(PROGRAM.replace("Sort:", "Be wordy:")))["unparsed_answers"]
 

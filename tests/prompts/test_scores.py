@@ -312,6 +312,38 @@ def test_a_round_number_from_above_the_loop_is_no_mean():
         read(HEAD + program)
 
 
+def test_a_constant_in_a_branch_is_no_score_although_a_mark_equals_its_mean():
+    program = """
+STEP = 2
+marks = []
+for row in rows[4:8]:
+    marks.append(round(float(classify(row["text"]) == row["label"]), 1))
+    if row["label"] == "shipping":
+        time.sleep(0 * STEP)
+for mark in marks:
+    print(mark)
+"""
+
+    with pytest.raises(Refused, match="prints no metric"):
+        read(HEAD + program)
+
+
+def test_a_list_of_common_words_is_not_taken_for_the_inputs():
+    program = """
+COMMON = ["now", "soon", "please", "thanks"]
+rows = [row | {"text": f"{COMMON[n % 4]} {COMMON[n % 3]} {row['text']}"} for n, row in enumerate(load_rows())]
+correct = 0
+for row in rows:
+    correct += ask("Sort: " + row["text"]) == row["label"]
+print(correct / len(rows))
+"""
+
+    scored = read(program)
+
+    assert len({row.input for row in scored.rows}) == 30
+    assert scored.is_probed
+
+
 def test_of_repeated_passes_the_first_counts_and_not_the_luckiest():
     asked = Counter()
 
@@ -331,6 +363,36 @@ def test_two_tables_that_share_a_function_keep_their_inputs():
     scored = read(head + HABITS["a counter"] + second + HABITS["a counter"])
 
     assert {row.input for row in scored.rows} == EXPECTED.keys()
+
+
+NUMBERS = """
+rows = [{"order": number, "label": row["label"]} for number, row in enumerate(rows)]
+correct = 0
+for row in rows:
+    is_right = ask(f"Sort order {row['order']}") == row["label"]
+    correct += is_right
+print(correct / len(rows))
+"""
+
+
+def test_rows_of_numbers_are_told_to_get_a_text_and_then_have_their_labels():
+    in_function = NUMBERS.replace("ask(", "classify(")
+    with_text = NUMBERS.replace('"order": number', '"order": f"order {number}"').replace("Sort order", "Sort")
+
+    findings = read(HEAD + in_function).findings
+
+    assert [finding.check for finding in findings if finding.state == "not_run"] == ["label_leak"]
+    assert read(HEAD + with_text).is_probed
+
+
+def test_rows_of_numbers_may_be_named_by_a_text_that_no_request_has():
+    declared = NUMBERS.replace("+= is_right", "+= hx.score(is_right, row=f\"#{row['order']}x\")")
+
+    scored = read(HEAD + "import hexdag_lab as hx" + declared)
+
+    with pytest.raises(Refused, match=r"hx\.score\(mark, row=text\)"):
+        read(HEAD + NUMBERS)
+    assert [(row.input, row.calls) for row in scored.rows] == [(f"#{number}x", (number,)) for number in range(30)]
 
 
 def test_a_score_in_percent_stays_in_percent():

@@ -81,7 +81,7 @@ def run_first(
         # A replay has to run the statements that ask, however slow they were.
         run.loads = {index: load for index, load in run.loads.items() if index < before_calls}
         checked = CheckedRun(run, choice, None, paths)
-        outcome = _outcome_of_prompt(checked)._replace(unseen_calls=unseen)
+        outcome = _outcome_of_prompt(checked, calls)._replace(unseen_calls=unseen)
         send(outcome._replace(inputs=watch.inputs_of(run, modules), calls=calls, seconds=seconds))
         send(record_run(request, checked, modules))
         return
@@ -134,12 +134,15 @@ def _explain_unseen_calls(run: PlainRun, module_paths: Sequence[str], calls: Seq
     return explain_unseen_calls(run.file.name, "\n".join([run.file.text(), *modules]), seen_calls)
 
 
-def _outcome_of_prompt(checked: CheckedRun) -> CheckOutcome:
+def _outcome_of_prompt(checked: CheckedRun, calls: Sequence[RecordedCall]) -> CheckOutcome:
     """Its `failure` counts only if the replay finds no score above it."""
     run = checked.run
     findings = [*study_notes.check_failing_code(checked), *study_notes.check_skipped_code(checked)]
     in_file = tuple(replace(finding, file=finding.file or run.file.name) for finding in findings)
     failure = next(map(run.refusal, run.failures()), None)
+    if failure is not None and "NoneType" in failure.message and calls and not calls[-1].answer():
+        fix = 'the last answer of the model was None, so let such an answer count as wrong, as with `answer or ""`'
+        failure = Refused(failure.message, rule=failure.rule, fix=fix)
     return CheckOutcome(in_file, main_score(checked), failure=failure, is_of_prompt=True)
 
 

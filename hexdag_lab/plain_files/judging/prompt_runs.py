@@ -126,7 +126,9 @@ def outcome_with(first: CheckOutcome, scored: ScoredPass | Refused, file: str, m
     if failed := [call for call in first.calls if call.has_failed]:
         text = f"{len(failed):,} of its {counted(len(first.calls), 'call')} have failed ({failed[-1].receipt.error})"
         findings.append(caution("failed_calls", text, "see that the server answers, and check again"))
-    score = first.score and replace(first.score, cost=cost_of(first.calls, models))
+    score = first.score
+    if score is not None and first.calls:
+        score = replace(score, cost=cost_of(first.calls, models))
     return first._replace(findings=(*(replace(one, file=file) for one in findings), *first.findings), score=score)
 
 

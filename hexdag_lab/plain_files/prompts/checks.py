@@ -170,6 +170,8 @@ def _outside_labels(facts: PassFacts, rows: list[AnsweredRow], classes: set[str]
     outside = [row for row in outside if row.mark == scored.worst_mark]
     if not outside or (not scored.has_predictions and any(row.mark != scored.worst_mark for row in without_label)):
         return passed("unparsed_answers", "Each answer is one of your labels")
+    if not any(row.answer for row in outside):
+        advice = "these answers are empty or None, as after a refusal; report.calls has their requests"
     if wordy := sum(mentions(row.answer, row.label) for row in outside):
         advice = f"the right label is in {wordy:,} of them, so parse it out, or ask for the label alone"
     verb = "is none of your labels, and counts" if len(outside) == 1 else "are none of your labels, and count"
@@ -209,8 +211,10 @@ def check_label_leak(facts: PassFacts) -> Iterator[Finding]:
     """Do the predictions stay the same with false labels?"""
     scored = facts.scored
     if not scored.is_probed:
-        if any(row.label is not None for row in scored.rows):
-            yield not_run("label_leak", "Not checked with false labels, because they were not found beside the inputs")
+        if not scored.judge_calls or any(row.label is not None for row in scored.rows):  # a judge needs none
+            text = "Not checked with false labels, because they were not found beside the inputs"
+            advice = "keep each row's label and its input, as one text that goes into the prompt, in one table or list"
+            yield not_run("label_leak", text, advice)
         return
     call = facts.score.column.metric
     if call is None or facts.score.column.kind == "formula":  # the grader covers these

@@ -65,7 +65,7 @@ class _InputColumn(NamedTuple):
     values: list[Scalar]
     asked: list[str]
     clock: int
-    told_apart: int
+    told_apart: float
     is_in_list: bool
 
 
@@ -108,17 +108,18 @@ def _asked_texts(
     return asked if is_specific else []
 
 
-def _count_told_apart(texts: list[str], prompts: PromptIndex) -> int:
-    """Return the number of groups of requests that have a text of their own.
+def _count_told_apart(texts: list[str], prompts: PromptIndex) -> float:
+    """Return the number of groups of requests that have a text of their own, times the share of such texts.
 
-    The four options of a question make one group, as the question does. Retrieved documents make few."""
+    The four options of a question make one group, as the question does. Retrieved documents are mostly shared."""
     texts_of: dict[int, set[str]] = defaultdict(set)
     for text in texts:
         for number in prompts.find(text):
             texts_of[number].add(text)
     group_of = {number: frozenset(its_texts) for number, its_texts in texts_of.items()}
     groups_with = ({group_of[number] for number in prompts.find(text)} for text in texts)
-    return len({min(groups) for groups in groups_with if len(groups) == 1})
+    own = [min(groups) for groups in groups_with if len(groups) == 1]
+    return len(set(own)) * len(own) / len(texts)
 
 
 def _is_made_of(column: _InputColumn, others: list[_InputColumn]) -> bool:
@@ -135,6 +136,8 @@ def _is_made_of(column: _InputColumn, others: list[_InputColumn]) -> bool:
 def _may_fill(part: _InputColumn, column: _InputColumn) -> bool:
     if part.clock == column.clock:  # a table has one prompt for each input
         return not _is_id(part) and len(part.asked) >= NEARLY_ALL * len(column.asked)
+    if _is_id(part) and part.told_apart < MIN_ROWS:  # any text has some of a list of stop words
+        return False
     return MAX_COMPARED_PROMPTS * len(part.asked) >= len(column.asked)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import re
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
@@ -19,6 +20,7 @@ from .tracer import DeclaredScore, Iteration, RunPoint, ValueTracer
 from .values import MIN_ROWS, Scalar, as_scalar, is_scalar, read_columns
 
 MAX_RIVALS_IN_TURN = 10  #: prompts or models that one row's turn compares
+_AVERAGES = re.compile(r"/|mean|average")
 _PASSED = re.compile(r"correct|right|pass(ed)?|yes|true|ok|match|✓|✔|✅", re.IGNORECASE)
 
 
@@ -62,9 +64,9 @@ class _Sweep(NamedTuple):
 Terms = dict[Iteration, list[float]]
 
 
-def read_output(tracer: ValueTracer, output: str) -> PrintedNumbers:
+def read_output(rows: RowMap, output: str) -> PrintedNumbers:
     """Return what a run has printed and computed."""
-    return PrintedNumbers(output, _computed_values(tracer))
+    return PrintedNumbers(output, _computed_values(rows))
 
 
 def find_marks(rows: RowMap, printed: PrintedNumbers) -> list[MarkColumn]:
@@ -99,12 +101,21 @@ def _with_missing_rows(column: MarkColumn, count: int, printed: PrintedNumbers) 
     return None if shown is None or shown.kind == "fraction" else shown._replace(kind="formula")
 
 
-def _computed_values(tracer: ValueTracer) -> Iterator[tuple[Scalar, int]]:
-    for scalars in tracer.scalars.values():
-        yield from ((value, point.clock) for value, point in scalars)
+def _computed_values(rows: RowMap) -> Iterator[tuple[Scalar, int]]:
+    """With few rows, a mean is often a round number, as a row's own mark is. So what is only read does not count."""
+    tracer = rows.tracer
+    for site, scalars in tracer.scalars.items():
+        node = tracer.code.sites[site].node
+        floats = [(value, point) for value, point in scalars if isinstance(value, float)]
+        if not floats or isinstance(node, ast.Name | ast.Attribute):
+            continue
+        may_be_running_mean = _AVERAGES.search(ast.unparse(node)) is not None
+        yield from ((value, point.clock) for value, point in floats if may_be_running_mean or not rows.turn_at(point))
+    row_counts = set(map(len, rows.orders()))
     for _, point, columns in tracer.tables:  # such as the means of `groupby`
         for values in columns.values():
-            yield from ((value, point.clock) for value in values)
+            if len(values) not in row_counts and not rows.turn_at(point):
+                yield from ((value, point.clock) for value in values)
 
 
 def _as_mark(value: Scalar) -> float | None:
@@ -218,8 +229,11 @@ class _TermSearch:
                 yield from self._of_counter(sites, key, terms, others)
 
     def _of_expression(self, site: int, values: Sequence[tuple[Scalar, RunPoint]]) -> Iterator[MarkColumn]:
-        if self._tracer.code.sites[site].is_item and all(isinstance(value, str) for value, _ in values):
+        details = self._tracer.code.sites[site]
+        if details.is_item and all(isinstance(value, str) for value, _ in values):
             yield from self._of_expression(site, [(True, point) for _, point in values])  # as in `len(right_ones)`
+        if not (details.is_item or details.counter) and _is_constant(details.node, values):
+            return
         for key, terms in self._terms(values).items():
             means = {iteration: fmean(marks) for iteration, marks in terms.items()}
             yield self._column((site,), key, means, list(means))
@@ -287,6 +301,13 @@ class _TermSearch:
         order = None if sweep.rows is None else tuple(sweep.rows[position] for position in positions)
         column = MarkColumn("computed", sites, self._last[key], marks, order, positions, len(sweep.iterations))
         return column._replace(since=max((iteration.clock for iteration in terms), default=0))
+
+
+def _is_constant(node: ast.AST, values: Sequence[tuple[Scalar, RunPoint]]) -> bool:
+    """Such as a flag that a branch uses. Truth values are left alone, since all rows may be right."""
+    distinct = {value for value, _ in values}
+    is_number = len(distinct) == 1 and distinct.isdisjoint({True, False})
+    return is_number and isinstance(node, ast.Name | ast.Attribute)
 
 
 def _sweep_of(turns: list[RowTurn]) -> _Sweep:

@@ -44,7 +44,7 @@ def read_pass(file: TracedFile, wanted: ScoreName) -> ScoredPass:
 
 
 def _find_columns(file: TracedFile, rows: RowMap, fields: Sequence[LabelField]) -> list[MarkColumn]:
-    printed = read_output(file.tracer, file.output)
+    printed = read_output(rows, file.output)
     columns = find_marks(rows, printed)
     formulas = find_formulas(rows, fields, printed, columns)
     columns = [column for column in columns if not any(_is_part_of(column, formula) for formula in formulas)]

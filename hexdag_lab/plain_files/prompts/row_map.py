@@ -139,6 +139,9 @@ class RowMap:
             for record, point in records:
                 if len(inputs := self.inputs_in(record.values())) == 1:
                     seen[point.iteration] |= inputs
+        for score in tracer.declared:  # its `row` may be a name that no request has
+            if isinstance(name := score.keywords.get("row"), str):
+                seen[score.point.iteration].add(name)
         rows: dict[Iteration, set[str]] = {}
         for iteration in reversed(tracer.iterations):
             of_jobs = set().union(*(asked[job] for job in iteration.jobs))
