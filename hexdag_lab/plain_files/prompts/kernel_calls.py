@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from typing import Any
 
+from ...core.base.wording import counted
+from ...core.evidence.finding import Finding, remark
+from ...lab.kernel import in_kernel
 from ...model_calls import tap
 from ...model_calls.listener import CallListener, HeardCall
 from ...model_calls.recorder import start_recording
@@ -18,9 +22,11 @@ class _KernelCalls(CallListener):
     def __init__(self) -> None:
         super().__init__()
         self.answers: dict[str, list[RecordedCall]] = {}
+        self.is_recording = False
         self._of_cell: set[str] = set()
 
     def begin_cell(self, *_: object) -> None:
+        self.is_recording = True
         self._of_cell = set()
         start_recording(self)  # a kernel may run each cell in another context
 
@@ -45,6 +51,14 @@ def record_calls_of(shell: Any) -> None:
     if _calls.begin_cell not in shell.events.callbacks["pre_run_cell"]:
         shell.events.register("pre_run_cell", _calls.begin_cell)
     _calls.begin_cell()
+
+
+def advise_recording(calls: Sequence[RecordedCall]) -> Iterator[Finding]:
+    """Say how to pay once, if a check in a kernel has sent what its cells have probably just sent too."""
+    sent = sum(not call.receipt.replayed for call in calls)
+    if sent and in_kernel() and not _calls.is_recording:
+        text = f"This check has sent {counted(sent, 'call')}, besides those of your own cells"
+        yield remark("model_calls", text, "to pay for each only once, put `%load_ext hexdag_lab` into your first cell")
 
 
 def take_answers() -> Answers:
