@@ -80,7 +80,7 @@ def layout_ideas(text: str, labels: Sequence[str], *, has_other_answers: bool) -
 
     Args:
         labels: Empty, unless they are classes.
-        has_other_answers: Whether some answers are none of the labels.
+        has_other_answers: Whether some answers seem to be none of the labels.
     """
     parts = PromptParts.of(text)
     noun = parts.noun

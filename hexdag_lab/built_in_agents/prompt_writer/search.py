@@ -95,7 +95,8 @@ class PromptSearch:
         study = self._study
         old = prompt.template
         labels = wrong.labels if are_classes(wrong.labels, wrong.total) else ()
-        has_other_answers = any(row.answer not in labels for row in wrong.rows)
+        answers = {row.answer for row in wrong.rows}
+        has_other_answers = not answers.issubset(labels) or len(answers) == 1  # the code may have a default
         titles = {experiment.reason for experiment in self._own}
         for idea in layout_ideas(old.text, labels, has_other_answers=has_other_answers):
             if idea.title not in titles:

@@ -64,7 +64,8 @@ def _wilson_interval(share: float, count: int) -> tuple[float, float]:
     """Unlike the t interval, it has a width if all rows are right."""
     centre = (share + Z**2 / (2 * count)) / (1 + Z**2 / count)
     margin = Z * sqrt(share * (1 - share) / count + Z**2 / (4 * count**2)) / (1 + Z**2 / count)
-    return max(0.0, centre - margin), min(1.0, centre + margin)
+    # Rounding leaves 1e-18 where no row is right.
+    return (centre - margin if share > 0 else 0.0), (centre + margin if share < 1 else 1.0)
 
 
 def group_rows(sides: Sequence[Sequence[AnsweredRow]]) -> list[int]:

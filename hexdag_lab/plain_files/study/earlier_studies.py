@@ -10,7 +10,7 @@ from pathlib import Path
 from ...agents import Agent
 from ...core.base.errors import AlreadyDecided, Refused
 from ...core.base.safe_text import safe_line
-from ...core.base.wording import listed
+from ...core.base.wording import dollars, listed
 from ...core.dag.cells import CELLS, is_notebook
 from ...core.dag.code.syntax import lines_of
 from ...core.dag.regions import changed_regions, edited_regions, region_name
@@ -133,6 +133,9 @@ def unfinished_study(lab: Lab, request: FileRequest, options: StudyOptions) -> S
     if options.change_inputs and plan.keep_inputs:
         text = f"{plan.file} has the study {study.id}, whose agents keep the inputs of your model"
         raise Refused(text, rule="study", fix=f"to let them add features, {NEW_STUDY}")
+    if study.open and plan.prompt is not None and options.cost is not None and options.cost < plan.prompt.limit:
+        text = f"{plan.file} has the study {study.id}, which may spend {dollars(plan.prompt.limit)}"
+        raise Refused(text, rule="study", fix=f"leave out the cost to continue it, or {NEW_STUDY}")
     if study.open:
         for finding in check_cluster(lab, plan):
             if plan.with_findings(finding) != plan:  # the workers are others than at its start
