@@ -38,7 +38,8 @@ def _renamed(text: str, names: Mapping[str, str], own: str = "") -> str:
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == own:
             places.append((node.lineno, lines[node.lineno - 1].index(f"def {own}".encode()) + len("def "), own))
     for line, column, old in sorted(places, reverse=True):
-        before, after = lines[line - 1][:column], lines[line - 1][column:]
+        before = lines[line - 1][:column]
+        after = lines[line - 1][column:]
         if after.startswith(old.encode()):
             lines[line - 1] = before + names[old].encode() + after.removeprefix(old.encode())
     return b"".join(lines).decode()

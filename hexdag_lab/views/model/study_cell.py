@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...core.base.safe_text import safe_line
+from ...core.base.wording import dollars
 from ...core.dag.cells import CELLS
 from ...core.dag.regions import changed_regions, region_name
 from ...core.evidence.finding import Finding, worst_first
@@ -119,12 +120,15 @@ def _is_news(finding: Finding) -> bool:
 def plan_data(plan: FilePlan) -> PlanData:
     """Return a plan as one line, with the rest for a fold."""
     basis = "in your cross-validation" if plan.is_cross_validated else f"on {plan.test_rows:,} test rows"
+    may_change = f"{plan.changeable_on_screen} may change"
     if plan.prompt is not None:
         basis = f"on {plan.train_rows + plan.test_rows:,} rows"
+        if plan.prompt.experiment.dollars:  # a button has started it, so its limit must not be behind a fold
+            may_change += f", for at most {dollars(plan.prompt.limit)}"
     changeable = range(plan.may_change[0], plan.may_change[1] + 1)
     return {
         "score": f"{metric_name(plan.metric)} {plan.value_text} {basis}",
-        "may_change": f"{plan.changeable_on_screen} may change",
+        "may_change": may_change,
         "headline": safe_line(plan.headline),
         "cells": [plan.cell_name(number) for number, _ in plan.cell_names.first_lines if number in changeable],
         "rows": [(heading, safe_line(text)) for heading, text in plan.rows()],

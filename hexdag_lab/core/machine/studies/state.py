@@ -125,6 +125,10 @@ class StudyState(NamedTuple):
         plan = self.terms.plan
         if plan is None or not self.is_automatic or self.best == BASELINE:
             return 0.0
+        if plan.prompt is not None:  # one pass over the hidden half, and replays
+            return min(
+                ENDING_OVERHEAD + 2 * self.experiments[self.best].seconds, MAX_RESERVED_SHARE * self.terms.seconds
+            )
         # Four folds train on three quarters of the rows each, so together they take as long as three whole fits.
         share_of_fit = 1 / max(1, plan.folds - 1)
         new_fit = share_of_fit * self.experiments[self.best].seconds
