@@ -81,8 +81,9 @@ PARTS = (
             *(f"hexdag_lab/{folder}/*" for folder in _OF_FILES.split()),
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
             "tests/plain_files/*",
+            "tests/prompts/*",
         ),
-        tests=rf"tests/plain_files/|{_TESTS_OF_FILE_COMMANDS}",
+        tests=rf"tests/(plain_files|prompts)/|{_TESTS_OF_FILE_COMMANDS}",
     ),
     SettledPart(
         name="the built-in agents",

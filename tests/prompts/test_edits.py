@@ -5,20 +5,19 @@ from __future__ import annotations
 import json
 import re
 import zlib
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
 import nbformat
 import pandas as pd
 import pytest
-import requests
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.model_calls.recorder import recording
-from hexdag_lab.plain_files.prompts.kernel_calls import record_calls_of
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
+from tests.notebooks.kernels import Kernel
 from tests.prompts.tickets import model, tickets
 
 pytestmark = pytest.mark.slow
@@ -185,23 +184,24 @@ def test_a_prompt_in_a_text_file_and_a_metric_of_scikit_learn_with_the_openai_cl
     assert [finding.check for finding in cheated.problems] == ["label_leak"]
 
 
-def test_the_check_scores_the_answers_that_the_kernel_has_got(server):
-    def run_all(program):
-        notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(program)])
-        nbformat.write(notebook, "job.ipynb")
-        with recording(None):  # so that the recording ends with this block
-            record_calls_of(SimpleNamespace(events=SimpleNamespace(callbacks={"pre_run_cell": []}, register=print)))
-            exec(program, {"requests": requests})
-        assert server.paid() == ROWS
-        return hx.check("job.ipynb")
+def test_after_load_ext_the_check_scores_the_answers_that_the_kernel_has_got(server, tmp_path):
+    def run_all(*cells):
+        nbformat.write(nbformat.v4.new_notebook(cells=list(map(nbformat.v4.new_code_cell, cells))), "job.ipynb")
+        for cell in (*cells, "import hexdag_lab as hx\nreport = hx.check('job.ipynb')"):
+            kernel.run(cell)
+        return kernel.run("print(report)").text, server.paid()
 
-    run_all(PLAIN)
-    edited = run_all(CAREFUL)
-    assert (edited.evidence.verdict, edited.evidence.holdout_uses, server.paid()) == ("better", 2, 0)
+    with closing(Kernel(tmp_path)) as kernel:
+        first, paid = run_all(PLAIN)
+        assert ("put `%load_ext hexdag_lab`" in first, paid) == (True, 2 * ROWS)
 
-    server.script = lambda prompt: "billing"
-    again = run_all(CAREFUL)
-    assert (again.value, again.evidence.holdout_uses, server.paid()) == (pytest.approx(1 / 3), 3, 0)
+        edited, paid = run_all("%load_ext hexdag_lab", CAREFUL)
+        assert ("verdict: better" in edited, "%load_ext hexdag_lab`" in edited, paid) == (True, False, ROWS)
+
+        server.script = lambda prompt: "billing"
+        _, paid = run_all("%load_ext hexdag_lab", CAREFUL)
+        again = kernel.run("print(round(report.value, 2), report.evidence.holdout_uses)").text
+        assert (again, paid) == ("0.33 3\n", ROWS)
 
 
 @pytest.mark.parametrize("cost", [-1, float("nan"), "1", True])

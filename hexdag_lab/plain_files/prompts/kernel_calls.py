@@ -58,7 +58,7 @@ def advise_recording(calls: Sequence[RecordedCall]) -> Iterator[Finding]:
     sent = sum(not call.receipt.replayed for call in calls)
     if sent and in_kernel() and not _calls.is_recording:
         text = f"This check has sent {counted(sent, 'call')}, besides those of your own cells"
-        yield remark("model_calls", text, "to pay for each only once, put `%load_ext hexdag_lab` into your first cell")
+        yield remark("model_calls", f"{text}. To pay for each only once, put `%load_ext hexdag_lab` in your first cell")
 
 
 def take_answers() -> Answers:
