@@ -54,7 +54,9 @@ def server(tmp_path, monkeypatch):
         return small_model(prompt)
 
     monkeypatch.chdir(tmp_path)
-    pd.DataFrame(tickets(ROWS), columns=["text", "label"]).to_csv("tickets.csv", index=False)
+    # Each row has a twin with the same words in another order, which may be in the other half.
+    rows = [(f"{text}, not {number ^ 1}", label) for number, (text, label) in enumerate(tickets(ROWS))]
+    pd.DataFrame(rows, columns=["text", "label"]).to_csv("tickets.csv", index=False)
     with ScriptedEndpoint(answer) as endpoint:
         monkeypatch.setenv("TICKETS_URL", endpoint.url)
         monkeypatch.setenv("TICKETS_KEY", "a-made-up-key-of-the-owner")

@@ -12,7 +12,7 @@ import os
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import redirect_stdout, suppress
 from contextvars import ContextVar
@@ -134,10 +134,10 @@ class HalfPass:
             return inputs.issuperset(owners) if owners else asks_beside_rows
 
         calls = zip((seen.call for seen in ended.tracer.calls), rows.owners, strict=True)
-        kept = [call for call, owners in calls if id(call) in stand_ins and not is_to_send(owners)]
+        to_send = {id(call) for call, owners in calls if id(call) in stand_ins and is_to_send(owners)}
         sent: list[RecordedCall] = []
-        if len(kept) < len(stand_ins):
-            ended, sent = self._run_and_send(kept)
+        if to_send:
+            ended, sent = self._run_and_send(list(stand_ins.values()), to_send)
         scored = self._read(ended)
         answered = _rows_like(half, scored)
         return AnsweredHalf(answered, scored._replace(rows=tuple(answered)).own_calls(), sent)
@@ -159,25 +159,32 @@ class HalfPass:
         # Only the same code may have an answer by the loose match, which takes a new layout for the old one.
         return AnswerQueue(by_digest(calls), calls if self._is_unchanged else stand_ins)
 
-    def _run_without_sending(self) -> tuple[_EndedRun, set[int]]:
-        """Return the run, and the `id` of each of its calls that has got a stand-in."""
+    def _run_without_sending(self) -> tuple[_EndedRun, dict[int, RecordedCall]]:
+        """Return the run, and those of its calls that have got a stand-in, by their `id`."""
         tracer = ValueTracer(CodeSites(), self._max_rows)
-        stand_ins: set[int] = set()
+        stand_ins: dict[int, RecordedCall] = {}
 
         def stand_in(request: ModelRequest) -> CallTicket:
             call = self._stand_ins.call_for(request)
             if call is not None:
-                stand_ins.add(id(call))
+                stand_ins[id(call)] = call
                 tracer.note_call(call)
             return _ticket_for(request, call)
 
         return self._run(tracer, ReplayRecorder(self._queue(()), stand_in, _noting(tracer))), stand_ins
 
-    def _run_and_send(self, stand_ins: Sequence[RecordedCall]) -> tuple[_EndedRun, list[RecordedCall]]:
+    def _run_and_send(
+        self, stand_ins: Sequence[RecordedCall], to_send: Container[int]
+    ) -> tuple[_EndedRun, list[RecordedCall]]:
+        """The queue has both halves, or a row could take the stand-in of another that has the same words."""
+        queue = self._queue(stand_ins)
         tracer = ValueTracer(CodeSites(), self._max_rows)
         tickets: dict[int, _KeptTicket] = {}
 
-        def send(request: ModelRequest) -> CallTicket | None:
+        def decide(request: ModelRequest) -> CallTicket | None:
+            call = queue.take(request)
+            if call is not None and id(call) not in to_send:
+                return AnsweredTicket.replaying(_noting(tracer)(call))
             ticket = None if self._broker is None else self._broker.begin(request)
             if ticket is None:
                 return _ticket_for(request, None)
@@ -187,7 +194,7 @@ class HalfPass:
             tracer.note_call(kept.unanswered)  # now, while the user's code is waiting for it
             return kept
 
-        ended = self._run(tracer, ReplayRecorder(self._queue(stand_ins), send, _noting(tracer)))
+        ended = self._run(tracer, ReplayRecorder(AnswerQueue({}), decide))
         sent = {key: ticket.call() for key, ticket in tickets.items()}
         tracer.calls[:] = [seen._replace(call=sent.get(id(seen.call), seen.call)) for seen in tracer.calls]
         _needs_pause.set(False)
