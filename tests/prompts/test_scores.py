@@ -139,6 +139,15 @@ for row in rows:
     correct += [ask(" ".join(option for option in row["options"]) + " Sort: " + row["text"])] == row["answer"]
 print(correct / len(rows))
 """,
+    "results that a function hands on": """
+def evaluate(number):
+    row = rows[number]
+    return {"text": row["text"], "ok": classify(row["text"]) == row["label"]}
+def accuracy_of(results):
+    valid = [result for result in results if "error" not in result]
+    return sum(1 for result in valid if result["ok"]) / len(valid)
+print(accuracy_of([evaluate(number) for number in range(len(rows))]))
+""",
     "retrieved documents": """
 notes = [f"Note {number} of the manual" for number in range(40)]
 correct = 0
@@ -341,6 +350,24 @@ print(correct / len(rows))
     scored = read(program)
 
     assert len({row.input for row in scored.rows}) == 30
+    assert scored.is_probed
+
+
+def test_the_labels_of_a_table_for_each_subject_are_found(tmp_path):
+    for subject in (0, 1):
+        (tmp_path / f"{subject}.csv").write_text("\n".join(map(",".join, tickets()[subject::2])))
+    program = f"""
+import pandas as pd
+marks = []
+for subject in (0, 1):
+    table = pd.read_csv({str(tmp_path)!r} + f"/{{subject}}.csv", header=None)
+    marks += [ask("Sort: " + table.iloc[number, 0]) == table.iloc[number, 1] for number in range(15)]
+print(sum(marks) / len(marks))
+"""
+
+    scored = read(program)
+
+    assert {row.input: (row.label, row.mark) for row in scored.rows} == EXPECTED
     assert scored.is_probed
 
 

@@ -53,6 +53,10 @@ class AlignedScore(NamedTuple):
     best: Direction | None
     position: int = 0
 
+    def marks_by_row(self) -> tuple[tuple[str, float], ...]:
+        """Return what two columns with the same marks have in common, whatever their order."""
+        return tuple(sorted(zip(self.rows, self.column.marks, strict=True)))
+
     def arguments(self) -> tuple[list[Scalar], list[Scalar]] | None:
         """Return the labels and the predictions that its metric has got; None if it has none."""
         if self.column.metric is None:

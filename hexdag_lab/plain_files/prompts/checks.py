@@ -112,7 +112,7 @@ def check_cut_answers(facts: PassFacts) -> Iterator[Finding]:
 def check_unparsed_answers(facts: PassFacts) -> Iterator[Finding]:
     """What does the code make of answers that are none of the labels?"""
     scored = facts.scored
-    answered = [row for row in scored.rows if not row.failure]
+    answered = [row for row in scored.rows if row.calls and not row.failure]
     classes = facts.classes()
     kept_answers = {row.answer for row in answered if row.mark is not None}
     dropped = [row for row in answered if row.mark is None]

@@ -85,10 +85,10 @@ class FileScores:
         distinct: dict[object, NamedScore] = {}
         for score in sorted(scores, key=self._rank_of_twin):
             named = self._name(score)
-            marks = tuple(sorted(zip(score.rows, score.column.marks, strict=True)))
             metric = score.column.metric
             is_mean = metric is None or metric.metric == "accuracy_score"
-            distinct.setdefault((id(named.sweep), marks, is_mean or (named.name.metric, named.value)), named)
+            formula = None if is_mean else (named.name.metric, named.value)
+            distinct.setdefault((id(named.sweep), score.marks_by_row(), formula), named)
         found = sorted(distinct.values(), key=lambda named: named.score.column.point.clock)
         return list(self._with_rivals(found))
 

@@ -54,8 +54,10 @@ def find_label_fields(rows: RowMap) -> list[LabelField]:
         for text in owners:
             asked_at.setdefault(text, seen.point.clock)
     fields: list[LabelField] = []
-    for found in _all_fields(rows, asked_at):
-        if len(found.values) < NEARLY_ALL * len(asked_at) or len(set(found.values.values())) < 2:
+    least = NEARLY_ALL * len(asked_at)
+    of_tables = list(_all_fields(rows, asked_at))
+    for found in (*of_tables, *_joined(found for found in of_tables if len(found.values) < least)):
+        if len(found.values) < least or len(set(found.values.values())) < 2:
             continue
         same = next((number for number, other in enumerate(fields) if other.values == found.values), None)
         if same is None:
@@ -65,6 +67,16 @@ def find_label_fields(rows: RowMap) -> list[LabelField]:
             fields[same] = LabelField(known.keys | found.keys, known.values, (*known.orders, *found.orders))
     fields.sort(key=lambda found: not found.is_named_like_label)
     return fields[:MAX_CANDIDATES]
+
+
+def _joined(parts: Iterable[LabelField]) -> list[LabelField]:
+    """The rows may come from a table for each subject. Columns of one name are joined, unless they disagree."""
+    joined: dict[frozenset[Any], LabelField] = {}
+    for part in parts:
+        known = joined.setdefault(part.keys, part)
+        if all(known.values.get(text, value) == value for text, value in part.values.items()):
+            joined[part.keys] = LabelField(part.keys, {**known.values, **part.values}, (*known.orders, *part.orders))
+    return [field for field in joined.values() if field.keys]
 
 
 def _all_fields(rows: RowMap, asked_at: Mapping[str, int]) -> Iterator[LabelField]:

@@ -39,8 +39,16 @@ def read_pass(file: TracedFile, wanted: ScoreName) -> ScoredPass:
     if not scores:
         text = f"{file.name} prints no metric, and no mean or count of its rows' marks"
         raise Refused(text, rule="no-rows", fix=ADD_SCORE)
-    probed = probe(rows, max(scores, key=certainty_of), file.replay, file.max_rows)
+    probed = probe(rows, _likeliest(scores), file.replay, file.max_rows)
     return _PassReader(file, rows, probed, scores).read(wanted)
+
+
+def _likeliest(scores: list[AlignedScore]) -> AlignedScore:
+    """Return it with all expressions that have its marks. Some only hand them on, and no false label shows there."""
+    likeliest = max(scores, key=certainty_of)
+    marks = likeliest.marks_by_row()
+    sites = {site for score in scores if score.marks_by_row() == marks for site in score.column.sites}
+    return likeliest._replace(column=likeliest.column._replace(sites=tuple(sorted(sites))))
 
 
 def _find_columns(file: TracedFile, rows: RowMap, fields: Sequence[LabelField]) -> list[MarkColumn]:
