@@ -9,15 +9,17 @@ That server answers from NUMBER.answers.json, which has a list of {"when": [text
 The rule of the draw:
 
 1. Take the repositories that an index of public code has for some usual names of such a file, as `prompt_eval.py`,
-   `evaluate_llm.py` or `llm_classification.ipynb`. Skip names that suggest images, speech, robots or training.
+   `evaluate_llm.py` or `llm_classification.ipynb`.
+   Skip names that suggest images, speech, robots, training or a paper.
 2. Keep the files that mention a client, labels and a score, and import neither torch, transformers nor Streamlit.
-   Number them. The odd ones are for development, and the even ones are kept aside, unread until the work is done.
+   Number them. The odd ones are for development, and the even ones are kept aside.
 3. Each half takes its first ten that ask a model for a text over HTTP, on at least three labelled rows, print a score,
    and run with at most three modules of their repository and no other service. How they count plays no part.
 
 A search by meaning came first, and was dropped because it named hardly any evaluation. Names were added until there
-were enough files. The scores in `printed` are model-labelled, from a plain run. One is found if `check` reports it by
-default, with the right direction and number of rows, and has followed these rows.
+were enough files, the last two being known tutorials. Repositories that could not be had, and two files that need torch
+or DSPy to run, were passed over. The scores in `printed` are model-labelled, from a plain run. One is found if `check`
+reports it by default, with the right direction and number of rows, and has followed these rows.
 """
 
 import argparse

@@ -128,7 +128,8 @@ def _explain_unseen_calls(run: PlainRun, module_paths: Sequence[str], calls: Seq
     trace = run.trace
     has_model = trace.models.fitted_rows or trace.flow.fits or any(score.model for score in trace.scores)
     seen_calls = sum(call.is_chat for call in calls)
-    if has_model or trace.divisions or trace.lost_scores or run.failed or seen_calls >= MIN_ROWS:
+    has_split = trace.divisions or (trace.selections and trace.scores)
+    if has_model or has_split or trace.lost_scores or run.failed or seen_calls >= MIN_ROWS:
         return None
     modules = (Path(path).read_text(encoding="utf-8", errors="replace") for path in module_paths)
     return explain_unseen_calls(run.file.name, "\n".join([run.file.text(), *modules]), seen_calls)
