@@ -269,7 +269,7 @@ def check_rivals(facts: PassFacts) -> Iterator[Finding]:
     if facts.rivals:
         options = listed([name.option for name in facts.rivals], most=MAX_NAMED_ROWS)
         text = f"This is the score {facts.scored.name.option}, and the file also has {options}"
-        yield remark("metric", text, "choose another with score= or --score")
+        yield remark("metric", f"{text}. Choose another with score= or --score")
 
 
 PASS_CHECKS = (

@@ -56,8 +56,15 @@ def _interval_of(scored: ScoredPass, rows: Sequence[AnsweredRow]) -> tuple[float
             low, high = _wilson_interval(scored.value / scored.scale, count)
             return scored.scale * low, scored.scale * high
         if count > 1:
-            return compared([np.zeros(count)], [values], CONFIDENCE).interval
+            return _within_limits(compared([np.zeros(count)], [values], CONFIDENCE).interval, scored)
     return None
+
+
+def _within_limits(interval: tuple[float, float] | None, scored: ScoredPass) -> tuple[float, float] | None:
+    """The mean of shares is a share, however few rows there are."""
+    if interval is None or not all(0 <= (row.mark or 0) <= 1 for row in scored.rows):
+        return interval
+    return max(0.0, interval[0]), min(float(scored.scale), interval[1])
 
 
 def _wilson_interval(share: float, count: int) -> tuple[float, float]:
