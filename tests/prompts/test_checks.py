@@ -160,3 +160,37 @@ def test_no_finding_quotes_an_answer_or_an_input():
 
     assert "Hard to say" not in said
     assert "order" not in said
+
+
+NUMBERS = """\
+rows = [(f"Help me with order {number}", LABEL) for number in range(30)]
+marks = []
+for text, label in rows:
+    answer = ask("Sort: " + text)
+    pred = PARSED
+    marks.append(pred == str(label))
+print(sum(marks) / len(marks))
+"""
+
+
+def test_wordy_answers_are_told_where_each_row_has_its_own_label_and_parsing_them_shows():
+    def script(prompt):
+        number = int(prompt.split()[-1])
+        answer = str(number + 100 + (number == 4))
+        return answer if number % 3 else f"It is {answer}"
+
+    program = NUMBERS.replace("LABEL", "number + 100")
+
+    exact = read(program.replace("PARSED", "answer"), script=script)
+    parsed = read(program.replace("PARSED", "answer.split()[-1]"), script=script)
+
+    assert "10 answers have the right label" in problems(exact)["unparsed_answers"].text
+    assert (problems(parsed), parsed.rows[3].prediction) == ({}, "103")
+
+
+def test_minus_one_for_an_unparsed_answer_is_not_the_label_one():
+    program = NUMBERS.replace("LABEL", "number % 2").replace("PARSED", 'answer if answer.isdigit() else "-1"')
+
+    scored = read(program, script=lambda prompt: str(int(prompt[-1]) % 2) if prompt[-1] != "7" else "unsure")
+
+    assert "3 answers are none of your labels" in problems(scored)["unparsed_answers"].text

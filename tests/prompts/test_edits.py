@@ -88,6 +88,8 @@ def test_an_edit_of_the_parsing_is_free_and_one_of_the_prompt_costs_a_pass(serve
     careful = parsed.replace("Be wordy", "Be wordy, and sort carefully")
     report = check(careful)
     assert (report.value, report.evidence.verdict, server.paid()) == (0.9, "better", ROWS)
+    assert "This check has sent 60 calls, for $0.000" in str(report)
+    assert "has sent" not in str(mended)
     assert (report.total.holdout_before, report.total.verdict) == (0, "unclear")
     changed = report.evidence.changed_rows
     assert list(changed.columns) == ["row", "label", "before", "after", "gain"]

@@ -496,3 +496,19 @@ def test_of_several_prompts_the_best_is_the_default_and_another_can_be_chosen(ha
 def test_a_score_that_the_file_lacks_is_refused_with_the_choices():
     with pytest.raises(Refused, match="accuracy:careful"):
         read(HEAD + RIVALS["one after the other"], wanted=ScoreName("f1_score"))
+
+
+def test_a_judge_that_never_sees_the_input_shares_its_function_with_the_model():
+    program = """
+def send(prompt):
+    return ask(prompt)
+marks = []
+for number, row in enumerate(rows):
+    answer = send("Sort this: " + row["text"])
+    marks.append(send(f"Judge case {number}: expected <{row['label']}>, given <{answer}>") == "yes")
+print(sum(marks) / len(marks))
+"""
+    scored = read(HEAD + program)
+
+    assert {row.input: (row.label, row.mark) for row in scored.rows} == EXPECTED
+    assert (len(scored.own_calls()), len(scored.judge_calls)) == (60, 30)

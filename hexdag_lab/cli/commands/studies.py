@@ -119,7 +119,7 @@ def _add_terms(group: argparse._ArgumentGroup) -> None:
     add("objective", nargs="?", metavar="OBJECTIVE", help="for a run: the node with the score, or NODE.KEY")
     add("--holdout", metavar="NODE[.KEY]", help="for a run: a node like the objective, on other data")
     add("--best", choices=["min", "max"], help="for a run: which is better; default: from the node")
-    add("--rows", action="store_true", help="for a run: all agents may read the objective's wrong rows")
+    add("--rows", action="store_true", help="for a run: all agents may read the wrong rows")
 
 
 def _add_sandbox_options(group: argparse._ArgumentGroup) -> None:

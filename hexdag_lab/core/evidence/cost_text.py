@@ -23,7 +23,7 @@ def cost_line(after: PassCost | None, before: PassCost | None = None) -> str:
     if after is None:
         return ""
     passes = [after] if before is None else [before, after]
-    prices = ["price unknown" if cost.dollars is None else dollars(cost.dollars) for cost in passes]
+    prices = ["price unknown" if cost.dollars is None else _spell_dollars(cost.dollars) for cost in passes]
     times = [span(cost.seconds, digits=2) for cost in passes]
     calls = [counted(cost.calls, "call") for cost in passes]
     return "One pass: " + ", ".join(" → ".join(dict.fromkeys(pair)) for pair in (prices, times, calls))
@@ -75,6 +75,11 @@ def trade_off(evidence: EvidenceFigures) -> str:
     return f"{subject} {effect}."
 
 
+def _spell_dollars(amount: float) -> str:
+    """Whole cents would make $0.0137 look like $0.01."""
+    return f"${amount:.3f}".removesuffix("0") if 0.01 <= amount < 0.1 else dollars(amount)
+
+
 def _differ_notably(one: float, other: float) -> bool:
     return one != other and max(one, other) >= NOTABLE_RATIO * min(one, other)
 
@@ -84,8 +89,8 @@ def _spell_price(before: PassCost, after: PassCost) -> str:
     if old is None or new is None or not _differ_notably(old, new):
         return ""
     if new < old:
-        return f"saves {dollars(old - new)} a pass ({_share(old, new)})"
-    more = f"costs {dollars(new - old)} more a pass"
+        return f"saves {_spell_dollars(old - new)} a pass ({_share(old, new)})"
+    more = f"costs {_spell_dollars(new - old)} more a pass"
     return f"{more} ({round(new / old, 1):,g} times as much)" if old else more
 
 
@@ -108,7 +113,9 @@ def _spell_effect(evidence: EvidenceFigures, interval: tuple[float, float], *, i
     worst, best = interval
     if (evidence.holdout_best or evidence.best) == "min":
         worst, best = -best, -worst
-    worst_text, best_text = (end.lstrip("+-") for end in rounded_interval(worst, best))
+    ends = zip((worst, best), rounded_interval(worst, best), strict=True)
+    # One digit would make 15 points 20.
+    worst_text, best_text = (f"{abs(end):.0f}" if 10 <= abs(end) < 100 else text.lstrip("+-") for end, text in ends)
     if worst == best == 0:
         return "scores the same on these rows"
     if evidence.verdict == "better":

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
 from ...core.base.errors import Refused
-from ...core.base.wording import counted
-from ...core.evidence.finding import caution
+from ...core.base.wording import counted, dollars
+from ...core.dag.cells import is_notebook
+from ...core.evidence.finding import Finding, caution, remark
 from ...core.runs.model_calls import Models
 from ...core.studies.plan_parts import HoldoutUses
 from ..facts.result import CheckOutcome
@@ -17,6 +18,7 @@ from ..prompts.answer_table import AnswerTable
 from ..prompts.asking import CallAllowance, MissingRequest, broker_door, enter_with_door
 from ..prompts.calls import Answers, RecordedCall, by_digest, cost_of
 from ..prompts.figures import main_score_of
+from ..prompts.kernel_calls import is_unrecorded_kernel
 from ..prompts.scored_pass import ScoredPass, ScoreName
 from ..source.bases.base_code import BaseCode
 from .prompt_process import ReplayJob, ask_for_version, replay_version
@@ -42,6 +44,7 @@ class PromptRuns:
         self.table = table
         self.sent: list[RecordedCall] = []
         self._calls = calls
+        self._sent = [call for call in calls if not call.receipt.replayed]
         self._reruns = reruns
         recorded = reruns.recorded
         self._request = recorded.request
@@ -57,6 +60,17 @@ class PromptRuns:
             return result
         text = f"{self._request.file.name} sends other requests each time that it runs, so its rows cannot be followed"
         raise Refused(text, rule="no-rows", fix="give a seed to whatever draws its rows or its examples")
+
+    def remarks_on_spending(self) -> Iterator[Finding]:
+        """Say what the file and its base have sent. The price of a pass also counts what was replayed."""
+        if not self._sent:
+            return
+        text = f"This check has sent {counted(len(self._sent), 'call')}"
+        if price := cost_of(self._sent, self.table.models).dollars:
+            text += f", for {dollars(price)}"
+        if is_notebook(self._request.file.name) and is_unrecorded_kernel():
+            text += ", besides those of your cells. To pay only once, put `%load_ext hexdag_lab` in your first cell"
+        yield remark("model_calls", text)
 
     def allow(self, cost: float | None) -> CallAllowance:
         """Return what one comparison may spend."""
@@ -111,6 +125,7 @@ class PromptRuns:
                 process.receive()
         finally:  # also after an interrupt, nothing is paid twice
             sent = allowance.sent[first:]
+            self._sent += sent
             self.sent += sent
             answers = _with_calls(job.answers, sent)
             self.table.add(call for digest in by_digest(sent) for call in answers[digest])

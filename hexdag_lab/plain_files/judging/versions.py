@@ -31,7 +31,7 @@ from ...lab.history.version import FileVersion
 from ...lab.lab import DEFAULT_STORE
 from ...worker.files.stamps import Disk
 from ..prompts.answer_table import AnswerTable
-from ..prompts.kernel_calls import advise_recording, take_answers
+from ..prompts.kernel_calls import take_answers
 from ..source.bases.base_code import BaseCode
 from ..source.bases.base_settings import spell_names
 from ..source.bases.choosing import BaseName, ChosenBase, base_of_version, choose_base
@@ -204,12 +204,12 @@ class VersionJudge:
         code = self._code._replace(modules=modules, settings=settings_of_run(checked, self._code))
         read = Files(stamps_without_outputs(checked), self._request.directory, socket.gethostname())
         self._take_as_present(code)
-        if is_notebook(self._request.file.name):
-            self._remarks += advise_recording(checked.result.calls)
         key = self._key(checked.result.score if checked.result.inputs.has_saved_output else None)
         version = self._record(code)
         self._base = self._base and self._base.after_run(code, read)
         compared = self._compare(checked, read, report)
+        if checked.prompt_runs is not None:
+            self._remarks += checked.prompt_runs.remarks_on_spending()
         base = self._base_of(compared.comparison)
         comparison = None
         if base is not None and compared.comparison is not None:

@@ -195,7 +195,8 @@ def find_predictions(
     are_texts = any(isinstance(label, str) for label in labels)
     fitting = []
     for clock, values in _columns_beside(rows, score, sweep):
-        is_typed = any(isinstance(value, str) == are_texts for value in values)
+        # A number may be parsed as a text, but no number stands for a label that is a text.
+        is_typed = not are_texts or any(isinstance(value, str) for value in values)
         if is_typed and [_is_same(value, label) for value, label in zip(values, labels, strict=True)] == is_right:
             fitting.append((_purity(answers, values), fmean(map(mentions, answers, values)), clock, values))
     best = max(fitting, key=lambda fit: fit[:3], default=None)

@@ -23,6 +23,7 @@ from .sites import CodeStatement, callee_name
 from .words import mentions, words_of
 
 MAX_NAMED_ROWS = 5
+MIN_WORDY_ANSWERS = 2  #: one wrong answer may name its label by chance
 MIN_WORDS_OF_EXAMPLE = 3  #: a shorter input may be in a prompt by chance
 _DRAWS = {"sample", "shuffle", "choice", "choices", "permutation", "train_test_split"}
 _DATE_FORMATS = ("%Y-%m-%d", "%d.%m.%Y", "%m/%d/%Y", "%d/%m/%Y", "%B %d, %Y", "%d %B %Y")
@@ -75,7 +76,8 @@ def check_failed_calls(facts: PassFacts) -> Iterator[Finding]:
     errors = Counter(scored.calls[number].receipt.error for row in lost for number in row.calls)
     error = max(errors.keys() - {""}, key=lambda text: errors[text])
     text = f"The calls for {len(lost):,} of {counted(len(scored.rows), 'row')} have failed ({error})"
-    is_class = [scored.has_predictions and words_of(row.prediction) in facts.classes() for row in lost]
+    labels = {str(row.label) for row in scored.rows if row.label is not None}
+    is_class = [scored.has_predictions and str(row.prediction) in labels for row in lost]
     if any(row.mark is None for row in lost):
         text += ", and your score leaves these rows out"
     elif any(is_class) or any(row.mark != scored.worst_mark for row in lost):
@@ -123,6 +125,17 @@ def check_unparsed_answers(facts: PassFacts) -> Iterator[Finding]:
         yield _dropped(facts, dropped)
     elif classes and not scored.judge_calls:
         yield _outside_labels(facts, [row for row in answered if row.mark is not None], classes)
+    elif not scored.judge_calls:
+        yield from _wordy(facts, answered)
+
+
+def _wordy(facts: PassFacts, rows: list[AnsweredRow]) -> Iterator[Finding]:
+    """Where each row has a label of its own, only an answer that has the right one is known to be unparsed."""
+    wrong = (row for row in rows if row.mark == facts.scored.worst_mark)
+    wordy = [row for row in wrong if mentions(row.answer, row.label) and mentions(row.prediction, row.label)]
+    if len(wordy) >= MIN_WORDY_ANSWERS:
+        text = f"{len(wordy):,} answers have the right label, but count as wrong ({facts.name_rows(wordy)})"
+        yield caution("unparsed_answers", text, "parse the label out, or ask for it alone").at(facts.place_of_call())
 
 
 def _field_that_selects(facts: PassFacts) -> str | None:
@@ -161,11 +174,11 @@ def _outside_labels(facts: PassFacts, rows: list[AnsweredRow], classes: set[str]
         outside = [row for row in rows if str(row.prediction) not in labels and row.mark == scored.worst_mark]
         # Labels such as 0 and 1 are in no answer. But a default makes one class of all that it cannot read.
         if len(without_label) < len(rows) / 2:
-            guessed = [row for row in without_label if words_of(row.prediction) in classes]
+            guessed = [row for row in without_label if str(row.prediction) in labels]
     advice = "list the labels in the prompt, and ask for the label alone"
     if guessed and len({row.prediction for row in guessed}) == 1:
         text = f"Your code takes {counted(len(guessed), 'answer')} without any label for {guessed[0].prediction!r}"
-        advice = "count such an answer as wrong"
+        advice = "ask for the label alone, and count what you cannot parse as wrong, which may lower the score"
         return caution("unparsed_answers", f"{text} ({facts.name_rows(guessed)})", advice).at(scored.place)
     outside = [row for row in outside if row.mark == scored.worst_mark]
     if not outside or (not scored.has_predictions and any(row.mark != scored.worst_mark for row in without_label)):
@@ -185,7 +198,7 @@ def check_rows_in_prompt(facts: PassFacts) -> Iterator[Finding]:
     examples = _examples(facts)
     if shown := [row for row in scored.scored_rows if row.input in examples]:
         text = f"The prompt has {counted(len(shown), 'scored row')} among its examples ({facts.name_rows(shown)})"
-        advice = "take the examples from rows that you do not score, or write your own"
+        advice = "write examples of your own, or take them from rows that no version has scored"
         yield failed("rows_in_prompt", text, advice).at(facts.place_of_call())
     elif facts.has_label_in_prompt:
         text = "The requests change when the rows get other labels, so the model is told the answer"

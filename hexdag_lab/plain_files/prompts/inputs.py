@@ -14,6 +14,7 @@ from .words import PromptIndex, mentions, words_of
 NEARLY_ALL = 0.9
 SAMPLED_ROWS = 20
 MAX_COMPARED_PROMPTS = 20
+MAX_PROMPTS_FOR_ROW = 4
 
 
 class RowSource(NamedTuple):
@@ -130,7 +131,16 @@ def _is_made_of(column: _InputColumn, others: list[_InputColumn]) -> bool:
     tables = (other for other in earlier if other.clock < column.clock and not _is_id(other))
     parts.append([text for other in tables for text in other.asked])
     sample = column.asked[:SAMPLED_ROWS]
-    return any(all(any(_is_part(part, text) for part in texts) for text in sample) for texts in parts)
+    if any(_share_made_of(sample, texts) == 1 for texts in parts):
+        return True
+    # One function may also send other prompts for each row, such as a judge's, which lack its input.
+    sources = (other for other in earlier if other.clock < column.clock and not _is_id(other))
+    large = (other for other in sources if MAX_PROMPTS_FOR_ROW * len(other.asked) >= len(column.asked))
+    return any(MAX_PROMPTS_FOR_ROW * _share_made_of(sample, other.asked) >= 1 for other in large)
+
+
+def _share_made_of(texts: list[str], parts: list[str]) -> float:
+    return fmean(any(_is_part(part, text) for part in parts) for text in texts)
 
 
 def _may_fill(part: _InputColumn, column: _InputColumn) -> bool:

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
 from typing import Any
 
-from ...core.base.wording import counted
-from ...core.evidence.finding import Finding, remark
 from ...lab.kernel import in_kernel
 from ...model_calls import tap
 from ...model_calls.listener import CallListener, HeardCall
@@ -53,12 +50,9 @@ def record_calls_of(shell: Any) -> None:
     _calls.begin_cell()
 
 
-def advise_recording(calls: Sequence[RecordedCall]) -> Iterator[Finding]:
-    """Say how to pay once, if a check in a kernel has sent what its cells have probably just sent too."""
-    sent = sum(not call.receipt.replayed for call in calls)
-    if sent and in_kernel() and not _calls.is_recording:
-        text = f"This check has sent {counted(sent, 'call')}, besides those of your own cells"
-        yield remark("model_calls", f"{text}. To pay for each only once, put `%load_ext hexdag_lab` in your first cell")
+def is_unrecorded_kernel() -> bool:
+    """Return whether this is a kernel whose own calls a check has to send again."""
+    return in_kernel() and not _calls.is_recording
 
 
 def take_answers() -> Answers:

@@ -55,7 +55,7 @@ def fields_of(value: Any) -> Iterable[tuple[Any, Any]] | None:
     if isinstance(value, pd.Series):
         return zip(value.index.tolist(), value.tolist(), strict=True) if _is_row_of_frame(value) else None
     if is_own_object(value) and len(vars(value)) <= MAX_FIELDS:
-        return vars(value).items()
+        return dict(vars(value)).items()
     return None
 
 

@@ -123,7 +123,9 @@ class EditText(NamedTuple):
     @property
     def _mends_more_of_few_rows(self) -> bool:
         changes = self.comparison.evidence.row_changes
-        return changes is not None and changes.compared < MIN_TELLING_ROWS and changes.mended > changes.broken
+        if changes is None or changes.mended <= changes.broken:
+            return False
+        return changes.compared < MIN_TELLING_ROWS or self.comparison.keep_reason == "few_rows"
 
     @property
     def _is_cheaper(self) -> bool:
