@@ -23,7 +23,7 @@ _MODEL_AT_URL = re.compile(r"\w\S*")
 
 def add_options(group: argparse._ArgumentGroup) -> None:
     """Add `--with` and the options of its models."""
-    text = f"{_built_in_choices()}, claude[:MODEL], codex[:MODEL], openai:MODEL, './agent.sh {{prompt}}'; repeatable"
+    text = f"repeatable: {_built_in_choices()}, claude[:MODEL], codex[:MODEL], openai:MODEL or './agent.sh {{prompt}}'"
     group.add_argument("--with", dest="named", action="append", default=[], metavar="AGENT", help=text)
     text = "adds a reviewer; none: without the built-in three"
     group.add_argument("--reviewer", action="append", default=[], metavar="MODEL", help=text)

@@ -35,7 +35,7 @@ def run_with_skore(send, copy, request):
 
     checks.CHECKS.clear()
     checks.CHECKS["skore"] = check_with_skore
-    run_first(send, copy, request, False, lambda checked, modules: None, True)
+    run_first(send, copy, request, False, lambda checked, modules: None, True, {})
 
 
 def skore_issues(path):

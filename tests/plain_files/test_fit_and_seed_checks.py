@@ -48,7 +48,7 @@ def first_result(folder, cells, saved=None, outdated=()):
     request = file_request(folder / "model.ipynb", None, None)
     request = request._replace(file=request.file._replace(outdated_outputs=outdated))
     enter = partial(enter_private_copy, (), request.directory)
-    with cell_process(enter, run_first, request, False, describe_first_run, False) as process:
+    with cell_process(enter, run_first, request, False, describe_first_run, False, {}) as process:
         return process.receive()
 
 

@@ -33,7 +33,7 @@ def add(commands: Commands) -> None:
     improve.set_defaults(usage_error=improve.error, script_args=())
     # Each text fits one line of 80 columns, so that the help fits two screens.
     improve._option_string_actions["--help"].help = argparse.SUPPRESS  # its reader has found it
-    study = improve.add_argument_group("the study")
+    study = improve.add_argument_group()
     _add_file_options(study)
     add_options(study)
     _add_terms(study)
