@@ -188,7 +188,7 @@ NO_TABLE = {
 
 @pytest.mark.parametrize("text", NO_TABLE.values(), ids=NO_TABLE)
 def test_without_a_table_the_model_may_still_change(tmp_path, text):
-    plan, texts, _, _ = prepare_own(tmp_path, text)
+    plan, texts, _, _, _ = prepare_own(tmp_path, text)
     assert "Ridge()" in texts[plan.model.place.cell].splitlines()[plan.model.place.line - 1]
     assert plan.table == ""
     assert "not_run" in [finding.state for finding in plan.findings if finding.check == "label_leak"]
@@ -234,7 +234,7 @@ first = Ridge(2)
 search = GridSearchCV(Ridge(tol=0.01), {'alpha': [3, 9]}).fit(X_train, y_train)
 model = clone(search.best_estimator_).set_params(max_iter=50).fit(X_train, y_train)
 """
-    plan, texts, _, _ = prepare_own(tmp_path, READ + XY + SPLIT + models + SCORE)
+    plan, texts, _, _, _ = prepare_own(tmp_path, READ + XY + SPLIT + models + SCORE)
     assert "tol=0.01" in texts[plan.model.place.cell].splitlines()[plan.model.place.line - 1]
 
 

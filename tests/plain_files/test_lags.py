@@ -83,7 +83,7 @@ def with_wards():
 def test_only_the_lag_is_frozen_and_the_folds_have_no_test_label(tmp_path, name):
     text, frozen = LAGS[name]
     table = with_wards()
-    plan, _, _, inputs = prepare(write_script(tmp_path, READ + text + REST, table), folds=1)
+    plan, _, _, inputs, _ = prepare(write_script(tmp_path, READ + text + REST, table), folds=1)
     assert (plan.table, list(inputs["program"].program.lags)) == ("pd.read_csv('visits.csv')", frozen)
     assert [finding for finding in plan.findings if finding.state == "failed"] == []
     assert set(frozen) < set(plan.context.kept_calls)

@@ -113,7 +113,7 @@ def slow(test: Any) -> Any:
 
 @slow
 def test_a_search_without_a_chosen_limit_is_reopened_by_her_submit_and_her_propose(tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr("hexdag_lab.plain_files.study.options.short_search_seconds", lambda seconds: 0.1)
+    monkeypatch.setattr("hexdag_lab.plain_files.study.options.short_search_seconds", lambda *_, **__: 0.1)
     monkeypatch.setattr("hexdag_lab.plain_files.study.options.default_agents", list)
     with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
         study = hx.improve(write(tmp_path / "moons.ipynb", CELLS), lab=lab, folds=1)

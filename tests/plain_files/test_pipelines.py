@@ -103,7 +103,7 @@ def test_a_column_that_tells_the_label_can_be_allowed_and_what_is_stored_has_no_
     table["tax"] = (table.cost / 5).round(1)
     path = write_script(tmp_path, READ + XY + SPLIT + MODEL, table)
     for allowed, same in (((), ["a"]), (("tax",), ["a", "tax"])):
-        plan, _, _, inputs = prepare(path, allow_columns=allowed)
+        plan, _, _, inputs, _ = prepare(path, allow_columns=allowed)
         assert ("--allow-column tax" in plan.text("terminal")) == (not allowed)
         [read] = inputs["program"].starts[0].reads.values()
         stored, test = read.value.load(), inputs["test_rows"].fits[0].deal.scored
@@ -209,7 +209,7 @@ LEAKS = {
 
 @pytest.mark.parametrize(("text", "line"), LEAKS.values(), ids=LEAKS)
 def test_her_own_leak_is_named_and_the_study_starts_at_the_split(tmp_path, text, line):
-    plan, _, _, inputs = prepare(write_script(tmp_path, READ + text + MODEL), folds=1)
+    plan, _, _, inputs, _ = prepare(write_script(tmp_path, READ + text + MODEL), folds=1)
     [leak] = [finding for finding in plan.findings if finding.state == "failed"]
     assert (leak.file, leak.cell, leak.line) == (plan.file, None, line)
     check = "overlap" if "sample" in text else "label_in_features" if "rolling" in text else "label_leak"
@@ -245,7 +245,7 @@ def test_her_leak_leaves_the_verdict_unchecked_until_she_moves_it_below_the_spli
 def test_code_above_a_database_that_she_fills_may_not_change_since_its_query_is_replayed(tmp_path):
     fill = "import sqlite3\ndf['a'] *= 2\ndf.to_sql('t', sqlite3.connect('new.db'))\n"
     query = "df = pd.read_sql('select * from t', sqlite3.connect('new.db'))\n"
-    plan, texts, _, _ = prepare(write_script(tmp_path, READ + fill + query + XY + SPLIT + MODEL), folds=1)
+    plan, texts, _, _, _ = prepare(write_script(tmp_path, READ + fill + query + XY + SPLIT + MODEL), folds=1)
     assert (plan.table[:11], list(texts)) == ("pd.read_sql", [8, 14, 16])
 
 

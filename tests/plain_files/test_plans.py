@@ -35,7 +35,7 @@ def test_labels_may_be_a_column_that_is_encoded_after_the_split_and_scored_in_he
         "guess = first.predict(test[features])",
         "tools.report(guess, truth)",
     ]
-    plan, texts, _, inputs = prepared(write_notebook(tmp_path, cells))
+    plan, texts, _, inputs, _ = prepared(write_notebook(tmp_path, cells))
     assert (plan.metric, plan.cell, plan.model.cells, plan.doubts) == ("f1_score", 7, (4, 5, 6, 7), ())
     assert list(texts) == [1, 2, 3, 4, 5, 6, 7]
     assert inputs["metrics"] == [LibraryScorer("f1_score", {"average": "macro"}, 1)]
@@ -53,7 +53,7 @@ def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay
         "model.score(X_test, back)",
     ]
     (tmp_path / "old.csv").write_text("hers")
-    plan, texts, _, inputs = prepared(write_notebook(tmp_path, cells))
+    plan, texts, _, inputs, _ = prepared(write_notebook(tmp_path, cells))
     assert (plan.metric, plan.train_rows, plan.test_rows, plan.model.cells) == ("r2_score", 240, 80, (4, 5))
     assert list(texts) == [1, 2, 3, 4, 5]
     assert [other.cell for other in plan.others] == [4]
@@ -66,7 +66,7 @@ def test_test_rows_that_are_split_again_stay_out_of_the_folds_and_her_files_stay
 
 def test_one_cell_may_have_it_all_and_a_name_with_the_true_labels_and_duplicates_are_named(tmp_path):
     text = f"{LOAD}\n{TWICE}\n{XY}\nkept = np.sort(y)\n{SPLIT}\nprint(kept.mean())\n{MODEL}"
-    plan, texts, _, _ = prepared(write_notebook(tmp_path, [text]))
+    plan, texts, _, _, _ = prepared(write_notebook(tmp_path, [text]))
     assert texts == {1: text}
     assert plan.context.fixed.splitlines()[-1].startswith("X_train, X_test, y_train, y_test =")
     assert ["true test labels in kept," in plan.doubts[0], "duplicates" in plan.doubts[1]] == [True, True]
@@ -78,7 +78,7 @@ def test_a_script_with_cells_changes_whole_cells_and_she_can_choose_others(tmp_p
     (path := tmp_path / "circle.py").write_text(text)
     line = text.splitlines().index(MODEL.splitlines()[0]) + 1
     assert prepared(path).texts[line] == MODEL + "\n"
-    plan, texts, _, _ = prepared(path, f"{line + 4}:recall", f"{line}-{line + 1}")
+    plan, texts, _, _, _ = prepared(path, f"{line + 4}:recall", f"{line}-{line + 1}")
     assert (plan.metric, texts) == ("recall_score", {line: "".join(MODEL.splitlines(keepends=True)[:2])})
 
 
