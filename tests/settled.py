@@ -38,7 +38,7 @@ class SettledPart(NamedTuple):
         return checkout.difference(self.files) if self.follows_imports else checkout.changed_file(self.files)
 
 
-_OF_FILES = "lab/history lab/pull lab/tidying plain_files worker/scores"
+_OF_FILES = "built_in_agents/prompt_writer lab/history lab/pull lab/tidying plain_files worker/scores"
 _FILE_COMMANDS = "check_file.py file_history.py fix_file.py improve_file.py smaller.py"
 _FILE_SCREENS = """model/cell_waves* model/file_* model/report_cell.py session/file_* session/followed_file.py
 session/study_cell.py notebook/history_outputs.py notebook/study_outputs.py notebook/version_offers.py static/file/*
@@ -59,7 +59,7 @@ _TESTS_OF_SERVER_STORES = (
 _TESTS_OF_FILE_COMMANDS = (
     r"tests/cli/test_(built_in_agents|check|check_edits|fewer_parts|improve_file|improve_waits|pull_request)\.py"
 )
-_TESTS_OF_FILE_SCREENS = r"tests/browser/test_(check_cell|history|one_cell|parts)\.py"
+_TESTS_OF_FILE_SCREENS = r"tests/browser/test_(check_cell|history|one_cell|parts|prompt_card)\.py"
 
 PARTS = (
     SettledPart(
@@ -86,9 +86,13 @@ PARTS = (
         tests=rf"tests/(plain_files|prompts)/|{_TESTS_OF_FILE_COMMANDS}",
     ),
     SettledPart(
-        name="the built-in agents",
+        name="the tuner and the feature finder",
         commit="564cc6a2",
-        files=("hexdag_lab/built_in_agents/*", "tests/tuner/*", "tests/feature_finder/*"),
+        files=tuple(
+            f"{folder}/{agent}/*"
+            for folder in ("hexdag_lab/built_in_agents", "tests")
+            for agent in ("tuner", "feature_finder")
+        ),
         tests=r"tests/(tuner|feature_finder)/",
     ),
     SettledPart(

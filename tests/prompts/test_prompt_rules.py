@@ -11,7 +11,7 @@ import pytest
 
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.evidence.finding import failed
-from hexdag_lab.core.evidence.row_changes import PassCost
+from hexdag_lab.core.evidence.row_changes import CostOfPass
 from hexdag_lab.core.runs.model_calls import Models
 from hexdag_lab.core.studies.plan_parts import PromptFacts
 from hexdag_lab.core.studies.prompt_literals import literals_in, with_template
@@ -143,7 +143,7 @@ def test_rows_that_share_a_call_or_an_input_stay_together():
 
 def test_a_row_keeps_its_half_when_others_are_added():
     first = deal_rows(rows_of(60))
-    earlier = PromptFacts((), PassCost(0, None, 0), 0, keys_of(first.open), keys_of(first.hidden))
+    earlier = PromptFacts((), CostOfPass(0, None, 0), 0, keys_of(first.open), keys_of(first.hidden))
     later = deal_rows(rows_of(90), earlier)
     assert inputs_of(first.open) < inputs_of(later.open)
     assert inputs_of(first.hidden) < inputs_of(later.hidden)

@@ -10,7 +10,7 @@ from hexdag_lab.built_in_agents.prompt_writer.layouts import layout_ideas
 from hexdag_lab.built_in_agents.prompt_writer.places import PlacedPrompt
 from hexdag_lab.built_in_agents.prompt_writer.wording import prompt_from
 from hexdag_lab.core.base.errors import Refused
-from hexdag_lab.core.evidence.row_changes import PassCost
+from hexdag_lab.core.evidence.row_changes import CostOfPass
 from hexdag_lab.core.runs.model_calls import ModelRoute
 from hexdag_lab.core.studies.file_plan import FilePlan
 from hexdag_lab.core.studies.plan_parts import PromptFacts
@@ -107,7 +107,7 @@ def plan_with(prompt, seconds=1.0):
 
 
 def test_each_built_in_agent_keeps_to_its_kind_of_file():
-    of_prompt, of_table = plan_with(PromptFacts((), PassCost(30, 0.1, 60))), plan_with(None)
+    of_prompt, of_table = plan_with(PromptFacts((), CostOfPass(30, 0.1, 60))), plan_with(None)
     assert [agent.id for agent in StudyOptions().team(plan=of_prompt)] == built_in_names(of_prompt) == ["prompts"]
     assert [agent.id for agent in StudyOptions().team(plan=of_table)] == built_in_names(of_table)
     for plan, agent in ((of_prompt, "tuner"), (of_table, "prompts")):
@@ -116,10 +116,10 @@ def test_each_built_in_agent_keeps_to_its_kind_of_file():
 
 
 def test_the_plan_has_the_price_and_the_limits_suit_a_slow_model():
-    plan = with_limit(plan_with(PromptFacts((), PassCost(30, 0.1, 120)), seconds=120), 0.25)
+    plan = with_limit(plan_with(PromptFacts((), CostOfPass(30, 0.1, 120)), seconds=120), 0.25)
     assert "costs about $0.10, for 30 calls" in dict(plan.rows())["Cost"]
     assert [finding.check for finding in plan.findings if finding.is_problem] == ["cost"]
     options = StudyOptions(is_short_search=True)
     assert (options.time_limit_for(plan), options.timeout_for(plan)) == (3600, 1200)
     with pytest.raises(Refused, match="unknown"):
-        with_limit(plan_with(PromptFacts((), PassCost(30, None, 1, ("local",)))), 0)
+        with_limit(plan_with(PromptFacts((), CostOfPass(30, None, 1, ("local",)))), 0)

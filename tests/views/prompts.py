@@ -7,14 +7,14 @@ from pathlib import Path
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
-from hexdag_lab.core.evidence.row_changes import ChangedRow, PassCost, RowChanges, row_changes
+from hexdag_lab.core.evidence.row_changes import ChangedRow, CostOfPass, RowChanges, row_changes
 from hexdag_lab.lab.histories import open_history
 from hexdag_lab.lab.history.history import FileHistory
 from hexdag_lab.lab.history.reading import read_code
 
-LARGE = PassCost(300, 0.12, 90.0, ("large",))
-SMALL = PassCost(300, 0.03, 41.0, ("small",))
-UNPRICED = PassCost(300, None, 90.0, ("flan",))
+LARGE = CostOfPass(300, 0.12, 90.0, ("large",))
+SMALL = CostOfPass(300, 0.03, 41.0, ("small",))
+UNPRICED = CostOfPass(300, None, 90.0, ("flan",))
 HOSTILE = "[red]<img src=x onerror=alert(1)> {text} `a`\x1b[2J\n# Better"
 INPUT = "Where is my new card"
 TASK = "Sort the message of a bank's customer into one of our queues, and do not explain why. " * 3
@@ -23,7 +23,7 @@ NEW_PROMPT = f'PROMPT = "{TASK}Answer with the intent only. {{text}}"'
 
 
 def changes_of(
-    mended: int = 18, broken: int = 7, compared: int = 300, before: PassCost = LARGE, after: PassCost = LARGE
+    mended: int = 18, broken: int = 7, compared: int = 300, before: CostOfPass = LARGE, after: CostOfPass = LARGE
 ) -> RowChanges:
     """The mended rows have even numbers, and the broken ones odd numbers."""
     rows = [ChangedRow(2 * n, 1, f"{INPUT} {n}?", "arrival", "lost_card", "arrival") for n in range(mended)]
@@ -38,7 +38,7 @@ def evidence_of(changes: RowChanges, verdict: str = "better", interval: tuple[fl
     return Evidence("", "", "accuracy_score", "max", 0.8, after, 0, verdict=verdict, **figures)
 
 
-def score_of(cost: PassCost = LARGE, rows: int = 300, value: float = 0.8) -> MainScore:
+def score_of(cost: CostOfPass = LARGE, rows: int = 300, value: float = 0.8) -> MainScore:
     return MainScore("accuracy_score", value, "max", "", "intent", rows, (0.75, 0.84), cost=cost)
 
 

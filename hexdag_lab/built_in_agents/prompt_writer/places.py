@@ -23,7 +23,7 @@ from ...lab.study.experiment import Experiment
 from ...lab.study.study import Study
 from .helpers import with_new_helper
 
-Submission = dict[str, Any]
+PromptSubmission = dict[str, Any]
 _CODE = "node.py"  #: the key under which a definition is read as Python
 
 
@@ -31,14 +31,14 @@ class PlacedPrompt(NamedTuple):
     """The longest text of a prompt. `write` returns the arguments of `Study.submit` for another one."""
 
     written: PromptTemplate
-    write: Callable[[PromptTemplate], Submission]
+    write: Callable[[PromptTemplate], PromptSubmission]
 
     @property
     def template(self) -> PromptTemplate:
         """It without the indentation that the code takes off, or that means nothing."""
         return self.written._replace(text=dedent(self.written.text))
 
-    def submission(self, template: PromptTemplate) -> Submission:
+    def submission(self, template: PromptTemplate) -> PromptSubmission:
         """Return the arguments for a new `template`, indented as the old one."""
         margins = [re.findall(r"^([ \t]*)\S", text, re.MULTILINE) for text in (self.written.text, self.template.text)]
         margin = margins[0][0].removesuffix(margins[1][0]) if margins[0] else ""
@@ -66,7 +66,7 @@ def _in_file(facts: PromptFacts, experiment: Experiment) -> PlacedPrompt:
     return max(found, key=lambda prompt: len(prompt.written.text))
 
 
-def _write_region(key: int | str, region: str, literal: StringLiteral, template: PromptTemplate) -> Submission:
+def _write_region(key: int | str, region: str, literal: StringLiteral, template: PromptTemplate) -> PromptSubmission:
     return {"cells" if isinstance(key, int) else "files": {key: with_template(key, region, literal, template)}}
 
 
@@ -103,9 +103,9 @@ def _sent_prompts(study: Study, experiment: Experiment) -> dict[str, list[str]]:
     return of_nodes
 
 
-def _write_nodes(places: Sequence[_NodePrompt], template: PromptTemplate) -> Submission:
+def _write_nodes(places: Sequence[_NodePrompt], template: PromptTemplate) -> PromptSubmission:
     """The nodes for the open rows and for the holdout may each have the prompt."""
-    submission: Submission = {}
+    submission: PromptSubmission = {}
     for place in places:
         if not any(place.node in by_node for by_node in submission.values()):  # a parameter wins over its default
             submission.setdefault(place.argument, {})[place.node] = place.write(template)

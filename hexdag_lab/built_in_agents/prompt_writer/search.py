@@ -16,7 +16,7 @@ from ...lab.study.study import Study
 from ...lab.study.wrong_rows import WrongRows
 from .asking import ask
 from .layouts import are_classes, layout_ideas
-from .places import PlacedPrompt, Submission, find_prompt
+from .places import PlacedPrompt, PromptSubmission, find_prompt
 from .wording import prompt_from, question_about
 
 MAX_EXPERIMENTS = 7  #: with the hidden half, that makes eight passes
@@ -45,7 +45,7 @@ class PromptSearch:
         self._own = [experiment for experiment in study.experiments if experiment.by == study.agent]
         self._lacks_money = False
 
-    def next_change(self) -> Submission | None:
+    def next_change(self) -> PromptSubmission | None:
         """Return the next experiment. Without one, the writer is done, unless it only waits for a score."""
         study = self._study
         if any(experiment.state is NodeState.RUNNING for experiment in self._own):
@@ -79,7 +79,7 @@ class PromptSearch:
         found = find_prompt(self._study, experiment) if experiment in self._own else None
         return (found or parent).template
 
-    def _changes(self, parent: Experiment, prompt: PlacedPrompt) -> Iterator[Submission]:
+    def _changes(self, parent: Experiment, prompt: PlacedPrompt) -> Iterator[PromptSubmission]:
         wrong = self._study.wrong_rows(parent)
         if not self._study.wrong_rows("best").rows:
             return

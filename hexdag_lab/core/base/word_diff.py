@@ -16,7 +16,7 @@ _HUNK = re.compile(r"@@ -\d+(?:,(\d+))? \+\d+(?:,(\d+))? @@")
 _WORD = re.compile(r"\\.|\d+\.\d+|[^\W\u2e80-\u9fff]{1,30}|\S")
 _SMALL_GAP = re.compile(r"[^\w\n]{0,3}")
 
-Span = tuple[int, int]
+WordSpan = tuple[int, int]
 
 
 class Stretch(NamedTuple):
@@ -108,11 +108,11 @@ def compare_words(old: str, new: str) -> tuple[tuple[Stretch, ...], tuple[Stretc
     return _cut_at(old, before, 0), _cut_at(new, after, 0)
 
 
-def _changed_spans(old: str, new: str) -> tuple[list[Span], list[Span]]:
+def _changed_spans(old: str, new: str) -> tuple[list[WordSpan], list[WordSpan]]:
     was = list(_WORD.finditer(old))
     now = list(_WORD.finditer(new))
-    before: list[Span] = []
-    after: list[Span] = []
+    before: list[WordSpan] = []
+    after: list[WordSpan] = []
     for a, b, c, d in _differences([word[0] for word in was], [word[0] for word in now]):
         _add_span(before, old, was, a, b)
         _add_span(after, new, now, c, d)
@@ -141,7 +141,7 @@ def _count_equal(one: Sequence[str], other: Sequence[str]) -> int:
     return next(unequal, min(len(one), len(other)))
 
 
-def _add_span(spans: list[Span], text: str, words: list[re.Match[str]], first: int, last: int) -> None:
+def _add_span(spans: list[WordSpan], text: str, words: list[re.Match[str]], first: int, last: int) -> None:
     if first < last:
         start = words[first].start()
         end = words[last - 1].end()
@@ -152,7 +152,7 @@ def _add_span(spans: list[Span], text: str, words: list[re.Match[str]], first: i
     spans.append((start, end))
 
 
-def _cut_at(line: str, spans: Sequence[Span], offset: int) -> tuple[Stretch, ...]:
+def _cut_at(line: str, spans: Sequence[WordSpan], offset: int) -> tuple[Stretch, ...]:
     """`offset` is where the line begins in the text that the spans are of."""
     stretches = []
     done = 0

@@ -9,7 +9,7 @@ from ..base.wording import counted, dollars, listed, shortened, span
 from ..runs.model_calls import advise_price
 from .digits import rounded_interval
 from .figures import EvidenceFigures
-from .row_changes import PassCost, RowChanges
+from .row_changes import CostOfPass, RowChanges
 
 PriceChange = Literal["cheaper", "dearer"]
 
@@ -18,7 +18,7 @@ MAX_MODELS = 3  #: that a sentence names
 MAX_MODEL_LENGTH = 60
 
 
-def cost_line(after: PassCost | None, before: PassCost | None = None) -> str:
+def cost_line(after: CostOfPass | None, before: CostOfPass | None = None) -> str:
     """Return "One pass: $0.12 → $0.03, 90 s → 41 s, 300 calls"; "" if that is not known."""
     if after is None:
         return ""
@@ -29,7 +29,7 @@ def cost_line(after: PassCost | None, before: PassCost | None = None) -> str:
     return "One pass: " + ", ".join(" → ".join(dict.fromkeys(pair)) for pair in (prices, times, calls))
 
 
-def price_advice(after: PassCost | None, before: PassCost | None = None, *, usage: str = "{}") -> str:
+def price_advice(after: CostOfPass | None, before: CostOfPass | None = None, *, usage: str = "{}") -> str:
     """Return the line that sets an unknown price; "" if all are known. `usage` is the call that gets the lab."""
     passes = [cost for cost in (after, before) if cost is not None]
     priced = {model for cost in passes if cost.dollars is not None for model in cost.models}
@@ -40,7 +40,7 @@ def price_advice(after: PassCost | None, before: PassCost | None = None, *, usag
     return f"To set a price, in dollars for a million tokens in and out: {usage.format(advise_price(model))}"
 
 
-def spell_models(cost: PassCost) -> str:
+def spell_models(cost: CostOfPass) -> str:
     """Return "`small` and `judge`"; "" if no name is known."""
     names = [shortened(safe_line(model), MAX_MODEL_LENGTH).replace("`", "'") for model in cost.models if model]
     return listed([f"`{name}`" for name in names], most=MAX_MODELS)
@@ -84,7 +84,7 @@ def _differ_notably(one: float, other: float) -> bool:
     return one != other and max(one, other) >= NOTABLE_RATIO * min(one, other)
 
 
-def _spell_price(before: PassCost, after: PassCost) -> str:
+def _spell_price(before: CostOfPass, after: CostOfPass) -> str:
     old, new = before.dollars, after.dollars
     if old is None or new is None or not _differ_notably(old, new):
         return ""
@@ -94,7 +94,7 @@ def _spell_price(before: PassCost, after: PassCost) -> str:
     return f"{more} ({round(new / old, 1):,g} times as much)" if old else more
 
 
-def _spell_time(before: PassCost, after: PassCost) -> str:
+def _spell_time(before: CostOfPass, after: CostOfPass) -> str:
     old, new = before.seconds, after.seconds
     if abs(new - old) < 1 or not _differ_notably(old, new):
         return ""

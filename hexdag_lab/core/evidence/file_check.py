@@ -14,7 +14,7 @@ from ..runs.model_errors import ModelErrors
 from .evidence import Evidence
 from .finding import Finding, first_mistake, worst_first
 from .keep_rule import REASONS_TO_KEEP, KeepReason
-from .row_changes import PassCost
+from .row_changes import CostOfPass
 from .saved_inputs import SavedInputs, SavedModelUse
 
 
@@ -45,7 +45,7 @@ class MainScore:
     visible_gain: float | None = None
     cell: int | None = None
     line: int | None = None
-    cost: PassCost | None = None
+    cost: CostOfPass | None = None
 
 
 @record

@@ -11,7 +11,7 @@ MAX_TEXT_LENGTH = 2_000  #: characters of an input, a label or an answer
 
 
 @record
-class PassCost:
+class CostOfPass:
     """One pass of a version over its rows, as if no call were replayed.
 
     Attributes:
@@ -66,8 +66,8 @@ class RowChanges:
     broken: int = 0
     compared: int = 0
     left_out: int = 0
-    before: PassCost | None = None
-    after: PassCost | None = None
+    before: CostOfPass | None = None
+    after: CostOfPass | None = None
 
     def to_dict(self) -> dict[str, Any]:
         """Return it as plain data, for JSON. Agents and pull requests read that, so it has no text of a row."""
@@ -94,8 +94,8 @@ def row_changes(
     compared: int,
     *,
     left_out: int = 0,
-    before: PassCost | None = None,
-    after: PassCost | None = None,
+    before: CostOfPass | None = None,
+    after: CostOfPass | None = None,
 ) -> RowChanges:
     """Count all rows that have changed, and keep as many as a report can hold."""
     mended = sum(row.gain > 0 for row in changed)

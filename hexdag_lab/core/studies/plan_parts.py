@@ -9,7 +9,7 @@ from ..base.codec import STORED_AS, record
 from ..dag.cells import Prompts
 from ..evidence.caveat import Caveat, caveats_of
 from ..evidence.digits import rounded_change
-from ..evidence.row_changes import PassCost
+from ..evidence.row_changes import CostOfPass
 from ..runs.files import Files
 from .prompt_template import TemplateStyle
 
@@ -278,7 +278,7 @@ class PromptFacts:
     """
 
     texts: tuple[PromptText, ...]
-    experiment: PassCost
+    experiment: CostOfPass
     limit: float = 0.0
     open_rows: str = ""
     hidden_rows: str = ""

@@ -12,7 +12,7 @@ from ..dag.cells import Prompts
 from ..evidence.caveat import Caveat, as_caveats, as_findings, caveats_of
 from ..evidence.digits import rounded
 from ..evidence.finding import Finding, Reader, caution, sentences, worst_first
-from ..evidence.row_changes import PassCost
+from ..evidence.row_changes import CostOfPass
 from ..evidence.study_note import StudyNote as StudyNote  # stores and programs name it here
 from ..runs.experiment import Fingerprint
 from ..runs.metrics import Direction, better
@@ -116,7 +116,7 @@ class StudyCalls:
     row_callers: FrozenDict[int] = FrozenDict()
     hidden_cost: Fraction = Fraction(0)
     are_made: bool = False
-    recorded: PassCost | None = None
+    recorded: CostOfPass | None = None
 
     @property
     def one_pass_cost(self) -> Fraction:

@@ -11,7 +11,7 @@ from ...core.base.secrets import masked_text
 from ...core.evidence.figures import HoldoutVerdict
 from ...core.evidence.file_check import BaseComparison, FileCheck
 from ...core.evidence.file_history import FileVersionScored, RecordedScore, VersionOrigin
-from ...core.evidence.row_changes import PassCost
+from ...core.evidence.row_changes import CostOfPass
 from .code import FileCode
 from .diffs import unified_diff
 from .settings import settings_of_release_05
@@ -145,7 +145,7 @@ class FileVersion:
         return self._load(blobs[-1]) if blobs else None
 
     @property
-    def cost(self) -> PassCost | None:
+    def cost(self) -> CostOfPass | None:
         """What a pass cost at its latest check; None if it calls no model, or was not checked.
 
         :meta private:"""

@@ -22,7 +22,7 @@ from ..facts.recorded_run import record_run
 from ..facts.result import CheckOutcome, FixHint
 from ..facts.run_inputs import InputWatch
 from ..facts.variant import Suspicion
-from ..prompts.calls import Answers, RecordedCall
+from ..prompts.calls import RecordedAnswers, RecordedCall
 from ..prompts.recorders import FirstRunRecorder, spool_in
 from ..prompts.unseen import explain_unseen_calls
 from ..prompts.values import MIN_ROWS
@@ -45,7 +45,7 @@ def run_first(
     will_rerun: bool,
     describe: Callable[[CheckedRun, list[str]], object],
     finds_errors: bool,
-    answers: Answers,
+    answers: RecordedAnswers,
 ) -> None:
     """Send the `CheckOutcome`, the `RecordedRun` or None, the `ModelErrors` or None, and then the `PlanDraft`.
 

@@ -26,7 +26,7 @@ from ...worker.files.stamps import Disk, status
 from ...worker.files.watch import FileRead, stamps_of
 from ...worker.sandbox.confine import obstacle
 from ..prompts.answer_table import AnswerTable
-from ..prompts.calls import Answers, decode_calls
+from ..prompts.calls import RecordedAnswers, decode_calls
 from ..prompts.recorders import spool_in
 from ..running.confinement.child import CellProcess, CellProgress, Sender, cell_process
 from ..running.confinement.isolation import isolate, seen_from
@@ -300,7 +300,12 @@ def _keeping_answers(process: CellProcess, table: AnswerTable) -> Iterator[None]
 
 
 def _run_first(
-    send: Sender, copy: PrivateCopy, request: FileRequest, will_rerun: bool, finds_errors: bool, answers: Answers
+    send: Sender,
+    copy: PrivateCopy,
+    request: FileRequest,
+    will_rerun: bool,
+    finds_errors: bool,
+    answers: RecordedAnswers,
 ) -> None:
     from .first_process import run_first
     from .version_runs.process import describe_first_run

@@ -18,7 +18,7 @@ from ...core.dag.code.own_code import THIS, package_of
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.evidence.finding import Finding
-from ...core.evidence.row_changes import PassCost
+from ...core.evidence.row_changes import CostOfPass
 from ...core.machine.model_calls.passes import MAX_FAILED_SHARE
 from ...core.runs.files import Files
 from ...core.runs.model_calls import Models
@@ -76,7 +76,7 @@ def plan_prompt_study(
         first_run=FirstRunFacts(None if outcome.inputs.is_copied else "none", packages=packages, sources=sources),
         cell_names=CellNames(file.prompts, tuple(_first_lines(file, cells))),
         uses=HoldoutUses(scored.rows_key(), scored.predictions_key()),
-        prompt=PromptFacts(texts, PassCost(0, None, 0.0), float(DEFAULT_COST)),
+        prompt=PromptFacts(texts, CostOfPass(0, None, 0.0), float(DEFAULT_COST)),
     )
     plan = with_halves(plan.with_findings(*outcome.findings), scored, deal_rows(counted_rows(scored)), models)
     return PreparedFile(plan, cells, files, {})
@@ -97,7 +97,7 @@ def with_halves(
     return replace(plan, train_rows=len(halves.open), test_rows=len(halves.hidden), seconds=cost.seconds, prompt=prompt)
 
 
-def cost_of_rows(scored: ScoredPass, rows: Sequence[AnsweredRow], models: Models) -> PassCost:
+def cost_of_rows(scored: ScoredPass, rows: Sequence[AnsweredRow], models: Models) -> CostOfPass:
     """Return what a pass over some of the rows costs."""
     return cost_of(scored._replace(rows=tuple(rows)).own_calls(), models)
 

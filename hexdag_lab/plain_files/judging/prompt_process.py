@@ -21,7 +21,7 @@ from ...model_calls.request import ModelRequest
 from ..facts.recorded_run import RecordedRun
 from ..facts.variant import Variant
 from ..prompts.asking import MissingRequest
-from ..prompts.calls import Answers, RecordedCall
+from ..prompts.calls import RecordedAnswers, RecordedCall
 from ..prompts.reading import read_pass
 from ..prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
 from ..prompts.row_files import find_row_files
@@ -50,7 +50,7 @@ class ReplayJob(NamedTuple):
         wanted: The score to read.
     """
 
-    answers: Answers
+    answers: RecordedAnswers
     own_calls: Sequence[RecordedCall]
     wanted: ScoreName
 
@@ -143,7 +143,7 @@ def _replay(
         TracedRun(recorded, variant, root, tracer).run_with(recorder, isolation)
 
 
-def _stand_in_for(request: ModelRequest, answers: Answers) -> CallTicket:
+def _stand_in_for(request: ModelRequest, answers: RecordedAnswers) -> CallTicket:
     """Any answer of the same kind lets the code go on to its other requests, so that they can be priced."""
     is_stream = bool(request.body.get("stream"))
     for call, *_ in answers.values():

@@ -16,7 +16,7 @@ from ..facts.result import CheckOutcome
 from ..facts.variant import Variant
 from ..prompts.answer_table import AnswerTable
 from ..prompts.asking import CallAllowance, MissingRequest, broker_door, enter_with_door
-from ..prompts.calls import Answers, RecordedCall, by_digest, cost_of
+from ..prompts.calls import RecordedAnswers, RecordedCall, by_digest, cost_of
 from ..prompts.figures import main_score_of
 from ..prompts.kernel_calls import is_unrecorded_kernel
 from ..prompts.scored_pass import ScoredPass, ScoreName
@@ -161,6 +161,6 @@ def _replay(reruns: Reruns, variant: Variant, job: ReplayJob) -> ScoredPass | li
     return result
 
 
-def _with_calls(answers: Answers, calls: Sequence[RecordedCall]) -> Answers:
+def _with_calls(answers: RecordedAnswers, calls: Sequence[RecordedCall]) -> RecordedAnswers:
     more = {digest: [*answers.get(digest, ()), *equal] for digest, equal in by_digest(calls).items()}
     return {**answers, **more}

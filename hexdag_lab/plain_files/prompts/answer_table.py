@@ -10,7 +10,7 @@ from functools import cached_property
 from ...core.base.errors import HexdagError
 from ...core.runs.model_calls import DEFAULT_MODELS, Models
 from ...lab.history.history import FileHistory
-from .calls import Answers, RecordedCall, by_digest, decode_calls, encode_calls
+from .calls import RecordedAnswers, RecordedCall, by_digest, decode_calls, encode_calls
 
 MAX_AGE_SECONDS = 24 * 3600  #: by which an answer of the base may be older than those of the edit
 
@@ -25,7 +25,7 @@ class AnswerTable:
     """
 
     def __init__(
-        self, history: FileHistory | None = None, models: Models = DEFAULT_MODELS, seen: Answers | None = None
+        self, history: FileHistory | None = None, models: Models = DEFAULT_MODELS, seen: RecordedAnswers | None = None
     ) -> None:
         self.models = models
         self._history = history if models.text else None
@@ -40,7 +40,7 @@ class AnswerTable:
                 answers |= by_digest(decode_calls(zlib.decompress(batch)))
         return answers
 
-    def answers(self) -> Answers:
+    def answers(self) -> RecordedAnswers:
         """Return what the first run of the file need not ask."""
         return {**self._stored, **self._seen}
 
@@ -61,7 +61,7 @@ class AnswerTable:
             with suppress(HexdagError, OSError):  # the check says that it cannot keep its history
                 self._history.record_answers(zlib.compress(batch))
 
-    def answers_beside(self, edit: Sequence[RecordedCall]) -> Answers:
+    def answers_beside(self, edit: Sequence[RecordedCall]) -> RecordedAnswers:
         """Return the answers that a base may use, if it is compared with a run that has made these calls.
 
         Providers change their models. So an answer does not count if it is a day older, or of another served model."""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ...core.base.codec import decode, encode
 from ...core.base.errors import SchemaError
-from ...core.evidence.row_changes import PassCost
+from ...core.evidence.row_changes import CostOfPass
 from ...core.machine.model_calls.ledger import CallEntry
 from ...core.runs.model_calls import DEFAULT_MODELS, CallReceipt, CallSource, CallText, Models
 from ...core.runs.value import Kept
@@ -90,12 +90,12 @@ class RecordedCall(NamedTuple):
         return replace(receipt, price=price_at(rates, TokenUsage(receipt.input_tokens, receipt.output_tokens or 0)))
 
 
-Answers = Mapping[str, Sequence[RecordedCall]]
+RecordedAnswers = Mapping[str, Sequence[RecordedCall]]
 """By the digest of a request. Equal requests of one run each have their own answer, in order."""
 
 
 def by_digest(calls: Iterable[RecordedCall]) -> dict[str, list[RecordedCall]]:
-    """Return some calls as `Answers`."""
+    """Return some calls as `RecordedAnswers`."""
     answers: dict[str, list[RecordedCall]] = {}
     for call in calls:
         answers.setdefault(call.digest, []).append(call)
@@ -116,13 +116,13 @@ def decode_calls(data: bytes) -> Iterator[RecordedCall]:
             yield RecordedCall(digest, address, at, decode(receipt), CallTexts(*texts), is_transient)
 
 
-def cost_of(calls: Sequence[RecordedCall], models: Models) -> PassCost:
+def cost_of(calls: Sequence[RecordedCall], models: Models) -> CostOfPass:
     """Return what some calls cost if none is replayed."""
     receipts = [call.receipt_at(models) for call in calls if not call.has_failed]
     prices = [receipt.price for receipt in receipts if receipt.price is not None]
     dollars = float(sum(prices)) if len(prices) == len(receipts) else None
     names = tuple(dict.fromkeys(call.receipt.model for call in calls))
-    return PassCost(len(receipts), dollars, round(sum(receipt.seconds for receipt in receipts), 2), names)
+    return CostOfPass(len(receipts), dollars, round(sum(receipt.seconds for receipt in receipts), 2), names)
 
 
 def list_calls(calls: Sequence[RecordedCall], models: Models) -> CallList:

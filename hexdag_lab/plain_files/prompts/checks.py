@@ -16,7 +16,7 @@ from ...core.evidence.finding import Finding, caution, failed, not_run, passed, 
 from .alignment import AlignedScore
 from .calls import RecordedCall
 from .labels import tell_each_other
-from .probe import ProbeResult
+from .probe import ReplayProbe
 from .row_map import RowMap
 from .scored_pass import AnsweredRow, ScoredPass, ScoreName
 from .sites import CodeStatement, callee_name
@@ -41,7 +41,7 @@ class PassFacts(NamedTuple):
     scored: ScoredPass
     rows: RowMap
     score: AlignedScore
-    probed: ProbeResult
+    probed: ReplayProbe
     has_label_in_prompt: bool
     rivals: Sequence[ScoreName]
     locate: Callable[[CodeStatement], Place]

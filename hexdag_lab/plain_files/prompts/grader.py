@@ -20,7 +20,7 @@ from ...model_calls.formats import format_of
 from .calls import RecordedCall
 from .recorders import without_volatile
 from .row_map import RowMap
-from .sites import CodeStatement, Position, callee_name, position_of
+from .sites import CodePosition, CodeStatement, callee_name, position_of
 from .tracer import ValueTracer
 from .values import Scalar
 from .words import mentions
@@ -167,7 +167,7 @@ def _around(node: ast.AST, statement: ast.stmt) -> ast.AST:
     return next((part for part in (*parts, *arguments) if node in ast.walk(part)), node)
 
 
-def _text_of(statement: CodeStatement, node: ast.AST, asking: Collection[Position]) -> str:
+def _text_of(statement: CodeStatement, node: ast.AST, asking: Collection[CodePosition]) -> str:
     class Holes(ast.NodeTransformer):
         def visit_Call(self, call: ast.Call) -> ast.AST:
             if position_of(statement.file, call) in asking and not _has_own_loop(call):
@@ -182,11 +182,13 @@ def _has_own_loop(call: ast.Call) -> bool:
     return any(isinstance(part, ast.Compare) for part in ast.walk(call))
 
 
-def _ends(statement: CodeStatement) -> set[Position]:
+def _ends(statement: CodeStatement) -> set[CodePosition]:
     return {position_of(statement.file, part) for part in ast.walk(_head(statement.node))}
 
 
-def _in_functions_of_judge(tracer: ValueTracer, judging: set[Position], asking: set[Position]) -> set[CodeStatement]:
+def _in_functions_of_judge(
+    tracer: ValueTracer, judging: set[CodePosition], asking: set[CodePosition]
+) -> set[CodeStatement]:
     """If the judge says the same of each row, no value shows what the code makes of its answer."""
     statements = tracer.code.statements
     of_judge = {statement.function() for statement in statements if judging & _ends(statement)}
@@ -196,7 +198,7 @@ def _in_functions_of_judge(tracer: ValueTracer, judging: set[Position], asking: 
 
 
 def _constants(
-    rows: RowMap, statement: CodeStatement, asking: Collection[Position], model_calls: list[RecordedCall]
+    rows: RowMap, statement: CodeStatement, asking: Collection[CodePosition], model_calls: list[RecordedCall]
 ) -> Iterator[tuple[str, str]]:
     """A result may hold the name of the model or the prompt beside the label. Those are left out."""
     tracer = rows.tracer

@@ -8,7 +8,7 @@ from statistics import fmean, median
 from typing import NamedTuple
 
 from .tracer import ValueTracer
-from .values import MIN_ROWS, Columns, Record, Scalar, count_rows, is_scalar, read_columns
+from .values import MIN_ROWS, Record, Scalar, TableColumns, count_rows, is_scalar, read_columns
 from .words import PromptIndex, mentions, words_of
 
 NEARLY_ALL = 0.9
@@ -25,7 +25,7 @@ class RowSource(NamedTuple):
         is_read: Whether it stands in the code, or has just been read.
     """
 
-    columns: Columns
+    columns: TableColumns
     clocks: Sequence[int]
     is_read: bool = False
 
@@ -37,7 +37,7 @@ def find_sources(tracer: ValueTracer) -> list[RowSource]:
 
 
 def _tables(tracer: ValueTracer) -> Iterator[RowSource]:
-    known: dict[object, list[Columns]] = defaultdict(list)
+    known: dict[object, list[TableColumns]] = defaultdict(list)
     for site, point, columns in tracer.tables:
         length = len(next(iter(columns.values())))
         alike = known[tuple(columns), length]

@@ -8,7 +8,7 @@ from ...lab.kernel import in_kernel
 from ...model_calls import tap
 from ...model_calls.listener import CallListener, HeardCall
 from ...model_calls.recorder import start_recording
-from .calls import Answers, RecordedCall
+from .calls import RecordedAnswers, RecordedCall
 
 MAX_REQUESTS = 50_000  #: of more, the oldest are forgotten
 
@@ -55,7 +55,7 @@ def is_unrecorded_kernel() -> bool:
     return in_kernel() and not _calls.is_recording
 
 
-def take_answers() -> Answers:
+def take_answers() -> RecordedAnswers:
     """Return the answers that the kernel has got since this was last called."""
     answers = _calls.answers
     _calls.answers = {}

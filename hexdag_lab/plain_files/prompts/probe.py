@@ -15,16 +15,16 @@ from .grader import find_reached
 from .labels import LabelFalsifier, LabelField, choose_donors, tell_each_other
 from .recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
 from .row_map import RowMap
-from .sites import CodeStatement, Position
+from .sites import CodePosition, CodeStatement
 from .tracer import ValueTracer, present_stack
 from .words import PromptIndex
 
 MAX_TRIED_FIELDS = 3
-Replay = Callable[[ValueTracer, Recorder], None]
+FileReplay = Callable[[ValueTracer, Recorder], None]
 """Runs the file once more. It raises nothing if the file fails."""
 
 
-class ProbeResult(NamedTuple):
+class ReplayProbe(NamedTuple):
     """What a replay with other values has shown.
 
     Attributes:
@@ -42,7 +42,7 @@ class ProbeResult(NamedTuple):
     has_other_rows: bool = False
 
 
-def probe(rows: RowMap, score: AlignedScore, replay: Replay, max_rows: int) -> ProbeResult:
+def probe(rows: RowMap, score: AlignedScore, replay: FileReplay, max_rows: int) -> ReplayProbe:
     """Return the result for the first field that turns out to have the labels of a score."""
     for label, is_proven in score.fields[:MAX_TRIED_FIELDS]:
         fields = [label, *(other for other, _ in score.fields if other is not label and tell_each_other(label, other))]
@@ -66,7 +66,7 @@ def first_calls(rows: RowMap, score: AlignedScore) -> set[int]:
     return {first[text] for text in score.rows if text in first}
 
 
-def _is_label(rows: RowMap, score: AlignedScore, result: ProbeResult) -> bool:
+def _is_label(rows: RowMap, score: AlignedScore, result: ReplayProbe) -> bool:
     assert result.label is not None
     tracer = rows.tracer
     is_reached = any(tracer.code.sites[site].statement in result.reached for site in score.column.sites)
@@ -99,17 +99,17 @@ class _ProbeRun:
         self._new_prompts: list[str] = []
         self._rarest = dict(self._rarest_answers())
 
-    def run(self, replay: Replay, max_rows: int) -> ProbeResult:
+    def run(self, replay: FileReplay, max_rows: int) -> ReplayProbe:
         tracer = ValueTracer(self._rows.tracer.code, max_rows, self._falsifier)
         queue = AnswerQueue(by_digest(self._calls), self._calls)
         replay(tracer, ReplayRecorder(queue, self._answer_changed, self._answer_again))
         changed = {number for number, call in enumerate(self._calls) if not call.has_failed} - self._repeated
         reached = find_reached(self._rows, tracer)
-        return ProbeResult(None, False, reached, frozenset(changed), tracer, self._has_other_rows())
+        return ReplayProbe(None, False, reached, frozenset(changed), tracer, self._has_other_rows())
 
-    def _rarest_answers(self) -> Iterator[tuple[tuple[Position, ...], RecordedCall]]:
+    def _rarest_answers(self) -> Iterator[tuple[tuple[CodePosition, ...], RecordedCall]]:
         """With the rarest answer for all rows, whatever depends on the answers sees other values."""
-        numbers: dict[tuple[Position, ...], list[int]] = defaultdict(list)
+        numbers: dict[tuple[CodePosition, ...], list[int]] = defaultdict(list)
         for number, seen in enumerate(self._rows.tracer.calls):
             if not seen.call.has_failed:
                 numbers[seen.stack].append(number)

@@ -16,9 +16,9 @@ from .formulas import find_formulas
 from .grader import Grader, describe_grader
 from .labels import LabelField, find_label_fields
 from .marks import MarkColumn, find_marks, read_output
-from .probe import ProbeResult, first_calls, probe
+from .probe import ReplayProbe, first_calls, probe
 from .row_map import CallSweep, RowMap
-from .scored_pass import AnsweredRow, Failure, ScoredPass, ScoreName
+from .scored_pass import AnsweredRow, RowFailure, ScoredPass, ScoreName
 from .traced_file import TracedFile
 from .values import Scalar
 from .words import mentions
@@ -74,7 +74,7 @@ def _measures_effort(file: TracedFile, score: AlignedScore) -> bool:
 
 
 class _PassReader:
-    def __init__(self, file: TracedFile, rows: RowMap, probed: ProbeResult, scores: list[AlignedScore]) -> None:
+    def __init__(self, file: TracedFile, rows: RowMap, probed: ReplayProbe, scores: list[AlignedScore]) -> None:
         self._file = file
         self._rows = rows
         self._probed = probed
@@ -207,7 +207,7 @@ class _PassReader:
             elif text in chosen.sweep.calls:
                 yield row(text, known.get(text), None)
 
-    def _failure_of(self, of_sweeps: list[list[int]]) -> Failure:
+    def _failure_of(self, of_sweeps: list[list[int]]) -> RowFailure:
         lasts = [self._file.tracer.calls[numbers[-1]].call for numbers in of_sweeps]
         if any(call.is_transient for call in lasts):
             return "transient"

@@ -14,7 +14,7 @@ from ...model_calls.recorder import CallEnd, CallTicket, MadeResponse, done_futu
 from ...model_calls.request import ModelRequest
 from ...model_calls.response import ResponseReader
 from ...model_calls.texts import CallTexts
-from .calls import Answers, RecordedCall, encode_calls
+from .calls import RecordedAnswers, RecordedCall, encode_calls
 
 #: What differs from one run to the next: a time of day, a Unix time, a UUID.
 _VOLATILE = re.compile(
@@ -62,7 +62,7 @@ class AnswerQueue:
         own_calls: Calls that the same code has made. They also answer a request with another time in it.
     """
 
-    def __init__(self, answers: Answers, own_calls: Sequence[RecordedCall] = ()) -> None:
+    def __init__(self, answers: RecordedAnswers, own_calls: Sequence[RecordedCall] = ()) -> None:
         self._answers = answers
         self._taken = Counter[str]()
         self._lock = threading.Lock()
@@ -99,7 +99,7 @@ class FirstRunRecorder(CallListener):
         recorded: All calls, in the order of their ends.
     """
 
-    def __init__(self, answers: Answers, spool: Path) -> None:
+    def __init__(self, answers: RecordedAnswers, spool: Path) -> None:
         super().__init__()
         self.recorded: list[RecordedCall] = []
         self._queue = AnswerQueue(answers)

@@ -15,7 +15,7 @@ from .calls import RecordedCall
 from .grader import Grader
 from .values import Scalar
 
-Failure = Literal["", "transient", "final"]
+RowFailure = Literal["", "transient", "final"]
 """Why a row has no answer: a call has failed by chance, as with a 429, or by the fault of its request."""
 
 
@@ -35,7 +35,7 @@ class AnsweredRow(NamedTuple):
     answer: str
     mark: float | None
     calls: tuple[int, ...] = ()
-    failure: Failure = ""
+    failure: RowFailure = ""
 
 
 class ScoreName(NamedTuple):

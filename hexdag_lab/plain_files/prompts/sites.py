@@ -15,7 +15,7 @@ from ..running.tracing.instrument import site_text
 
 TRACER = "__hexdag_rows__"  #: the name of the tracer among the builtins
 Tree = TypeVar("Tree", bound=ast.AST)
-Position = tuple[str, int | None, int | None]
+CodePosition = tuple[str, int | None, int | None]
 """A file, and the line and column at which an expression ends."""
 
 _OBSERVED = (
@@ -71,12 +71,12 @@ class ValueSite(NamedTuple):
     is_read: bool = False
 
     @property
-    def position(self) -> Position:
+    def position(self) -> CodePosition:
         """Where it ends."""
         return position_of(self.statement.file, self.node)
 
 
-def position_of(file: str, node: ast.AST) -> Position:
+def position_of(file: str, node: ast.AST) -> CodePosition:
     """Return where an expression ends, which a frame tells too."""
     return file, getattr(node, "end_lineno", None), getattr(node, "end_col_offset", None)
 

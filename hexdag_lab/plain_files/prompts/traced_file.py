@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from ...core.dag.cells import Place
-from .probe import Replay
+from .probe import FileReplay
 from .sites import CodeStatement
 from .tracer import ValueTracer
 
@@ -25,7 +25,7 @@ class TracedFile(NamedTuple):
     tracer: ValueTracer
     output: str
     max_rows: int
-    replay: Replay
+    replay: FileReplay
     locate: Callable[[CodeStatement], Place]
     place_of: Callable[[int], Place]
     seeded: frozenset[str] = frozenset()

@@ -22,13 +22,13 @@ from ..running.tracing.following import her_frames, is_hers
 from ..running.tracing.trace import SeenScore
 from ..running.tracing.watching import MetricCall
 from .calls import RecordedCall
-from .sites import TRACER, CodeSites, Position
+from .sites import TRACER, CodePosition, CodeSites
 from .values import (
     MIN_ROWS,
     PLAIN_TYPES,
-    Columns,
     Record,
     Scalar,
+    TableColumns,
     as_scalar,
     count_rows,
     describe_collection,
@@ -85,7 +85,7 @@ class SeenTable(NamedTuple):
 
     site: int
     point: RunPoint
-    columns: Columns
+    columns: TableColumns
 
 
 class SeenCall(NamedTuple):
@@ -93,7 +93,7 @@ class SeenCall(NamedTuple):
 
     call: RecordedCall
     point: RunPoint
-    stack: tuple[Position, ...]
+    stack: tuple[CodePosition, ...]
 
 
 class SeenMetric(NamedTuple):
@@ -312,11 +312,11 @@ class ValueTracer:
 _OUR_SCORE = ("hexdag_lab.worker.scores.score", "score")
 
 
-def present_stack() -> tuple[Position, ...]:
+def present_stack() -> tuple[CodePosition, ...]:
     """Return the expressions of the user's code that lead to the present call, the outermost first."""
     return tuple(map(_position_in, her_frames()))
 
 
-def _position_in(frame: FrameType) -> Position:
+def _position_in(frame: FrameType) -> CodePosition:
     _, line, _, column = next(islice(frame.f_code.co_positions(), frame.f_lasti // 2, None))
     return frame.f_code.co_filename, line, column

@@ -18,7 +18,7 @@ Scalar = str | bool | int | float | None
 FieldPath = tuple[Any, ...]
 Record = dict[FieldPath, Scalar]
 """The scalars of one row, as in {("meta", "label"): "spam"}."""
-Columns = dict[FieldPath, list[Scalar]]
+TableColumns = dict[FieldPath, list[Scalar]]
 """Those of a table. A plain list of scalars has the one column `()`."""
 
 MIN_ROWS = 3
@@ -109,7 +109,7 @@ def count_rows(value: Any) -> int:
     return len(value) if _is_dataset(value) else 0
 
 
-def read_columns(value: Any) -> Columns:
+def read_columns(value: Any) -> TableColumns:
     """Return a copy of the columns of a value that has rows."""
     if isinstance(value, pd.DataFrame):
         return {(name,): _scalars(column.tolist()) for name, column in value.iloc[:, :MAX_FIELDS].items()}
@@ -123,7 +123,7 @@ def read_columns(value: Any) -> Columns:
     return _columns_of_records([read_record(item) for item in items])
 
 
-def _columns_of_dict(value: dict[Any, Any]) -> Columns:
+def _columns_of_dict(value: dict[Any, Any]) -> TableColumns:
     lengths = {len(item) if isinstance(item, list) else 0 for item in value.values()}
     if len(lengths) == 1 and min(lengths) > len(value):
         return {(name,): _scalars(column) for name, column in value.items()}
@@ -133,7 +133,7 @@ def _columns_of_dict(value: dict[Any, Any]) -> Columns:
     return _columns_of_records([read_record({"key": key, "value": item}) for key, item in value.items()])
 
 
-def _columns_of_records(records: list[Record]) -> Columns:
+def _columns_of_records(records: list[Record]) -> TableColumns:
     paths = list(dict.fromkeys(path for record in records for path in record))
     return {path: [record.get(path) for record in records] for path in paths[:MAX_FIELDS]}
 

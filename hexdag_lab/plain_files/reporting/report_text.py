@@ -14,7 +14,7 @@ from ...core.evidence.cost_text import cost_line, price_advice, spell_models
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.file_check import MainScore
 from ...core.evidence.finding import MARKS, Finding, FindingState, Reader, count_passed, first_mistake, spell_options
-from ...core.evidence.row_changes import PassCost, RowChanges
+from ...core.evidence.row_changes import CostOfPass, RowChanges
 from ...core.evidence.row_text import MIN_TELLING_ROWS, prove_little, row_lines
 from ...core.machine.explain.markdown import as_text, changed_words, diff_fold, with_code
 from ...core.runs.metrics import better
@@ -161,7 +161,7 @@ class ReportText(NamedTuple):
         return changes if changes is not None and changes.compared else None
 
     @property
-    def _passes(self) -> tuple[PassCost | None, PassCost | None]:
+    def _passes(self) -> tuple[CostOfPass | None, CostOfPass | None]:
         """Of the file, and of its base."""
         own = None if self.score is None else self.score.cost
         changes = None if self.leading_edit is None else self.leading_edit.comparison.evidence.row_changes
@@ -327,7 +327,7 @@ class ReportText(NamedTuple):
         return "\n\n".join(filter(None, parts)) + "\n"
 
 
-def _spell_question(cost: PassCost, label: str) -> str:
+def _spell_question(cost: CostOfPass, label: str) -> str:
     models = spell_models(cost) or "a model"
     return safe_line(f"It asks {models} for `{label}`" if label else f"It asks {models}")
 

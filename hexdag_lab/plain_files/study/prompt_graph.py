@@ -24,7 +24,7 @@ from ...core.dag.cells import ANSWERS, CELLS, CHECKS, LOOK, NEW_CALLS, numbered
 from ...core.dag.dag import Dag
 from ...core.dag.node import NodeSpec
 from ...core.evidence.finding import Finding, caution, failed, passed
-from ...core.evidence.row_changes import PassCost
+from ...core.evidence.row_changes import CostOfPass
 from ...core.runs.model_calls import ModelRoute
 from ...model_calls.broker.server import WITHHELD_KEY
 from ...model_calls.question import post_for
@@ -39,7 +39,7 @@ from .attempts import enter_attempt
 from .graph import cells
 from .prompt_pass import AnsweredHalf, HalfPass, PromptProgram
 
-Result = dict[str, Any]
+PassResult = dict[str, Any]
 
 
 class HalfInput(NamedTuple):
@@ -64,17 +64,17 @@ def without_rows(result: Any) -> Any:
     return {name: float(value) for name, value in values if isinstance(value, Score)}
 
 
-def answers(cells: Result, program: Any, open_rows: Any) -> Result:
+def answers(cells: PassResult, program: Any, open_rows: Any) -> PassResult:
     """What the model answers for the open half."""
     return _answer(cells, program, open_rows, asks_beside_rows=False)
 
 
-def test_answers(cells: Result, program: Any, hidden_rows: Any) -> Result:
+def test_answers(cells: PassResult, program: Any, hidden_rows: Any) -> PassResult:
     """What it answers for the hidden half. With the calls that belong to no row, the whole file is paid for."""
     return _answer(cells, program, hidden_rows, asks_beside_rows=True)
 
 
-def score(answers: Result, open_rows: Any) -> Result:
+def score(answers: PassResult, open_rows: Any) -> PassResult:
     """The score of the open half, and its rows for agents."""
     return _score_with_rows(answers, open_rows)
 
@@ -84,12 +84,12 @@ def test_labels(hidden_rows: Any) -> Any:
     return hidden_rows
 
 
-def test_score(test_answers: Result, test_labels: Any) -> Result:
+def test_score(test_answers: PassResult, test_labels: Any) -> PassResult:
     """The score of the hidden half, and its rows for the owner."""
     return _score_with_rows(test_answers, test_labels)
 
 
-def look(cells: Result, program: Any) -> None:
+def look(cells: PassResult, program: Any) -> None:
     """Print a model's response to the question of a built-in agent."""
     if not cells["look"] or context().task.confined is None:
         return
@@ -107,8 +107,8 @@ def look(cells: Result, program: Any) -> None:
 
 
 def checks(
-    answers: Result, test_answers: Result, open_rows: Any, hidden_rows: Any, row_inputs: Any, look: Any
-) -> Result:
+    answers: PassResult, test_answers: PassResult, open_rows: Any, hidden_rows: Any, row_inputs: Any, look: Any
+) -> PassResult:
     """What the file as a whole gives with this prompt.
 
     It takes `look` and `row_inputs` so that the study computes every node, and keeps every input."""
@@ -126,10 +126,10 @@ def checks(
     }
 
 
-def _added(one: PassCost, other: PassCost) -> PassCost:
+def _added(one: CostOfPass, other: CostOfPass) -> CostOfPass:
     dollars = None if one.dollars is None or other.dollars is None else one.dollars + other.dollars
     models = tuple(dict.fromkeys((*one.models, *other.models)))
-    return PassCost(one.calls + other.calls, dollars, one.seconds + other.seconds, models)
+    return CostOfPass(one.calls + other.calls, dollars, one.seconds + other.seconds, models)
 
 
 def served_models(calls: Iterable[RecordedCall]) -> list[str]:
@@ -140,7 +140,7 @@ def served_models(calls: Iterable[RecordedCall]) -> list[str]:
 # -- a pass
 
 
-def _enter(program: PromptProgram, cells: Result) -> HalfPass:
+def _enter(program: PromptProgram, cells: PassResult) -> HalfPass:
     confined = context().task.confined
     assert confined is not None
     request = program.recorded.request
@@ -148,7 +148,7 @@ def _enter(program: PromptProgram, cells: Result) -> HalfPass:
     return HalfPass(program, numbered(cells["texts"]), cells["files"])
 
 
-def _answer(cells: Result, program: PromptProgram, half: HalfInput, *, asks_beside_rows: bool) -> Result:
+def _answer(cells: PassResult, program: PromptProgram, half: HalfInput, *, asks_beside_rows: bool) -> PassResult:
     rows = list(half.scored.rows)
     if context().task.confined is not None:
         answered = _enter(program, cells).answer(rows, asks_beside_rows=asks_beside_rows)
@@ -173,12 +173,12 @@ def _answer(cells: Result, program: PromptProgram, half: HalfInput, *, asks_besi
     }
 
 
-def _rows_of(answers: Result, half: HalfInput) -> list[AnsweredRow]:
+def _rows_of(answers: PassResult, half: HalfInput) -> list[AnsweredRow]:
     columns = zip(half.scored.rows, answers["predictions"], answers["answers"], answers["marks"], strict=True)
     return [row._replace(prediction=parsed, answer=answer, mark=mark) for row, parsed, answer, mark in columns]
 
 
-def _score_with_rows(answers: Result, half: HalfInput) -> Result:
+def _score_with_rows(answers: PassResult, half: HalfInput) -> PassResult:
     rows = _rows_of(answers, half)
     return {
         half.scored.name.metric: _score_of(half.scored._replace(rows=tuple(rows))),

@@ -15,7 +15,7 @@ from ...core.base.secrets import is_secret_name
 from ...core.base.wording import dollars
 from ...core.dag.cells import ROW_INPUTS
 from ...core.evidence.finding import Finding, Option, caution
-from ...core.evidence.row_changes import PassCost
+from ...core.evidence.row_changes import CostOfPass
 from ...core.runs.model_calls import ModelRoute, Models, advise_price
 from ...core.runs.sandbox import Sandbox
 from ...core.studies.file_plan import FilePlan
@@ -50,7 +50,7 @@ def with_limit(plan: FilePlan, limit: float) -> FilePlan:
     return replace(plan, prompt=plan.prompt and replace(plan.prompt, limit=limit))
 
 
-def _check_limit(experiment: PassCost, limit: float) -> Iterator[Finding]:
+def _check_limit(experiment: CostOfPass, limit: float) -> Iterator[Finding]:
     if experiment.dollars is None and not limit:
         text = f"the price of {experiment.models[0]} is unknown, so no call is sure to fit into cost=0"
         raise Refused(text, rule="cost", fix=f"raise the limit, or set the price: {advise_price(experiment.models[0])}")

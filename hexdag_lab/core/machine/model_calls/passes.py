@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ...evidence.row_changes import PassCost
+from ...evidence.row_changes import CostOfPass
 from ...runs.model_calls import FREE
 from ...runs.run import NodeRecord
 from .ledger import CallEntry, CallLedger
@@ -57,7 +57,7 @@ def _in_order(entries: Iterable[CallEntry]) -> list[CallEntry]:
     return sorted(entries, key=lambda entry: entry.seq)
 
 
-def cost_of(ledger: CallLedger, passes: Iterable[NodePass]) -> PassCost | None:
+def cost_of(ledger: CallLedger, passes: Iterable[NodePass]) -> CostOfPass | None:
     """Return what some nodes' calls cost together; None if they have made none."""
     receipts = [entry.receipt for one in passes for entry in one.answered]
     if not receipts:
@@ -70,7 +70,7 @@ def cost_of(ledger: CallLedger, passes: Iterable[NodePass]) -> PassCost | None:
     )
     prices = [receipt.price for receipt in receipts if receipt.price is not None]
     dollars = float(sum(prices, FREE)) if len(prices) == len(receipts) else None
-    return PassCost(len(receipts), dollars, seconds, tuple(sorted({receipt.model for receipt in receipts})))
+    return CostOfPass(len(receipts), dollars, seconds, tuple(sorted({receipt.model for receipt in receipts})))
 
 
 def too_many_failures(failed: int, total: int, what: str) -> str:

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from ...base.codec import decode
 from ...base.wording import listed
 from ...evidence.finding import Finding, caution, doubt, failed, not_run, remark
-from ...evidence.row_changes import PassCost
+from ...evidence.row_changes import CostOfPass
 from ...runs.experiment import ExperimentRecord
 from ...runs.sandbox import Measure
 from ...studies.file_plan import FilePlan
@@ -46,7 +46,7 @@ class FileChecks(NamedTuple):
     folds: Measure | None = None
     predictions: str = ""
     whole: float | None = None
-    cost: PassCost | None = None
+    cost: CostOfPass | None = None
 
     @property
     def remarks(self) -> list[Finding]:

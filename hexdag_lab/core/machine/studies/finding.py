@@ -11,7 +11,7 @@ from ...base.frozen import FrozenDict
 from ...base.wording import listed
 from ...evidence.evidence import Evidence, Gain, HoldoutVerdict, SimplerExperiment
 from ...evidence.finding import Finding, caution, not_run, passed, worst_first
-from ...evidence.row_changes import ChangedRow, PassCost, RowChanges, row_changes
+from ...evidence.row_changes import ChangedRow, CostOfPass, RowChanges, row_changes
 from ...evidence.verdict_rule import MeasuredChange, rule_on, verdict_of
 from ...runs.experiment import BASELINE, ExperimentRecord
 from ...runs.metrics import named_direction
@@ -124,7 +124,7 @@ def _row_changes(state: RunState, chosen: ExperimentRecord, fits: Fits) -> RowCh
     return row_changes(rows, change.rows or 0, before=before, after=after)
 
 
-def _cost_of_pass(state: RunState, fit: ExperimentFit) -> PassCost | None:
+def _cost_of_pass(state: RunState, fit: ExperimentFit) -> CostOfPass | None:
     """Return what all nodes down to the objective and the holdout cost."""
     # The run's own calls are not in the study's ledger, but those of the control are.
     first = FIRST_RUN if fit.experiment.id == BASELINE or fit.progress.fit.startswith(FIRST_RUN) else ""
@@ -232,7 +232,7 @@ def _is_much_worse(study: StudyState, name: str, before: float, after: float) ->
     return loss > MUCH_WORSE * abs(before)
 
 
-def _seconds(study: StudyState, chosen: ExperimentRecord, fits: Fits, cost: PassCost | None) -> tuple[float, float]:
+def _seconds(study: StudyState, chosen: ExperimentRecord, fits: Fits, cost: CostOfPass | None) -> tuple[float, float]:
     """Return the run time of both sides. Both are those of the sandbox, unless a side has failed there."""
     if (recorded := study.terms.calls.recorded) is not None:  # there, the baseline has not waited for its model
         return (0.0, 0.0) if cost is None else (recorded.seconds, cost.seconds)

@@ -34,7 +34,7 @@ def _is_transformer(kind: type) -> bool:
     return hasattr(kind, "fit_transform") or (hasattr(kind, "fit") and hasattr(kind, "transform"))
 
 
-class _Batch(NamedTuple):
+class _PredictedBatch(NamedTuple):
     """A call of a network that it may learn from."""
 
     forward: OwnerCall
@@ -53,7 +53,7 @@ class FlowRecorder:
         self._flow = flow
         self._tick = tick
         self._data_sets: list[tuple[Any, Any, Any]] = []
-        self._batch: _Batch | None = None
+        self._batch: _PredictedBatch | None = None
         self._joined: JoinedRows | None = None
         self._epochs: dict[int, _Epoch] = {}
         self._partial_fits: dict[int, PartialFits] = {}
@@ -196,7 +196,7 @@ class FlowRecorder:
     def note_forward(self, call: OwnerCall, output: Any, sampling: Sampling | None) -> None:
         """Note a call of a network."""
         if output.requires_grad:
-            self._batch = _Batch(call, None, sampling)
+            self._batch = _PredictedBatch(call, None, sampling)
         if not (call.function.training and output.requires_grad):
             self._note_use(call, call.function, "forward", self._take(call.args[0]), self._take(output))
 
@@ -256,7 +256,7 @@ class FlowRecorder:
 class _Epoch:
     """The batches that a module is trained on, until they repeat."""
 
-    def __init__(self, first: _Batch, moment: tuple[int, int]) -> None:
+    def __init__(self, first: _PredictedBatch, moment: tuple[int, int]) -> None:
         self._site = first.forward.site
         self._module = first.forward.function
         self._sampling = first.sampling

@@ -13,7 +13,7 @@ from .counts import Count, CountedPart, Tallies
 from .hooks import CallSite, CodeListener, RawSite
 from .loaders import Sampling
 from .networks import RowLosses
-from .passes import JoinedRows, ModelCall, Passes, PlacedScore, in_original_order
+from .passes import ForwardCall, JoinedRows, Passes, PlacedScore, in_original_order
 from .watching import MetricCall, units_at
 
 MAX_RECENT_COUNTS = 8
@@ -72,7 +72,7 @@ class ScoreAssembler(CodeListener):
         """Note that a loader has drawn a batch."""
         self.passes.sampling = sampling
 
-    def note_model_call(self, call: ModelCall) -> None:
+    def note_model_call(self, call: ForwardCall) -> None:
         """Note that a model gets some rows."""
         self._tallies.has_model = True
         loop = self._innermost_loop()

@@ -43,14 +43,14 @@ class CountedPart(NamedTuple):
     terms: Any
 
 
-class Span(NamedTuple):
+class CountedSpan(NamedTuple):
     """Some parts of a tally, by their positions."""
 
     start: int
     stop: int
 
 
-class Tally:
+class CountTally:
     """What one place in the code has compared.
 
     Attributes:
@@ -82,14 +82,14 @@ class Tally:
         self.parts.append(part)
         self._rows.append(self._rows[-1] + rows)
 
-    def spans_of(self, rows: float) -> Iterator[Span]:
+    def spans_of(self, rows: float) -> Iterator[CountedSpan]:
         """Yield the parts that make as many rows, and end where a loop has ended, the latest first."""
         for stop in (len(self.parts), *self._ends):
             start = bisect_left(self._rows, self._rows[stop] - rows)
             if start < stop and self._rows[start] == self._rows[stop] - rows:
-                yield Span(start, stop)
+                yield CountedSpan(start, stop)
 
-    def sum_of(self, span: Span) -> float:
+    def sum_of(self, span: CountedSpan) -> float:
         """Return the sum of the terms of some parts."""
         for part in self.parts[len(self._sums) - 1 : span.stop]:
             self._sums.append(self._sums[-1] + self._sum(part.terms))
@@ -99,7 +99,7 @@ class Tally:
         values = terms if isinstance(terms, int | float) else as_array(terms).astype(float)
         return float(np.sum(values**2 if self.metric == "mean_squared_error" else np.abs(values)))
 
-    def arguments(self, span: Span) -> tuple[Array, Array]:
+    def arguments(self, span: CountedSpan) -> tuple[Array, Array]:
         """Return both sides of some parts. Without a split or a model, only their names tell which has the labels."""
         parts = self.parts[span.start : span.stop]
         is_flat = self.metric != "log_loss"
@@ -116,8 +116,8 @@ class Tally:
 class Count(NamedTuple):
     """A number of the user's code that is the mean of some parts of a tally."""
 
-    tally: Tally
-    span: Span
+    tally: CountTally
+    span: CountedSpan
     metric: str
     value: float
     is_percent: bool
@@ -154,7 +154,7 @@ class Tallies:
 
     def __init__(self, given_up: set[RawSite]) -> None:
         self.has_model = False
-        self.recent: dict[RawSite, Tally] = {}
+        self.recent: dict[RawSite, CountTally] = {}
         self._given_up = given_up
         self._failures = Counter[RawSite]()
         self._steps = 0
@@ -174,7 +174,7 @@ class Tallies:
             return
         tally = self.recent.pop(site, None)
         if tally is None or tally.steps != self._steps:
-            tally = Tally(site, metric, keywords, self._steps)
+            tally = CountTally(site, metric, keywords, self._steps)
         if getattr(part.terms, "requires_grad", False):  # it would keep the whole graph alive
             part = CountedPart(*(side.detach() if hasattr(side, "detach") else side for side in part))
         tally.add(part, rows, loop)
@@ -209,7 +209,7 @@ class Tallies:
         return any(any(tally.spans_of(rows)) for tally in self.recent.values())
 
 
-def _match(tally: Tally, span: Span, total: float | None, rows: float) -> Count | None:
+def _match(tally: CountTally, span: CountedSpan, total: float | None, rows: float) -> Count | None:
     if total is None:
         return None
     counted = tally.sum_of(span)

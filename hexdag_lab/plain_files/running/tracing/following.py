@@ -27,7 +27,7 @@ from .hooks import AnyFunction, CallSite, CodeListener, RawSite
 from .keras_scores import KERAS, evaluated_rows, reproduced_metrics
 from .networks import has_weights, is_loss_function, is_module, losses_of, rows_of_call
 from .own_scores import deviance_options
-from .passes import ModelCall
+from .passes import ForwardCall
 from .readers import is_reader
 from .watching import MetricCall, Pair, is_metric, units_at, watcher
 
@@ -211,7 +211,7 @@ class CodeFollower(ScoreAssembler):
     def _call_prediction(self, call: OwnerCall) -> Any:
         result = self.on_prediction(call)
         method = call.function.__name__
-        self.note_model_call(ModelCall(call.receiver, method, call.site, length(result), call.argument(0, "X")))
+        self.note_model_call(ForwardCall(call.receiver, method, call.site, length(result), call.argument(0, "X")))
         self.note_output(result)
         return result
 
@@ -229,7 +229,9 @@ class CodeFollower(ScoreAssembler):
         if (rows := rows_of_call(features, result)) is not None and has_weights(module):
             features, output = rows
             learns = bool(module.training and output.requires_grad)
-            self.note_model_call(ModelCall(module, "forward", call.site, length(output), features, is_training=learns))
+            self.note_model_call(
+                ForwardCall(module, "forward", call.site, length(output), features, is_training=learns)
+            )
             self.passes.note_output(output.detach())
             self.on_forward(call._replace(function=module, args=(features,)), output)
         return result
@@ -309,7 +311,7 @@ class CodeFollower(ScoreAssembler):
 
     def _call_score(self, call: OwnerCall) -> Any:
         """The `score` of a generalised linear model computes D² by itself."""
-        self.note_model_call(ModelCall(call.receiver, "score", call.site, length(call.argument(0, "X")), None))
+        self.note_model_call(ForwardCall(call.receiver, "score", call.site, length(call.argument(0, "X")), None))
         result = self.on_prediction(call)
         options = deviance_options(call.receiver)
         if options is not None:

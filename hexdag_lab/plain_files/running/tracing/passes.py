@@ -34,7 +34,7 @@ class PlacedScore(NamedTuple):
     sites: tuple[CallSite, ...]
 
 
-class ModelCall(NamedTuple):
+class ForwardCall(NamedTuple):
     """One call of a model.
 
     Attributes:
@@ -69,7 +69,7 @@ class JoinedRows(NamedTuple):
         order: What sorts the rows of a loader as its data set has them; None without a loader.
     """
 
-    call: ModelCall
+    call: ForwardCall
     features: Any
     output: Any
     order: RowNumbers | None
@@ -113,7 +113,7 @@ class Pass:
         scores: Those of each batch, by their place and metric.
     """
 
-    last: ModelCall
+    last: ForwardCall
     sampling: Sampling | None
     trainings: int
     is_batched: bool = False
@@ -125,7 +125,7 @@ class Pass:
     scores: dict[object, list[PlacedScore]] = field(default_factory=dict)
     joined: JoinedRows | None = None
 
-    def is_next_batch(self, call: ModelCall, sampling: Sampling | None) -> bool:
+    def is_next_batch(self, call: ForwardCall, sampling: Sampling | None) -> bool:
         """Return whether a call gets the rows that follow those of the last one."""
         last = self.last
         if self.sampling is not None:
@@ -179,7 +179,7 @@ class Passes:
         self._trainings += 1
         self.sampling = None
 
-    def add(self, call: ModelCall) -> list[PlacedScore]:
+    def add(self, call: ForwardCall) -> list[PlacedScore]:
         """Note a call of a model. Return the earlier scores that turn out to be of the first batch."""
         sampling = self.sampling if call.is_network else None
         if sampling is not None and not (sampling.is_batch(call.rows) or sampling.rows == call.rows):
@@ -207,7 +207,7 @@ class Passes:
         self._recent.append(current)
         return of_first_batch
 
-    def _continued_by(self, call: ModelCall, sampling: Sampling | None) -> Pass | None:
+    def _continued_by(self, call: ForwardCall, sampling: Sampling | None) -> Pass | None:
         """Take the pass to which a call belongs out of the recent ones."""
         for earlier in reversed(self._recent):
             last = earlier.last
@@ -264,7 +264,7 @@ class Passes:
         self._recent.clear()
 
 
-def _is_next_slice(last: ModelCall, call: ModelCall) -> bool:
+def _is_next_slice(last: ForwardCall, call: ForwardCall) -> bool:
     if last.cut is None or call.cut is None or last.cut.site != call.cut.site:
         return False
     return call.cut.start == last.cut.stop == last.cut.start + last.rows
