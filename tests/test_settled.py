@@ -85,7 +85,7 @@ def test_the_released_programs_never_rest(part):
         ("tests/browser/test_history.py::test_it", ["the screens of files"]),
         ("tests/browser/test_review.py::test_it", ["the screens of runs"]),
         ("tests/cli/test_check.py::test_it", ["the checks and studies of files"]),
-        ("tests/tuner/test_studies.py::test_it", ["the built-in agents"]),
+        ("tests/tuner/test_studies.py::test_it", ["the tuner and the feature finder"]),
         ("tests/demo/test_demo.py::test_it", ["the commands, tools and views"]),
         ("tests/cli/test_night.py::test_it", ["the commands, tools and views"]),
         ("tests/docs/test_docs.py::test_it", []),
