@@ -384,7 +384,8 @@ class Report:
     def __str__(self) -> str:
         file = json.dumps(os.path.relpath(self.request.path), ensure_ascii=False)
         history = f"hx.history({file})" if self._lab is None else f"hx.history({file}, lab=lab)"
-        return "\n".join(self.text.lines("python", "report.propose()", history, with_texts=True))
+        text = self.text._replace(is_unchanged=False)  # programs compare the text of two reports
+        return "\n".join(text.lines("python", "report.propose()", history, with_texts=True))
 
     def __repr__(self) -> str:
         return f"<Report of {self.request.file.name}. {self.text.headline}>"
