@@ -76,7 +76,7 @@ PARTS = (
     ),
     SettledPart(
         name="the checks and studies of files",
-        commit="74b867ae",
+        commit="90507411",
         files=(
             *(f"hexdag_lab/{folder}/*" for folder in _OF_FILES.split()),
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
@@ -97,7 +97,7 @@ PARTS = (
     ),
     SettledPart(
         name="the screens of files",
-        commit="74b867ae",
+        commit="90507411",
         files=(*(f"hexdag_lab/views/{name}" for name in _FILE_SCREENS.split()), "extensions/jupyterlab/src/*"),
         tests=_TESTS_OF_FILE_SCREENS,
     ),
