@@ -75,7 +75,7 @@ if TYPE_CHECKING:
     from .worker import Note, RunContext, context, question
     from .worker.scores.score import Score, score
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 __all__ = [
     "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "CommandAgent", "Conflict",
