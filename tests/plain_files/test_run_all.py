@@ -150,5 +150,6 @@ def test_without_a_sandbox_the_base_runs_after_her_yes_and_the_kept_report_shows
 
         monkeypatch.setattr("hexdag_lab.plain_files.check.check_file", None)  # nothing may run
         assert hx.check(path, base=old, lab=lab).waves == [[2], [3], [4]]
-        notes = [*shown["report"]["notes"], "Nothing has changed since the last check."]
-    assert study_cell(searches[1]) == shown | {"report": shown["report"] | {"notes": notes}}
+    for part in (shown["report"], shown["report"]["edit"]["card"]):
+        part["notes"] = [*part["notes"], "Nothing has changed since the last check."]
+    assert study_cell(searches[1]) == shown
