@@ -6,6 +6,11 @@ Each draw takes some rows of a table, and tries all its edits in a random order.
 back. The rows that were not drawn give the true gain of the last model. A few series go through `hx.check`; for a
 precise figure, more are fitted in this process, and go to the same rule.
 docs/benchmarks.md names the sources of the tables.
+
+A script has 3,000 rows, or 2,000 of `credit`, and tests on a fifth of them; at least 2,400 rows are not drawn. `credit`
+gets a logistic regression and the log loss, and the others boosted trees and the mean absolute error. "The best
+possible" may look at the rows that were not drawn. The series that go through `check` have the rows and orders of the
+first ones in this process, but other folds.
 """
 
 from __future__ import annotations

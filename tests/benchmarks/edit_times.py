@@ -4,6 +4,10 @@
 
 Each round has a new copy of the project, and times whole commands, with the start of Python. `--file` takes a notebook
 or script of your own, with its folder. Its edit replaces OLD with NEW, in the file or else in a module or a setting.
+
+CPU time includes every process that a command starts. The edit of `hotel` adds two columns, and that of the scripts
+makes their trees deeper. The published `ridership` has modules, lags and five fits, and its edit swaps the month for
+the day of the year. Each mistake that a check measures costs a further run.
 """
 
 from __future__ import annotations

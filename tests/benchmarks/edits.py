@@ -5,6 +5,9 @@
 The notebook is load -> features -> fit: `features` adds a column, and `fit` takes the first 5,000 rows. Each tool has a
 real kernel of its own. They take turns, and must give the same score. Work in the background, such as saving a result,
 ends before the next edit. marimo is in the dependency group `bench`.
+
+With a large table, the lab's added time goes into its preview, and into checking that `features` left its input's
+columns unchanged. Changed columns are copied, which takes longer.
 """
 
 from __future__ import annotations

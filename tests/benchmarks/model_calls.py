@@ -3,6 +3,8 @@
 python -m tests.benchmarks.model_calls
 
 All runs use the default pool with two workers, the OpenAI SDK, and gpt-4o's public price. The server is local.
+
+`since` measures what nodes without calls pay. In a profile, getting each attempt ready for calls takes 4 % of the time.
 """
 
 from __future__ import annotations

@@ -9,6 +9,8 @@ within 1 % of the best possible; a forest would not do, because a more cautious 
 Each study has its own rows, split, first run and agents' seed. The studies of a process share only their lab, and the
 warm processes that it forks. To be cheap, they have one fold and few experiments, so they say little of long searches.
 RESULTS gets a line for each seed, and the same command continues it. Nothing is timed, so the machine may be busy.
+
+A study has 600 rows, both agents, and at most four experiments.
 """
 
 from __future__ import annotations

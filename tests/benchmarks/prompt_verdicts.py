@@ -7,6 +7,8 @@ are equally good in expectation. Each edit has new rows, and is their first use,
 
 A rate needs thousands of edits. So their answers go to the pairing and the rule of `check` in this process. Two edits
 of each setting also go through `hx.check`, against a local server that gives the same answers and errors.
+
+An idle edit changes the chances of 15 % of the rows. A call that fails gets a 503.
 """
 
 from __future__ import annotations

@@ -8,6 +8,13 @@ FOLDER has a folder for each file, with its data and a `labels.json`:
 
 public_files.csv lists the files that docs/benchmarks.md reports on, with their model-labelled mistakes.
 A mistake counts as named if its check has failed or warned. One that no check covers has the id "other".
+
+The files were drawn from GitHub by paths such as `churn.ipynb`, in repositories whose names suggest a table. Each got
+its number before it was read, and the even ones were kept aside. None uses SMOTE, a boosting library or texts. Some
+were edited to run, for example for a newer pandas, or with shorter searches. `--skore` needs skore installed.
+
+The published figure is of the first run. Its false alarm, a selection of features that flatters only a cross-validation
+within the training rows, is a remark in the current `check`.
 """
 
 import argparse

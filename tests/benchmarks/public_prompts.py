@@ -20,6 +20,11 @@ A search by meaning came first, and was dropped because it named hardly any eval
 were enough files, the last two being known tutorials. Repositories that could not be had, and two files that need torch
 or DSPy to run, were passed over. The scores in `printed` are model-labelled, from a plain run. One is found if `check`
 reports it by default, with the right direction and number of rows, and has followed these rows.
+
+The server gets every third row wrong. Three of the files are notebooks. The published figures for the half kept aside
+are of its first run, before which one fault of a development file was fixed. The current `check` also gets the wrong
+score, the rows of one file and two causes of missing labels right. One file still has the wrong rows: it changes each
+sentence before it asks, so a shorter field that several rows share is taken for the input.
 """
 
 import argparse

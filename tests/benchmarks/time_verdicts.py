@@ -4,6 +4,11 @@
 
 The errors of two forecasts are simulated, and get a study's score and interval. Each pair is also judged without the
 values of its blocks, which leaves the verdict to the differences alone.
+
+The logarithms of the blocks' ratios decide only if the differences are unclear, and each block improves. Either
+interval is three times as wide if neighbouring blocks are correlated. Winter is a quarter of the rows, from any day on.
+With peaks, the second forecast is 30 % better, but two rows cost it that gain. The check for a holdout that is shorter
+than a season is left out; it can only lower a rate.
 """
 
 from __future__ import annotations

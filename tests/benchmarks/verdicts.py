@@ -4,6 +4,8 @@
 
 Each study has new rows, runs in the sandbox, and proposes its best experiment. The truth comes from 240,000 other rows
 and 100 other fits: they give the true gain, and the size of a holdout on which that is four standard errors.
+
+Without an effect, a study tries three values of an unused parameter, or three other inputs of the same quality.
 """
 
 from __future__ import annotations

@@ -6,6 +6,18 @@
 SOURCES has checkouts of the repositories that sources.py lists. FOLDER has LightGBM, from
 `pip install --no-deps --target FOLDER lightgbm`. RESULTS keeps each run's predictions, log and diff, and the same
 command continues; delete a run's folder to repeat it. It needs Linux, and an idle machine.
+
+Each table has an ordinary script with a seeded 70/30 split, and most scripts drop the awkward columns. Columns that
+tell the label are removed for everybody. We run `hexdag-lab improve FILE --seconds 180`, approve whatever it proposes,
+pull, and run the script. AutoGluon gets all columns and the script's metric, and uses eight bagged folds, LightGBM,
+XGBoost and CatBoost. Without PyTorch, it has neither neural networks nor its calibration for log loss. In the published
+run, the other core ran other work.
+
+For AUC, the error is 1 - AUC. The intervals come from 2,000 paired resamples of the test rows. The five new tables were
+chosen before any agent ran on them; `--tables` can run five more on which the agents were developed.
+
+All dropped columns and their counts close at most a third of the gap on bird_strikes and comics. On elevators, the mean
+of boosting and extra trees closes most of it, but the agents write no such blends.
 """
 
 from __future__ import annotations
