@@ -345,3 +345,25 @@ def test_the_history_names_the_failed_check_for_which_a_version_was_not_kept(lab
     why = "The check used_as_trained fails: The demo gets raw rows"
     assert f"v2: {why}" in str(history)
     assert why in version_rows(history)[-1]["why"]
+
+
+def test_the_history_gives_the_reason_of_a_failed_probe(lab: hx.Lab, path: Path) -> None:
+    record(lab, path, 1, 0.7)
+    history = record(lab, path, 2, 0.8, "unchecked")
+    check = history[-1].check
+    evidence = replace(check.comparison.evidence, why="It uses the row number.")
+    comparison = replace(check.comparison, evidence=evidence, keep_reason="failed_check")
+    history.record_check(2, replace(check, comparison=comparison), {}, is_accepted=False)
+    assert "v2: It uses the row number." in str(history)
+
+
+def test_the_history_gives_the_compared_scores_if_they_are_not_the_printed_ones(lab: hx.Lab, path: Path) -> None:
+    record(lab, path, 1, 0.7)
+    history = record(lab, path, 2, 0.6, "better", rows="fewer rows")
+    assert "Judged by" not in str(history)
+    check = history[-1].check
+    remark = Finding("other_rows", "passed", "It drops rows", effect="note")
+    evidence = replace(check.comparison.evidence, holdout_before=0.712, holdout_after=0.834, found=(remark,))
+    comparison = replace(check.comparison, evidence=evidence)
+    history.record_check(2, replace(check, comparison=comparison), {}, is_accepted=True)
+    assert "v2: Judged by 0.712 → 0.834 on test rows of v1" in str(history)

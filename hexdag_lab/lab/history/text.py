@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, dollars, shortened, span
-from ...core.evidence.digits import rounded_as_printed
+from ...core.evidence.digits import rounded_as_printed, rounded_change
 from .version import FileVersion
 
 WIDTH = 80
@@ -28,7 +28,7 @@ def history_lines(name: str, versions: Sequence[FileVersion], *, width: int = WI
         return [f"{name} has no versions yet. A check records the first."]
     shown = versions[-most:] if most else versions
     rows = _table(shown, scored_on_other_rows(versions), width)
-    rows += [shortened(f"v{one.number}: {why}", width) for one in shown if (why := failed_check_of(one, versions))]
+    rows += [shortened(f"v{one.number}: {note}", width) for one in shown for note in _notes(one, versions)]
     if earlier := len(versions) - len(shown):
         rows.insert(1, f"… {earlier} earlier, which --all lists")
     plot = plot_lines(versions, width)
@@ -74,6 +74,22 @@ def outcome_of(version: FileVersion) -> str:
     if version.keep:
         return "kept"
     return "accepted" if version.is_accepted and version.verdict is not None else ""
+
+
+def _notes(version: FileVersion, versions: Sequence[FileVersion]) -> Iterator[str]:
+    """Yield what the row of a version leaves unexplained."""
+    comparison = version.comparison
+    if comparison is None:
+        return
+    evidence = comparison.evidence
+    if why := failed_check_of(version, versions):
+        yield why
+    elif comparison.keep_reason == "failed_check" and evidence.why:  # only a probe of the edit has found it
+        yield safe_line(evidence.why)
+    before = evidence.holdout_before
+    after = evidence.holdout_after
+    if comparison.remarks_on_rows and evidence.verdict != "unchecked" and before is not None and after is not None:
+        yield safe_line(f"Judged by {rounded_change(before, after)} on test rows of {comparison.base}")
 
 
 def failed_check_of(version: FileVersion, versions: Sequence[FileVersion]) -> str:
