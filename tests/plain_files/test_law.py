@@ -10,15 +10,20 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.verdict_rule import SAME_PREDICTIONS
+from hexdag_lab.plain_files.judging.folds.own_leaks import USES_TEST_MEAN
 from hexdag_lab.plain_files.probes.false_labels import NEW_LAG, USES_LABELS
+from hexdag_lab.plain_files.probes.row_order import NO_OTHER_ORDER
 from hexdag_lab.plain_files.source.reading import file_request
 from hexdag_lab.plain_files.study.change_checks import NO_OTHER_LEVEL, OTHER_DRAWS
 from hexdag_lab.plain_files.study.driver import Driver
 from hexdag_lab.plain_files.study.options import StudyOptions
 from hexdag_lab.plain_files.study.other_evaluation import OTHER_LABELS, OTHER_NUMBER, SPLITS_AGAIN
-from tests.plain_files.edit_table import ADD_C, instead
+from tests.plain_files.edit_table import ADD_C, below, instead
 from tests.plain_files.edited_files import (
+    FEATURES,
     PREDICT,
+    READ,
+    SPLIT,
     Edit,
     check_edit,
     marked_lines,
@@ -215,6 +220,37 @@ def test_a_study_says_so_if_it_cannot_give_the_test_labels_another_mean(lab, stu
     evidence = studies.judge(Edit("script", ADD_C, guarded), lab)
     assert evidence.verdict == "better"
     assert [finding.state for finding in evidence.findings if finding.text == NO_OTHER_LEVEL] == ["not_run"]
+
+
+@pytest.mark.parametrize(("rows", "states"), [("df.sort_values('id')", ["not_run"]), ("df.copy()", [])])
+def test_both_say_so_if_the_test_rows_cannot_change_places(rows, states, tmp_path, lab, studies):
+    edit = Edit("script", below(FEATURES, "X = X.assign(bend=X.a**2)"), below(READ, f"df = {rows}"))
+    for evidence in (check_edit(tmp_path, edit, lab).evidence, studies.judge(edit, lab)):
+        assert evidence.verdict == "better"
+        assert [finding.state for finding in evidence.findings if finding.text == NO_OTHER_ORDER] == states
+
+
+WITHOUT_DAYS = {f"'{side}.csv'": f"'{side}.csv', usecols=['a', 'b', 'c', 'cost']" for side in ("train", "test")}
+BY_MASK = instead(
+    SPLIT,
+    "seen, unseen = train_test_split(df['patient'].unique(), random_state=0)",
+    "held = df['patient'].isin(unseen)",
+    "X_train, X_test = X[~held], X[held]",
+    "y_train, y_test = y[~held], y[held]",
+)
+
+
+@pytest.mark.parametrize(("kind", "split"), [("groups", {}), ("two files", WITHOUT_DAYS), ("script", BY_MASK)])
+def test_a_base_that_uses_the_test_mean_gets_no_verdict_with_any_split(kind, split, tmp_path, lab, studies):
+    edit = Edit(kind, ADD_C, split | below(PREDICT, "pred += y_test.mean() - pred.mean()"))
+    of_study = studies.judge(edit, lab)
+    assert USES_TEST_MEAN in of_study.why
+    assert of_study.verdict == check_edit(tmp_path, edit, lab).evidence.verdict == "unchecked"
+
+
+def test_a_base_that_uses_the_mean_of_all_labels_gets_its_verdict(lab, studies):
+    edit = Edit("groups", ADD_C, {"Ridge()": "Ridge(10 * y.mean())"})
+    assert studies.judge(edit, lab).verdict == "better"
 
 
 def test_a_study_counts_the_uses_of_check_and_check_those_of_the_study(tmp_path, lab):

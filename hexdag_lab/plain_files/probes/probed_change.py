@@ -40,6 +40,10 @@ class ProbedChange(Protocol):
         """How much better it scores on the test rows than its base."""
 
     @property
+    def may_gain_by_order(self) -> bool:
+        """Whether it may owe a gain to the places of the rows, for all that is known without `predict`."""
+
+    @property
     def why_not_saved(self) -> str | None:
         """What `saved_model.why_not_saved` says of it; None if the base does not save its scored model."""
 

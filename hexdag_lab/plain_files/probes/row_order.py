@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...core.evidence.finding import Finding, failed
+from ...core.evidence.finding import Finding, failed, not_run
 from ..rows.labels import Array, RowNumbers, codes_of
 from ..rows.tables import column_names, read_column, write_column
 from .probed_change import ProbedChange
@@ -17,11 +17,17 @@ USES_ORDER = (
     "Most of the gain is lost if the test rows change places, so the changed code uses the row number or the order of "
     "the rows, which a new row does not have. Use the column by which the table is sorted."
 )
+NO_OTHER_ORDER = "A gain from the order of the rows is not ruled out, because no run in another order could be compared"
 
 
 def row_order(change: ProbedChange) -> Iterator[Finding]:
-    """Yield a finding if most of the gain comes from the places of the rows."""
-    for run in change.predict("row_order"):
+    """Yield a finding if most of the gain comes from the places of the rows, or if that cannot be told."""
+    if not change.may_gain_by_order:
+        return
+    runs = list(change.predict("row_order"))
+    if not any(run.is_stable or run.of_base is not None for run in runs):
+        yield not_run("row_order", NO_OTHER_ORDER, "look in the diff for a use of the row number")
+    for run in runs:
         if run.of_base is None or change.gain <= 0:
             continue
         if change.gain_between(run.of_base, run.disturbed) < change.gain / 2:

@@ -59,6 +59,12 @@ class ChangeRuns(NamedTuple):
         return self.gain_between(self.known.predictions, self.predictions)
 
     @property
+    def may_gain_by_order(self) -> bool:
+        """Whether it gains, and has predicted otherwise with the test rows in another order, or has failed on them."""
+        is_open = bool(self.again.get("reordered") or self.again.get("lacks_other_order"))
+        return is_open and not self.known.own_leak and self.gain > 0
+
+    @property
     def why_not_saved(self) -> str | None:
         """Why the changed file does not save the scored model; None if the user's own file does not either."""
         why_not = self.whole.get("why_not_saved")

@@ -116,7 +116,7 @@ class FileExperiment:
             "predictions": [fit.predictions for fit in fits],
             "loaded": sorted(self._loaded),
             "new": new_columns,
-            "reordered": reordered,
+            **reordered,
             **at_other_level,
         }
 
@@ -132,19 +132,20 @@ class FileExperiment:
             return {"lacks_other_level": True}
         return {"at_other_level": [changed]}
 
-    def _predict_reordered(self, start: Start, rows: FitsInput, in_place: Array) -> list[Array]:
+    def _predict_reordered(self, start: Start, rows: FitsInput, in_place: Array) -> Result:
         """Return what her code and the changed code predict if the test rows change places; nothing if the same."""
         if rows.order is None:
-            return []
+            return {"lacks_other_order": not self._given.table.is_ordered}
         fit = rows.fits[0]._replace(order=rows.order, labels=rows.fits[0].labels[rows.order])
         back = rows.order.argsort()
         with suppress(Exception):  # her code sorts the rows, or they come from several files
             changed = self._predict(start, fit).predictions[back]
-            if not agree(in_place, [changed]):
-                unchanged = self._given.program
-                hers = ProgramReplay(unchanged, unchanged.edit({}, {}), start, fit, self._root).predict()
-                return [hers.predictions[back], changed]
-        return []
+            if agree(in_place, [changed]):
+                return {}
+            unchanged = self._given.program
+            of_base = ProgramReplay(unchanged, unchanged.edit({}, {}), start, fit, self._root).predict()
+            return {"reordered": [of_base.predictions[back], changed]}
+        return {"lacks_other_order": True}
 
     def _new_columns(self, start: Start, fit: DealtFit, fit_number: int | None) -> list[str]:
         columns = [*self._given.table.unused, *self._given.table.hidden]

@@ -107,7 +107,11 @@ class EditComparison:
         comparison = self._pair.result_of(judgement, paired)
         if comparison.evidence.verdict == "unchecked":
             return comparison
-        return replace(comparison, keep_reason=self._keep_reason(judgement))
+        comparison = replace(comparison, keep_reason=self._keep_reason(judgement))
+        if self._unseen is None or comparison.keep_reason not in ("better", "gain"):
+            return comparison
+        evidence = comparison.evidence
+        return replace(comparison, evidence=replace(evidence, found=(*evidence.found, self._unseen)))
 
     def _keep_reason(self, judgement: EditVerdict) -> KeepReason | None:
         pair = self._pair

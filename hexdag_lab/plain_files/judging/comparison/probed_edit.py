@@ -76,9 +76,19 @@ class MeasuredEdit(NamedTuple):
             return ()
         if self.places.futures:
             return ("later_rows",)
-        if self.places.order is not None and (self.gain > 0 or not self.has_same_rows):
+        if self.places.order is not None and self._may_gain():
             return ("row_order",)
         return ()
+
+    @property
+    def may_gain_by_order(self) -> bool:
+        """Whether its rows should change places, even if they cannot, as in a cross-validation."""
+        if self.disturbances:
+            return "row_order" in self.disturbances
+        return not self.new.is_ordered and self._has_new_computation() and self._may_gain()
+
+    def _may_gain(self) -> bool:
+        return self.gain > 0 or not self.has_same_rows
 
     def _has_new_computation(self) -> bool:
         """A library's model predicts each row by itself, so only a column that is computed can bring in other rows."""
@@ -87,7 +97,7 @@ class MeasuredEdit(NamedTuple):
 
 
 def probe_edit(edit: MeasuredEdit, base: BaseCode, reruns: Reruns) -> Finding | None:
-    """Return the first failed finding of the probes, or why they cannot tell that the base's is gone.
+    """Return the first failed finding of the probes, or else what they could not check.
 
     Raises `Refused` if they cannot run."""
     if not edit.disturbances:
@@ -124,7 +134,13 @@ def _first_failure(change: _ProbedEdit) -> Finding | None:
         if is_stable is None:
             return not_seen_gone(exposure)
         return None if is_stable else exposure
-    return next((finding for finding in run_probes(change) if finding.state == "failed"), None)
+    skipped = None
+    for finding in run_probes(change):
+        if finding.state == "failed":
+            return finding
+        if finding.state == "not_run":
+            skipped = finding
+    return skipped
 
 
 class _ProbedEdit:
@@ -141,6 +157,7 @@ class _ProbedEdit:
         self._of_base = of_base
         self._labels = edit.new.test.labels
         self.is_forecast = edit.new.is_ordered
+        self.may_gain_by_order = edit.may_gain_by_order
         self.exposure_of_base = edit.exposure_of_base
 
     @cached_property

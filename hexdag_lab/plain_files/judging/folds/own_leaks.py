@@ -13,20 +13,24 @@ import numpy as np
 from ....core.dag.code.secrets import masked_code
 from ....core.evidence.finding import Finding, failed
 from ...checks.label_leak import FIX_ABOVE_SPLIT
+from ...probes.false_labels import other_level, replace_labels
 from ...rows.labels import THREAD_TOLERANCE, Array, RowNumbers, are_equal, codes_of, length
-from ...rows.tables import as_frame, hash_values
+from ...rows.tables import as_frame, hash_values, tables_in
 from ...rows.time_order import InTime
 from ...running.first_run.first_record import FirstRun
 from ...running.replay.partial_runs import ColumnProbe
+from ...running.replay.program import DealtFit, SideStatement, Start
 from ...running.replay.replay import Predicted
 from ...running.tracing.following import OwnerCall
 from ...running.tracing.hooks import CallSite, RawSite
+from ...source.cells import CellStatement
 from .baseline import Baseline, BaselineRun
 from .openings import LabelOpening
 
 MAX_VISITS = 3  #: of a statement in a loop
 MAX_COLUMNS = 300
 FIX_BELOW_SPLIT = "let that step use only the labels of the training rows"
+USES_TEST_MEAN = "Your predictions change when the test labels get another mean"
 
 
 class LeakingStep(NamedTuple):
@@ -99,6 +103,24 @@ def name_leak(baseline: Baseline, dependence: LabelDependence, step: LeakingStep
         value = first.scorers[0].load()(dependence.truth, dependence.hidden.predictions)
         return replace(finding, honest_value=float(value))
     return finding
+
+
+class OtherLevelRun(BaselineRun):
+    """Gives the hidden labels of a fit another mean, but only in the variables that have just the test rows."""
+
+    def __init__(self, baseline: Baseline, start: Start, fit: DealtFit) -> None:
+        donors = other_level(fit.labels, np.random.Generator(np.random.PCG64()))
+        super().__init__(baseline, start, fit._replace(labels=fit.labels[donors]))
+        self._hidden_labels = fit.labels
+
+    def execute(self, statement: CellStatement, side: SideStatement | None) -> None:
+        """Run a statement. A split may take several, so each one may have made a table of the test rows."""
+        super().execute(statement, side)
+        if self.dealt_at is None:
+            return
+        count = len(self._hidden_labels)
+        tables = [table for value in self.names.values() for _, table in tables_in(value) if length(table) == count]
+        replace_labels(tables, np.arange(count), self._hidden_labels, self.fit.labels)
 
 
 class _AssignmentTrace(BaselineRun):

@@ -40,6 +40,7 @@ from .changeable import ChangeableCode, span_of
 from .columns import ColumnSurvey
 from .hiding import LabelLayout
 from .openings import LabelOpening, Openings
+from .own_leaks import USES_TEST_MEAN, OtherLevelRun
 from .prepared_file import PredictedFolds, PreparedFile
 from .survey import Survey
 
@@ -302,10 +303,21 @@ class Preparation:
             run = baseline.run(self._opening, self._holdout, donors)
             if run.predicted is not None and self._survey.is_faithful(run):
                 return run.fit._replace(labels=run.predicted.labels)
+            if run.predicted is not None:
+                self._look_for_test_mean()
         donors[scored] = entropy.permutation(self._survey.donors[scored])
         labels = self._recode(self._chosen.predicted.labels, self._survey.donors[scored], donors[scored])
         assert labels is not None
         return baseline.fit(self._holdout, donors, self._opening)._replace(labels=labels)
+
+    def _look_for_test_mean(self) -> None:
+        """The share of a class in all rows is a common weight. As in `check`, only the test side's mean is a leak."""
+        run = OtherLevelRun(self._baseline, self._chosen.run.start, self._chosen.run.fit)
+        run.run()
+        if run.predicted is None or self._survey.is_faithful(run):
+            return
+        leak = failed("label_leak", USES_TEST_MEAN, "use only the labels of the training rows")
+        self.plan = replace(self.plan, found=()).with_findings(*merge(self.plan.found, [leak]))
 
     def _beginnings(self) -> Iterator[DealtFit]:
         """Yield fits in which the later test rows are missing and disturbed, as far as her own code stands that."""
