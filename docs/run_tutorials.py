@@ -1,11 +1,14 @@
 """Run tutorials, and save their outputs: `python -m docs.run_tutorials 01 03`. Without numbers, it runs all.
 
-A cell is saved as it looks at the end, so read the diff: in tutorial 7, the repair replaces the failure.
+A node's output is live, so a later repair would replace the failure that the text describes. A cell with the tag
+`save-at-once` is therefore saved as it looks when it has run, and one with `save-early` after the next code cell.
+All others are saved as they look at the end.
 """
 
 from __future__ import annotations
 
 import sys
+from copy import deepcopy
 from pathlib import Path
 
 import nbformat
@@ -28,11 +31,27 @@ def main() -> None:
 def run_and_save(file: Path) -> None:
     notebook = nbformat.read(file, as_version=4)
     metadata = dict(notebook.metadata)
-    client = NotebookClient(notebook, record_timing=False, store_widget_state=False, coalesce_streams=True)
-    client.execute(cwd=NOTEBOOKS)
+    execute(notebook)
     notebook.metadata = metadata  # without this machine's version of Python
     drop_widgets(notebook)
     nbformat.write(notebook, file)
+
+
+def execute(notebook: nbformat.NotebookNode) -> None:
+    early_cells = {}
+
+    def copy_tagged_cells(cell_index: int, **_: object) -> None:
+        executed = [index for index in range(cell_index + 1) if notebook.cells[index].cell_type == "code"]
+        for index, tag in zip(reversed(executed), ["save-at-once", "save-early"], strict=False):
+            cell = notebook.cells[index]
+            if tag in cell.metadata.get("tags", ()):
+                early_cells[index] = deepcopy(cell)
+
+    client = NotebookClient(notebook, record_timing=False, store_widget_state=False, coalesce_streams=True)
+    client.on_cell_executed = copy_tagged_cells
+    client.execute(cwd=NOTEBOOKS)
+    for index, cell in early_cells.items():
+        notebook.cells[index] = cell
 
 
 def drop_widgets(notebook: nbformat.NotebookNode) -> None:
