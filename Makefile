@@ -1,5 +1,5 @@
-# `make demo` and `make test` need make and a Python (3.11 - 3.14), nothing else. Each target first brings .venv
-# up to requirements.lock and pyproject.toml; where it is, the network is not asked.
+# `make demo` and `make test` need make and a Python (3.11 - 3.14), nothing else. Each target first brings its
+# environment up to requirements.lock and pyproject.toml; where it is, the network is not asked.
 BIN := .venv/bin
 # Each run prints its slowest tests, and leaves the duration of every test in build/TARGET.xml.
 DURATIONS = --durations=15 --junitxml=build/$@$(1).xml
@@ -35,8 +35,9 @@ install: ## .venv with the locked packages and this checkout
 node-modules: install
 	@sh .ci/node-modules
 
-demo: install ## a notebook is checked and fixed, agents improve it, reviewers vote, and you decide
-	$(BIN)/hexdag-lab demo
+demo: ## agents change a running graph, you approve, and a prompt gets its verdict; ARGS=notebook or ARGS="--model NAME"
+	@sh .ci/bootstrap .venv-demo
+	@.venv-demo/bin/hexdag-lab demo $(ARGS)
 
 # $(call beside,TARGETS,OPTIONS): the targets use the time in which tests wait, and are printed when they are done.
 define beside

@@ -192,8 +192,13 @@ def test_a_plain_installation_checks_and_improves_a_notebook(
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("source", ["wheel", "clone"])
-def test_a_plain_installation_runs_the_demo(source: str, wheel: Path, home: Path, tmp_path: Path) -> None:
-    text = output_of(installation(source, wheel, tmp_path / "environment"), home, "demo", "--yes")
+def test_a_plain_installation_runs_the_demos(source: str, wheel: Path, home: Path, tmp_path: Path) -> None:
+    programs = installation(source, wheel, tmp_path / "environment")
+    text = output_of(programs, home, "demo", "--yes")
+    assert text.startswith("Dashboard: http://")
+    assert "\nAdvice: " in text
+    assert "Verdict: better" in text
+    text = output_of(programs, home, "demo", "notebook", "--yes")
     assert agents_in(text) == {"features", "tuner"}, text
     assert "Verdict: better" in text
     assert "The change is pulled into your file" in text

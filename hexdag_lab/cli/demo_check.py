@@ -34,7 +34,7 @@ def check_and_fix(lab: Lab, file: Path, pager: DemoPager, *, asks: bool) -> bool
         for line in study_lines(run.state, record):
             say(console, line)
     if asks:
-        ask_for_vote(lab.owner.id, proposal, str(record.seen), file.name)
+        ask_for_vote(lab.owner.id, proposal, str(record.seen), f"Approve and write it into {file.name}?")
         pager.mark_as_read()
     else:
         approve_for(lab.owner.id, proposal, console)

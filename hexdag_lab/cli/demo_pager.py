@@ -31,9 +31,9 @@ class DemoPager:
                 self.console.print(f"\n{title}", style="bold", soft_wrap=True)
             yield self.console
         for paragraph in _paragraphs(captured.get().splitlines()):
-            self._make_room(sum(map(self._count_rows, paragraph)))
+            self.make_room(sum(map(self._count_rows, paragraph)))
             for line in paragraph:
-                self._make_room(self._count_rows(line))
+                self.make_room(self._count_rows(line))
                 print(line, file=self.console.file, flush=True)
                 self._unread_rows += self._count_rows(line)
 
@@ -49,7 +49,8 @@ class DemoPager:
     def _count_rows(self, line: str) -> int:
         return max(1, ceil(Text.from_ansi(line).cell_len / self.console.width))
 
-    def _make_room(self, rows: int) -> None:
+    def make_room(self, rows: int) -> None:
+        """Wait for the user, if further rows would push unread ones off the screen."""
         room = self.console.height - PROMPT_ROWS - self._unread_rows
         if self._waits and self._unread_rows and rows > room:
             typed_answer(PROMPT)

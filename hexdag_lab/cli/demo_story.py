@@ -1,13 +1,10 @@
-"""`hexdag-lab demo` from start to end: a check, a fix, a study with reviewers, and the history of the notebook."""
+"""`hexdag-lab demo notebook` from start to end: a check, a fix, a study with reviewers, and the history."""
 
 from __future__ import annotations
 
 import argparse
 import itertools
-import shlex
-import shutil
 import sys
-import threading
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -16,23 +13,22 @@ from rich.console import Console
 from ..agents import Agent
 from ..agents.model_config import Endpoint
 from ..core.base.errors import Refused
+from ..demo.chat import ANSWER_SECONDS
 from ..demo.project import ORIGINAL, new_notebook, write_notebook
 from ..lab import Lab
 from ..lab.histories import open_history
 from ..lab.history.text import history_lines
-from ..lab.lab import DEFAULT_STORE, connection_of
+from ..lab.lab import connection_of
 from ..lab.run_index import checked_id
-from ..runtime.stores import where
 from ..views.render.terminal import say
 from ..views.session.dashboard_process import DashboardProcess
 from .demo_check import check_and_fix
+from .demo_ending import offer_dashboard, program, say_where_the_lab_is
 from .demo_pager import DemoPager
 from .demo_study import DemoStudy
 from .parser import screen
-from .questions import is_yes, typed_answer
 
 TOKENS = 300_000  #: the most that a language model may use
-ANSWER_SECONDS = 180.0  #: a small local model is slow
 
 
 def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
@@ -68,7 +64,7 @@ def run_demo(options: argparse.Namespace, model: Endpoint | None) -> None:
             _say_what_is_next(options, file, console, has_dashboard=dashboard is not None)
         if dashboard is not None:
             with suppress(KeyboardInterrupt):
-                _offer(dashboard, console, stays=bool(options.serve))
+                offer_dashboard(dashboard, f"{dashboard.address()}&page=Studies", console, stays=bool(options.serve))
 
 
 def _modeller(model: Endpoint) -> Agent:
@@ -104,33 +100,10 @@ def _print_history(lab: Lab, file: Path, pager: DemoPager) -> None:
             console.print(line, soft_wrap=True)
 
 
-def _program(name: str) -> str:
-    """How to start a program of this environment, which `make demo` does not activate."""
-    ours = Path(sys.executable).with_name(name)
-    if shutil.which(name) == str(ours) or not ours.exists():
-        return name
-    return shlex.quote(str(ours).removeprefix(f"{Path.cwd()}/"))
-
-
 def _say_what_is_next(options: argparse.Namespace, file: Path, console: Console, *, has_dashboard: bool) -> None:
-    command = _program("hexdag-lab")
+    command = program("hexdag-lab")
     console.print(f"\nTo try your own notebook: {command} check notebook.ipynb", soft_wrap=True)
-    if not has_dashboard and not options.store.startswith("memory:"):
-        console.print(f"To see all this in the dashboard: {command} serve", soft_wrap=True)
-    if options.store != DEFAULT_STORE:
-        console.print(f"Its lab is in {where(options.store)}; pass that to other commands as --store.", soft_wrap=True)
+    say_where_the_lab_is(options.store, console, has_dashboard=has_dashboard)
     original = write_notebook(file.with_name(ORIGINAL), options.seed)
     console.print('To do the same in JupyterLab, run this and press "Check this notebook":')
-    console.print(f"  {_program('jupyter-lab')} {original}", soft_wrap=True)
-
-
-def _offer(dashboard: DashboardProcess, console: Console, *, stays: bool) -> None:
-    """Keep the dashboard until Ctrl-C if it `stays`, and else ask whether to open it."""
-    address = f"{dashboard.address()}&page=Studies"
-    if stays:
-        console.print(f"The dashboard stays open until you press Ctrl-C: {address}", soft_wrap=True)
-        threading.Event().wait()
-    elif is_yes(typed_answer("Open the dashboard, with all experiments and votes? [y/N] ")):
-        console.print(f"The dashboard stays open until you press Enter: {address}", soft_wrap=True)
-        dashboard.open_in_browser(address)
-        sys.stdin.readline()
+    console.print(f"  {program('jupyter-lab')} {original}", soft_wrap=True)

@@ -26,7 +26,7 @@ from ..views.model.shown_diff import review
 from ..views.model.wording import clean
 from ..views.render.terminal import VERDICT_STYLES, print_diff, say
 from .demo_pager import DemoPager
-from .demo_vote import approve_for, ask_for_vote
+from .demo_vote import approve_for, ask_for_vote, print_ballots
 from .follow_study import follow_study
 from .improve_file import print_plan, say_nothing_is_proposed, say_what_is_new
 
@@ -130,12 +130,8 @@ class DemoStudy:
         self.study.run.feed.until(have_voted).result()
         ballots = {ballot.voter: ballot for ballot in proposal.tally.ballots}
         with self.pager.step("5. Three reviewers vote on the evidence, weighted by their trust") as console:
-            for voter in self.voters:
-                if (ballot := ballots.get(voter.id)) is not None:
-                    line = f"{voter.id:<14}{voter.trust:<5}{ballot.choice:<9}{clean(ballot.reason, 200)}"
-                    say(console, Text(line, "green" if ballot.choice == "approve" else "yellow"))
+            yes = print_ballots(console, {voter.id: voter.trust for voter in self.voters}, ballots)
             if not proposal.terminal:
-                yes = sum(voter.trust for voter in self.voters if ballots[voter.id].choice == "approve")
                 total = sum(voter.trust for voter in self.voters)
                 say(console, f"{yes:.1f} of {total:.1f} approve, and two thirds are needed. You have the last word.")
 
@@ -146,7 +142,7 @@ class DemoStudy:
                 console.print("Review it in your browser, or answer here:" if asks else "Review it in your browser:")
                 console.print(f"{address}&page=Review&proposal={proposal.id}", soft_wrap=True)
         if asks:
-            ask_for_vote(self.lab.owner.id, proposal, seen, self.file.name)
+            ask_for_vote(self.lab.owner.id, proposal, seen, f"Approve and write it into {self.file.name}?")
             self.pager.mark_as_read()
         elif address:
             proposal.wait()

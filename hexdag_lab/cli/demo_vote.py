@@ -1,17 +1,36 @@
-"""Gets the person's ballot in the demo: from her at the terminal, or in her place if nobody is asked."""
+"""Votes in the demos: the agents' ballots, and that of the user, which is scripted if nobody is asked."""
 
 from __future__ import annotations
 
 import select
 import sys
 import termios
+from collections.abc import Mapping
 from contextlib import suppress
 
 from rich.console import Console
+from rich.text import Text
 
 from ..core.base.errors import AlreadyDecided
+from ..core.votes.ballot import Ballot
 from ..lab import ProposalHandle
+from ..views.model.wording import clean
+from ..views.render.terminal import say
 from .follow import FRAME, WORDS
+
+
+def print_ballots(console: Console, trust: Mapping[str, float], ballots: Mapping[str, Ballot]) -> float:
+    """Print the ballot of each voter in `trust`, and return the sum of the trust of those who approve."""
+    approving = 0.0
+    for voter, weight in trust.items():
+        if (ballot := ballots.get(voter)) is None:
+            continue
+        line = Text(f"{voter:<14}{weight:<5}{ballot.choice:<8} {clean(ballot.reason, 200)}", "yellow")
+        if ballot.choice == "approve":
+            line.style = "green"
+            approving += weight
+        say(console, line)
+    return approving
 
 
 def approve_for(person: str, proposal: ProposalHandle, console: Console) -> None:
@@ -21,9 +40,9 @@ def approve_for(person: str, proposal: ProposalHandle, console: Console) -> None
     proposal.wait()
 
 
-def ask_for_vote(person: str, proposal: ProposalHandle, seen: str, file_name: str) -> None:
+def ask_for_vote(person: str, proposal: ProposalHandle, seen: str, question: str) -> None:
     """Ask until the proposal is decided, here or in the browser, or the input ends."""
-    question = f"Approve and write it into {file_name}? [y/n] "
+    question = f"{question} [y/n] "
     termios.tcflush(sys.stdin, termios.TCIFLUSH)  # text from before the question is not an answer
     print(question, end="", flush=True)
     while not proposal.terminal:

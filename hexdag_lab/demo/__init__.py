@@ -1,1 +1,1 @@
-"""What the demo brings to an ordinary study: a notebook with its data, and three reviewers."""
+"""What the two demos run: a research graph with its agents and recorded answers, and a notebook with reviewers."""

@@ -1,4 +1,4 @@
-"""The demo as a user meets it: in a pipe, on a terminal, interrupted, repeated, and without a sandbox."""
+"""The notebook demo as a user meets it: in a pipe, on a terminal, interrupted, repeated, and without a sandbox."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ FILE = "hexdag-demo/homes.ipynb"
 SCALE_CELL, MODEL_CELL = 5, 6
 FIXED = FIRST.replace("fit_transform(X_test)", "transform(X_test)")
 QUESTION = "Approve and write it into homes.ipynb? [y/n]"
-INLINE = ("demo", "--pool", "inline")
+INLINE = ("demo", "notebook", "--pool", "inline")
 SHORTENED = [sys.executable, "-m", "tests.demo.shortened"]
 pytestmark = pytest.mark.timeout(300)
 
@@ -196,6 +196,7 @@ def test_after_a_request_for_changes_the_demo_asks_about_the_next_proposal(shell
     [
         (("--seed", "-1"), "--seed must be 0 or more"),
         (("--seed", str(2**32)), "below 4294967296"),
+        (("research", "--seed", "1"), "leave out --seed"),
         (("--model", "llama"), "--model needs a provider"),
         (("--llm", "127.0.0.1:1"), "url must point to an OpenAI-compatible server"),
     ],

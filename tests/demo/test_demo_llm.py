@@ -59,7 +59,7 @@ def test_yes_does_not_approve_a_models_code_and_the_printed_commands_do(shell: S
     assert (shell.home / FILE).read_text() == FIXED
     commands = [line.split()[1:] for line in text.splitlines() if line.startswith("  hexdag-lab ")]
     for command in commands:
-        shell(*command, *(INLINE[1:] if command[0] == "attach" else ()))
+        shell(*command, *(INLINE[2:] if command[0] == "attach" else ()))
     assert "RandomForestRegressor(20," in (shell.home / FILE).read_text()
 
 

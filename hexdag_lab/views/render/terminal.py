@@ -116,10 +116,10 @@ def run(
     below += [_waiting(state, p, now) for p in open_ if p is not shown][:3]
     lines = sum(height_of(part, width) for part in below)
     rows = min(MOST_ROWS, height - lines - 4)
-    graph = [_graph(state, width, rows)] if rows >= 2 else []
+    waves = [graph(state, width, rows)] if rows >= 2 else []
     tallest = max(map(len, state.dag.waves), default=0)
-    failed = _failed_items(state, room=height - lines - 4 - min(rows, tallest)) if graph else []
-    return Group(header(state), history(state, width), *graph, *failed, *below)
+    failed = _failed_items(state, room=height - lines - 4 - min(rows, tallest)) if waves else []
+    return Group(header(state), history(state, width), *waves, *failed, *below)
 
 
 def _failed_items(state: RunState, room: int) -> list[Text]:
@@ -187,7 +187,8 @@ def header(state: RunState) -> Text:
     )
 
 
-def _graph(state: RunState, width: int, most: int) -> Table:
+def graph(state: RunState, width: int, most: int) -> Table:
+    """The waves that fit into `width`, with at most `most` rows each."""
     waves = models.waves(state)
     current = models.wave(state)[0] - 1
     columns = [_wave(rows, most) for rows in waves]

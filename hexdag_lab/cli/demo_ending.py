@@ -1,0 +1,43 @@
+"""How both demos end: the commands to try next, and the dashboard."""
+
+from __future__ import annotations
+
+import shlex
+import shutil
+import sys
+import threading
+from pathlib import Path
+
+from rich.console import Console
+
+from ..lab.lab import DEFAULT_STORE
+from ..runtime.stores import where
+from ..views.session.dashboard_process import DashboardProcess
+from .questions import is_yes, typed_answer
+
+
+def program(name: str) -> str:
+    """Return how to start a program of this environment, which `make demo` does not activate."""
+    ours = Path(sys.executable).with_name(name)
+    if shutil.which(name) == str(ours) or not ours.exists():
+        return name
+    return shlex.quote(str(ours).removeprefix(f"{Path.cwd()}/"))
+
+
+def say_where_the_lab_is(store: str, console: Console, *, has_dashboard: bool) -> None:
+    """Say how to look at the demo's run later."""
+    if not has_dashboard and not store.startswith("memory:"):
+        console.print(f"To see all this in the dashboard: {program('hexdag-lab')} serve", soft_wrap=True)
+    if store != DEFAULT_STORE:
+        console.print(f"Its lab is in {where(store)}; pass that to other commands as --store.", soft_wrap=True)
+
+
+def offer_dashboard(dashboard: DashboardProcess, address: str, console: Console, *, stays: bool) -> None:
+    """Keep the dashboard until Ctrl-C if it `stays`, and else ask whether to open it."""
+    if stays:
+        console.print(f"The dashboard stays open until you press Ctrl-C: {address}", soft_wrap=True)
+        threading.Event().wait()
+    elif is_yes(typed_answer("Open the dashboard, with all results and votes? [y/N] ")):
+        console.print(f"The dashboard stays open until you press Enter: {address}", soft_wrap=True)
+        dashboard.open_in_browser(address)
+        sys.stdin.readline()

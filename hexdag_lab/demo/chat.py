@@ -1,0 +1,58 @@
+"""The demo's model client. It needs no SDK for a server at a URL, so that a plain installation runs the demo."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import cache
+
+import httpx2
+
+from ..agents.model_config import Endpoint
+
+ANSWER_SECONDS = 180.0  #: a small local model is slow
+MAX_REASON_LENGTH = 200
+
+
+async def ask(model: Endpoint, prompt: str) -> str:
+    """Return a model's answer to one prompt."""
+    if model.url is None:
+        return await _ask_provider(model, prompt)
+    return await asyncio.to_thread(_ask_server, model, prompt)
+
+
+def check_model(model: Endpoint) -> None:
+    """Ask one question, so that a wrong name, key or address fails once, and not for each row."""
+    try:
+        asyncio.run(ask(model, "Say OK."))
+    except (OSError, RuntimeError) as error:  # pydantic-ai raises the second kind
+        raise ValueError(f"{model.model} cannot be asked; check its name, its key and its server. {error}") from None
+
+
+async def _ask_provider(model: Endpoint, prompt: str) -> str:
+    from pydantic_ai import Agent
+
+    async with Agent(model.model) as agent:
+        result = await agent.run(prompt)
+    return result.output.strip()
+
+
+def _ask_server(model: Endpoint, prompt: str) -> str:
+    address = f"{str(model.url).rstrip('/')}/chat/completions"
+    body = {"model": model.name, "messages": [{"role": "user", "content": prompt}], "temperature": 0}
+    key = model.secret() or "no-key"
+    headers = {"Authorization": f"Bearer {key}"}
+    try:
+        response = _client(model.host).post(address, json=body, headers=headers)
+    except httpx2.TransportError as error:
+        raise ConnectionError(f"{model.host} does not answer ({error})") from None
+    if response.is_error:
+        reason = response.text.replace(key, "…")[:MAX_REASON_LENGTH]  # some servers repeat the key
+        raise ConnectionError(f"{model.host} has answered with HTTP {response.status_code}: {reason}")
+    answer: str = response.json()["choices"][0]["message"]["content"] or ""
+    return answer.strip()
+
+
+@cache
+def _client(host: str) -> httpx2.Client:
+    is_local = host.startswith(("127.0.0.1:", "localhost:"))  # a proxy could not reach it
+    return httpx2.Client(timeout=ANSWER_SECONDS, trust_env=not is_local)

@@ -1,0 +1,73 @@
+"""The agents around the demo's graph: a scout that proposes, and two voters whose goals differ."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from ..agents import Agent
+from ..agents.model_config import Endpoint
+from ..core.dag.changeset import Changeset
+from ..core.machine.events import AnyEvent, NodeSucceeded
+from ..core.votes.ballot import Ballot
+from ..core.votes.policies.people import OwnerDecides
+from ..core.votes.policies.weights import Majority
+from ..runtime.agents.agent_runner import Context
+from .chat import ANSWER_SECONDS
+from .research import advise
+
+POLICY = Majority() & OwnerDecides()
+SCOUT = "scout"
+TRUST = {"critic": 0.8, "treasurer": 0.3}
+AFTER_RESEARCH = frozenset({"NodeSucceeded:research"})
+
+
+def scripted_team() -> list[Agent]:
+    """Return agents that follow fixed rules."""
+    return [
+        Agent(SCOUT, role="executor", on_event=_propose_advice, holds=AFTER_RESEARCH),
+        Agent("critic", trust=TRUST["critic"], vote=_vote_for_quality),
+        Agent("treasurer", trust=TRUST["treasurer"], vote=_vote_for_thrift),
+    ]
+
+
+def live_team(model: Endpoint) -> list[Agent]:
+    """Return agents that ask a language model. Raises if its package or its key is missing."""
+    from ..llm import LLMAgent
+
+    agent = partial(LLMAgent, model=model.model, url=model.url, key=model.key, seconds=ANSWER_SECONDS)
+    scout = agent(
+        SCOUT,
+        goal="The report should say once what the bank can do.",
+        role="executor",
+        votes=False,
+        may="add",
+        proposes=AFTER_RESEARCH,
+        reads={"research"},
+        holds=True,
+    )
+    critic = agent("critic", goal="Keep the report sound and useful.", trust=TRUST["critic"])
+    treasurer = agent("treasurer", goal="Keep the cost low.", trust=TRUST["treasurer"])
+    return [scout, critic, treasurer]
+
+
+def _propose_advice(event: AnyEvent, context: Context) -> Changeset | None:
+    if not isinstance(event, NodeSucceeded) or event.node != "research":
+        return None
+    if any(proposal.by == SCOUT for proposal in context.run.state.proposals.values()):
+        return None
+    change = context.change().add_node(advise).add_edge("advise", "report")
+    return change.because("the findings say what customers want, but not what to do")
+
+
+def _vote_for_quality(context: Context) -> Ballot:
+    assert context.proposal is not None
+    if context.proposal.changeset.removed:
+        return Ballot("reject", "the report would lose a step")
+    return Ballot("approve", "it can make the report more useful")
+
+
+def _vote_for_thrift(context: Context) -> Ballot:
+    assert context.proposal is not None
+    if context.proposal.changeset.added:
+        return Ballot("reject", "a further step costs money in every run")
+    return Ballot("approve", "it adds no step")
