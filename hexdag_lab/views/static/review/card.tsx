@@ -70,6 +70,7 @@ function Whole({ card, deciding, open }: FormProps) {
         {card.reason && <blockquote>{card.reason}</blockquote>}
         <Objective card={card} />
         <Notes texts={card.standing} tone={card.evidence ? "" : "warn"} />
+        <Votes card={card} />
         <Facts card={card} />
         {card.added?.rows.length ? (
           <Parameters card={card} deciding={deciding} table={card.added} />
@@ -78,7 +79,6 @@ function Whole({ card, deciding, open }: FormProps) {
         )}
         <Diff of={card} />
         <div ref={end} />
-        <Votes card={card} />
         <Checks card={card} />
         <Limit card={card} deciding={deciding} />
         {card.live && (
