@@ -245,7 +245,6 @@ def _code(options: argparse.Namespace) -> None:
 
 
 def _replay(options: argparse.Namespace) -> None:
-    from ...core.machine.events import ItemsReported
     from ...core.machine.explain.story import sentence
     from ...views.render import terminal
 
@@ -258,7 +257,7 @@ def _replay(options: argparse.Namespace) -> None:
         for event in run.events():
             when = time.strftime("%H:%M:%S", time.localtime(event.at))
             text = sentence(event, proposals=run.feed.state.proposals)
-            if text or not isinstance(event, ItemsReported):
+            if text:  # routine items and calls have no sentence
                 console.print(f"{event.seq:5}  {when}  {text}", soft_wrap=True)
 
 
