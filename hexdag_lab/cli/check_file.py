@@ -24,7 +24,7 @@ from ..plain_files.source.reading import file_request
 from ..plain_files.source.request import with_options
 from ..plain_files.study.options import check_cost
 from ..views.model.report_cell import changes_of
-from ..views.render.terminal_report import ReportCommands, first_answer_rows, print_report
+from ..views.render.terminal_report import ReportCommands, first_answer_rows, print_changed_rows, print_report
 from .fix_file import NO_FIX, has_fix, offer_fix
 from .parser import screen
 from .progress_line import ProgressLine
@@ -50,6 +50,8 @@ def check_file(options: argparse.Namespace) -> int:
     elif options.markdown:
         print(report.text.to_markdown(fix_command, history_command), end="")
     else:
+        if options.rows:
+            print_changed_rows(screen(), report.text)
         changes = changes_of(report, is_screen_low=True)
         print_report(screen(), report.text, commands, cells=report.cells, changes=changes)
     removed: tuple[Finding, ...] = ()

@@ -2,7 +2,7 @@
 
 python -m tests.benchmarks.prompt_writer FOLDER [--model NAME]
 
-FOLDER has one notebook that scores a prompt, with its data. Its constant PROMPT is the hand-written prompt, and a
+FOLDER has one notebook that scores a prompt, with its data. Its constant PROMPT is the reference prompt, and a
 comment above that, `# PROMPT = …`, has the one without labels. Set the variables that the notebook needs for its model.
 The folder is copied, and stays as it is.
 """
@@ -27,7 +27,7 @@ Z = 1.96
 
 
 def take_back_labels(path):
-    """Put the prompt of the comment in the place of the hand-written one."""
+    """Put the prompt of the comment in the place of the reference one."""
     notebook = nbformat.read(path, 4)
     for cell in notebook.cells:
         if comment := re.search(r"^# (PROMPT = .*)$", cell.source, re.MULTILINE):
@@ -46,7 +46,7 @@ def main():
         shutil.copytree(options.folder, folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
         [path] = Path(folder).glob("*.ipynb")
         with contextlib.chdir(folder), hx.Lab(pool="inline") as lab:
-            by_hand = hx.check(path, lab=lab).score.value
+            reference = hx.check(path, lab=lab).score.value
             take_back_labels(path)
             began = time.monotonic()
             study = hx.improve(path, lab=lab, agents=[hx.PromptWriter(model=options.model)])
@@ -61,11 +61,11 @@ def main():
             passes = len(study.experiments) + 1
             calls = sum(not call.replayed for call in study.calls)
 
-    margin = Z * sqrt(by_hand * (1 - by_hand) / evidence.rows)
-    print(f"\nBy hand: {by_hand:.3f} on all rows. On {evidence.rows} rows, chance moves that by ±{margin:.3f}.")
+    margin = Z * sqrt(reference * (1 - reference) / evidence.rows)
+    print(f"\nThe reference: {reference:.3f} on all rows. On {evidence.rows} rows, chance moves that by ±{margin:.3f}.")
     print(f"The writer: {evidence.holdout_after:.3f} on the hidden half, and {evidence.whole_file[1]:.3f} on all rows.")
     print(f"It took {passes} passes over a half, {calls:,} calls and {seconds:.0f} s.")
-    if evidence.holdout_after < by_hand - margin or passes > MAX_PASSES:
+    if evidence.holdout_after < reference - margin or passes > MAX_PASSES:
         raise SystemExit("Missed.")
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from hexdag_lab.plain_files.prompts.figures import pair_rows
@@ -79,6 +81,36 @@ def test_wordy_answers_with_the_right_label_are_told():
     finding = problems(read(PROGRAM.replace("Sort:", "Be wordy:")))["unparsed_answers"]
 
     assert "the right label is in 18 of them" in finding.advice
+
+
+@pytest.mark.parametrize(
+    ("instruction", "advice"), [("Sort:", "list the labels"), ("Say billing, shipping or refund:", "parse it out")]
+)
+def test_only_a_prompt_without_the_labels_is_told_to_list_them(instruction, advice):
+    def script(prompt):
+        return "It is billing" if prompt.endswith("order 3") else "To get help"
+
+    scored = read(PROGRAM.replace("Sort:", instruction), script=script)
+
+    assert advice in problems(scored)["unparsed_answers"].advice
+
+
+def test_an_answer_at_the_token_limit_is_cut_short_unless_it_is_a_whole_label():
+    scored = read(VAGUE)
+
+    at_limit = [call._replace(receipt=replace(call.receipt, is_cut=True)) for call in scored.calls]
+
+    assert sum(call.is_cut_short(scored.classes()) for call in at_limit) == 3
+
+
+def test_labels_that_the_code_cleans_count_as_it_spells_them():
+    untidy = PROGRAM.replace("load_rows()", '[row | {"label": row["label"].title()} for row in load_rows()]')
+    program = untidy.replace('== row["label"]', '== row["label"].lower()')
+
+    in_capitals = read(program, script=lambda prompt: model(prompt).title())
+
+    assert problems(read(program)) == {}
+    assert "only in capitals" in problems(in_capitals)["unparsed_answers"].advice
 
 
 def test_a_default_class_for_unparsed_answers_is_told():

@@ -186,6 +186,17 @@ def test_a_prompt_in_a_text_file_and_a_metric_of_scikit_learn_with_the_openai_cl
     assert [finding.check for finding in cheated.problems] == ["label_leak"]
 
 
+def test_the_command_lists_all_changed_rows(server, capsys):
+    check(PLAIN)
+    changed = check(CAREFUL).evidence.changed_rows
+    server.paid()
+
+    assert main(["check", "job.py", "--rows"]) == 0
+
+    listed = re.findall(r"Help me with order \d+", capsys.readouterr().out)
+    assert (set(listed), len(changed), server.paid()) == (set(changed.row), 18, 0)
+
+
 def test_after_load_ext_the_check_scores_the_answers_that_the_kernel_has_got(server, tmp_path):
     def run_all(*cells):
         nbformat.write(nbformat.v4.new_notebook(cells=list(map(nbformat.v4.new_code_cell, cells))), "job.ipynb")

@@ -8,6 +8,7 @@ import hexdag_lab as hx
 from hexdag_lab.built_in_agents.listing import built_in_names
 from hexdag_lab.built_in_agents.prompt_writer.layouts import layout_ideas
 from hexdag_lab.built_in_agents.prompt_writer.places import PlacedPrompt
+from hexdag_lab.built_in_agents.prompt_writer.search import negligible_lead
 from hexdag_lab.built_in_agents.prompt_writer.wording import prompt_from
 from hexdag_lab.core.base.errors import Refused
 from hexdag_lab.core.evidence.row_changes import CostOfPass
@@ -78,6 +79,11 @@ def test_an_instruction_keeps_the_list_of_labels_and_the_indentation():
         old.submission(new).value()
         == "\n    Say good or bad.\n    Sarcasm is usually negative.\n\n    Review: {text}\n"
     )
+
+
+@pytest.mark.parametrize(("rows", "more_right", "is_negligible"), [(60, 2, True), (60, 4, False), (1000, 12, False)])
+def test_a_lead_of_a_row_or_two_is_no_reason_for_a_longer_prompt(rows, more_right, is_negligible):
+    assert (more_right / rows <= negligible_lead(0.9, rows)) == is_negligible
 
 
 OWN = ModelRoute("http://127.0.0.1:9/v1/chat/completions", "small", "authorization", "OWN_KEY")

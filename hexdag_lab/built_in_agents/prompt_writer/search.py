@@ -23,11 +23,17 @@ MAX_EXPERIMENTS = 7  #: with the hidden half, that makes eight passes
 MAX_QUESTIONS = 5
 MAX_QUESTIONS_WITHOUT_GAIN = 2  #: in a row
 NEGLIGIBLE_LEAD = 0.01  #: of the score; a longer prompt costs more in every later call
+CHANCE_ROWS = 3  #: even an added line of nonsense can turn this many answers
 OWN_ANSWER_TOKENS, NAMED_ANSWER_TOKENS = 1000, 8000  #: a strong model may reason first
-REWORD = "Reword the prompt to mend its wrong rows"
+REWORD = "Reword the prompt to fix its wrong rows"
 NO_MODEL = "the score rests on no call of a language model"
 NO_PROMPT = "no string of the changeable nodes is in the requests; name the node that has the prompt in may_change"
 NO_MONEY = "the money that is left is needed for the verdict"
+
+
+def negligible_lead(score: float, rows: int) -> float:
+    """Return the largest lead that is no reason for a longer prompt."""
+    return abs(score) * max(NEGLIGIBLE_LEAD, CHANCE_ROWS / rows)
 
 
 class PromptSearch:
@@ -144,10 +150,11 @@ class PromptSearch:
         if best not in self._own or best.score is None or (prompt := find_prompt(study, best)) is None:
             return
         length = len(prompt.template.text)
+        negligible = negligible_lead(best.score, study.wrong_rows(best).total)
         for other in self._own:
             if other.score is None or other.discarded is not None or (other.gain or 0.0) <= 0:
                 continue
-            is_as_good = study.terms.gain(other.score, best.score) <= NEGLIGIBLE_LEAD * abs(best.score)
+            is_as_good = study.terms.gain(other.score, best.score) <= negligible
             has_children = any(experiment.parent == best for experiment in study.experiments)
             if is_as_good and not has_children and len(self._prompt_of(other, prompt).text) < length:
                 with suppress(Refused):  # it is being proposed

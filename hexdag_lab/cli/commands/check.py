@@ -19,13 +19,14 @@ def add(commands: Commands) -> None:
     check.epilog = EXIT_CODES
     check.set_defaults(script_args=())
     check.add_argument("file", metavar="FILE", help="a .ipynb or .py file")
-    check.add_argument("--base", help="a git revision, a version or a file; default: the last version")
+    check.add_argument("--base", help="a git revision, a version or a file; default: the last accepted")
     check.add_argument("--fix", action="store_true", help="show the automatic fixes, and ask to write them")
     check.add_argument("--score", metavar="CELL:METRIC", help="cell, metric or both; default: of the model you use")
     check.add_argument("--cost", type=float, metavar="DOLLARS", help="what the base's calls of models may cost")
     check.add_argument("--in-place", action="store_true", help="no private copy: the file's writes and deletes count")
     check.add_argument("--no-sandbox", action="store_true", help="where there is none, run the base and fixes anyway")
     formats = check.add_mutually_exclusive_group()
+    formats.add_argument("--rows", action="store_true", help="first list all rows that a prompt's edit has changed")
     formats.add_argument("--json", action="store_true", help="print the report as JSON")
     formats.add_argument("--markdown", action="store_true", help="print the report as Markdown")
 

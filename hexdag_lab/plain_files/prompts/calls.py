@@ -21,6 +21,7 @@ from ...model_calls.receipts import name_for_journal, receipt_for
 from ...model_calls.recorder import MadeResponse
 from ...model_calls.texts import CallTexts, encode_batch
 from ...runtime.publish.call_list import CallList
+from .words import words_of
 
 TOO_MANY_REQUESTS = 429
 
@@ -61,6 +62,10 @@ class RecordedCall(NamedTuple):
     def is_chat(self) -> bool:
         """Whether it asks for a text, and not for an embedding."""
         return self.receipt.operation != "embeddings"
+
+    def is_cut_short(self, classes: set[str]) -> bool:
+        """Return whether the token limit has spoiled its answer. A limit may be just enough for the longest label."""
+        return self.receipt.is_cut and words_of(self.answer()) not in classes
 
     def prompt(self) -> str:
         """Return the text of all its messages."""

@@ -14,7 +14,6 @@ from ...core.base.wording import counted, listed
 from ...core.dag.cells import Place
 from ...core.evidence.finding import Finding, caution, failed, not_run, passed, remark
 from .alignment import AlignedScore
-from .calls import RecordedCall
 from .labels import tell_each_other
 from .probe import ReplayProbe
 from .row_map import RowMap
@@ -60,11 +59,6 @@ class PassFacts(NamedTuple):
         numbers = [str(number) for number, row in enumerate(self.scored.rows) if row in chosen]
         return f"{'row' if len(numbers) == 1 else 'rows'} {listed(numbers, most=MAX_NAMED_ROWS)}"
 
-    def classes(self) -> set[str]:
-        """Return the words of each label; none if nearly each row has a label of its own."""
-        labels = {words_of(row.label) for row in self.scored.rows} - {""}
-        return labels if len(labels) <= len(self.scored.rows) / 2 else set()
-
 
 def check_failed_calls(facts: PassFacts) -> Iterator[Finding]:
     """Have errors become answers, or have rows been dropped for them?"""
@@ -90,20 +84,15 @@ def check_failed_calls(facts: PassFacts) -> Iterator[Finding]:
     elif "unreachable" in error:
         advice = "start the server or correct its address, and check again"
     elif not any(row.failure == "transient" for row in lost):
-        advice = "mend the request; report.calls has the server's message"
+        advice = "correct the request; report.calls has the server's message"
     yield caution("failed_calls", text, advice).at(facts.place_of_call())
 
 
 def check_cut_answers(facts: PassFacts) -> Iterator[Finding]:
     """Have answers hit their token limit?"""
     scored = facts.scored
-    classes = facts.classes()
-
-    def is_cut(call: RecordedCall) -> bool:
-        """A limit may be just enough for the longest label."""
-        return call.receipt.is_cut and words_of(call.answer()) not in classes
-
-    cut = [row for row in scored.rows if any(is_cut(scored.calls[number]) for number in row.calls)]
+    classes = scored.classes()
+    cut = [row for row in scored.rows if any(scored.calls[number].is_cut_short(classes) for number in row.calls)]
     if not cut:
         yield passed("cut_answers", "No answer was cut off")
         return
@@ -115,7 +104,7 @@ def check_unparsed_answers(facts: PassFacts) -> Iterator[Finding]:
     """What does the code make of answers that are none of the labels?"""
     scored = facts.scored
     answered = [row for row in scored.rows if row.calls and not row.failure]
-    classes = facts.classes()
+    classes = scored.classes()
     kept_answers = {row.answer for row in answered if row.mark is not None}
     dropped = [row for row in answered if row.mark is None]
     if dropped and (field := _field_that_selects(facts)) is not None:
@@ -171,11 +160,12 @@ def _outside_labels(facts: PassFacts, rows: list[AnsweredRow], classes: set[str]
     guessed = []
     if scored.has_predictions:
         labels = {str(row.label) for row in rows}
-        outside = [row for row in rows if str(row.prediction) not in labels and row.mark == scored.worst_mark]
+        # The code may clean its labels first, so a right prediction shows how one is spelled.
+        labels |= {str(row.prediction) for row in rows if _is_own_label(row) and row.mark != scored.worst_mark}
+        outside = [row for row in rows if str(row.prediction) not in labels or _is_own_label(row)]
         # Labels such as 0 and 1 are in no answer. But a default makes one class of all that it cannot read.
         if len(without_label) < len(rows) / 2:
             guessed = [row for row in without_label if str(row.prediction) in labels]
-    advice = "list the labels in the prompt, and ask for the label alone"
     if guessed and len({row.prediction for row in guessed}) == 1:
         text = f"Your code takes {counted(len(guessed), 'answer')} without any label for {guessed[0].prediction!r}"
         advice = "ask for the label alone, and count what you cannot parse as wrong, which may lower the score"
@@ -183,13 +173,31 @@ def _outside_labels(facts: PassFacts, rows: list[AnsweredRow], classes: set[str]
     outside = [row for row in outside if row.mark == scored.worst_mark]
     if not outside or (not scored.has_predictions and any(row.mark != scored.worst_mark for row in without_label)):
         return passed("unparsed_answers", "Each answer is one of your labels")
-    if not any(row.answer for row in outside):
-        advice = "these answers are empty or None, as after a refusal; report.calls has their requests"
-    if wordy := sum(mentions(row.answer, row.label) for row in outside):
-        advice = f"the right label is in {wordy:,} of them, so parse it out, or ask for the label alone"
+    advice = _advise_on_other_answers(scored, outside, classes)
     verb = "is none of your labels, and counts" if len(outside) == 1 else "are none of your labels, and count"
     text = f"{counted(len(outside), 'answer')} {verb} as wrong ({facts.name_rows(outside)})"
     return caution("unparsed_answers", text, advice).at(facts.place_of_call())
+
+
+def _is_own_label(row: AnsweredRow) -> bool:
+    """Return whether a prediction is its row's label, apart from capitals and blanks."""
+    return str(row.prediction).strip().casefold() == str(row.label).strip().casefold()
+
+
+def _advise_on_other_answers(scored: ScoredPass, rows: list[AnsweredRow], classes: set[str]) -> str:
+    """Return the advice that helps most of the rows whose answer is none of the labels."""
+    if not any(row.answer for row in rows):
+        return "these answers are empty or None, as after a refusal; report.calls has their requests"
+    if all(map(_is_own_label, rows)):
+        return "they differ from the right label only in capitals or blanks, so clean them as you clean the labels"
+    wordy = sum(mentions(row.answer, row.label) for row in rows)
+    prompt = words_of(" ".join(scored.calls[number].prompt() for number in rows[0].calls))
+    lists_labels = all(label in prompt for label in classes)
+    if not lists_labels and wordy < len(rows) / 2:
+        return "list the labels in the prompt, and ask for the label alone"
+    if wordy:
+        return f"the right label is in {wordy:,} of them, so parse it out, or ask for the label alone"
+    return "read them in report.calls, and map those that mean a label to it"
 
 
 def check_rows_in_prompt(facts: PassFacts) -> Iterator[Finding]:
@@ -240,7 +248,7 @@ def check_label_leak(facts: PassFacts) -> Iterator[Finding]:
     if not again or Counter(map(str, call.arguments[side])) in again:
         yield passed("label_leak", "The predictions stay the same with false labels")
         return
-    text = "The predictions change when the rows get other labels"
+    text = "The predictions that this line scores change when the rows get other labels"
     yield failed("label_leak", text, "make each prediction from the answer alone").at(scored.place)
 
 

@@ -14,6 +14,7 @@ from ..rows.scorers import LibraryScorer
 from .calls import RecordedCall
 from .grader import Grader
 from .values import Scalar
+from .words import words_of
 
 RowFailure = Literal["", "transient", "final"]
 """Why a row has no answer: a call has failed by chance, as with a 429, or by the fault of its request."""
@@ -101,6 +102,11 @@ class ScoredPass(NamedTuple):
         """That of a wrong answer."""
         marks = [row.mark for row in self.rows if row.mark is not None]
         return min(0.0, *marks) if self.best == "max" else max(1.0, *marks)
+
+    def classes(self) -> set[str]:
+        """Return the words of each label; none if nearly each row has a label of its own."""
+        labels = {words_of(row.label) for row in self.rows} - {""}
+        return labels if len(labels) <= len(self.rows) / 2 else set()
 
     def own_calls(self) -> list[RecordedCall]:
         """Return the calls of its rows. The file may make others, as for another prompt."""

@@ -157,6 +157,7 @@ def _answer(cells: PassResult, program: PromptProgram, half: HalfInput, *, asks_
     else:  # no limit of money applies here
         raise Skip("the study has no answers for the approved prompt; the next check of the file gets them")
     worst = program.scored.worst_mark
+    classes = program.scored.classes()
     # A row that has no answer, or that the file drops, is wrong.
     rows = [
         row._replace(mark=worst, prediction=None) if row.failure or row.mark is None else row for row in answered.rows
@@ -166,7 +167,7 @@ def _answer(cells: PassResult, program: PromptProgram, half: HalfInput, *, asks_
         "answers": [row.answer for row in rows],
         "marks": [row.mark for row in rows],
         "failed": sum(bool(row.failure) for row in rows),
-        "cut": sum(call.receipt.is_cut for call in answered.calls),
+        "cut": sum(call.is_cut_short(classes) for call in answered.calls),
         "cost": json.dumps(encode(cost_of(answered.calls, program.models))),
         "served": served_models(answered.calls),
         NEW_CALLS: encode_calls(call for call in answered.sent if not call.has_failed).decode(),

@@ -19,7 +19,7 @@ from ...plain_files.source.waves.marks import MarkedCells
 from ..model.review_data import ChangedLines
 from ..model.verdict_card import interval_picture
 from .terminal import rows_of
-from .terminal_rows import marked_text, row_heading, row_table
+from .terminal_rows import MIN_ROWS, marked_text, row_heading, row_table, whole_row_table
 
 MAX_WIDTH = 100
 PROMPT_ROWS = 2  #: for her command, and for the next prompt
@@ -83,6 +83,15 @@ def print_report(
         console.print(row, soft_wrap=True)
 
 
+def print_changed_rows(console: Console, text: ReportText) -> None:
+    """Print the rows that the edit of a prompt has changed, however many screens they take."""
+    if text.row_changes is None:
+        console.print("No rows to list: only an edit of a file that calls a model has them, once it has a verdict.")
+        return
+    for row in whole_row_table(text.row_changes, console.width):
+        console.print(row, soft_wrap=True)
+
+
 def first_answer_rows(console: Console, answer: FirstAnswer) -> list[Text]:
     """Return a first answer for the rows above the progress. They must fit the screen, or they cannot be erased."""
     width = min(console.width, MAX_WIDTH)
@@ -106,7 +115,10 @@ def _answer_rows(text: ReportText, width: int) -> list[Text]:
     rows += _rows(text.cost, width)
     rows += _rows(text.lead, width)
     if text.row_changes is not None:
-        rows += _rows(row_heading(text.row_changes), width)
+        heading = row_heading(text.row_changes)
+        if len(text.row_changes.rows) > MIN_ROWS:
+            heading += " --rows lists them."
+        rows += _rows(heading, width)
     return rows
 
 

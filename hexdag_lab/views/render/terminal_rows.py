@@ -35,6 +35,13 @@ def row_table(changes: RowChanges, width: int, height: int) -> list[Text]:
     return lines
 
 
+def whole_row_table(changes: RowChanges, width: int) -> list[Text]:
+    """Return all changed rows that were kept."""
+    if not has_texts(changes):
+        return [Text(f"  {line}") for line in number_lines(changes)]
+    return _table(changes, len(changes.rows), width)
+
+
 def _table(changes: RowChanges, most: int, width: int) -> list[Text]:
     inputs = rows_in_view(changes, most, width)
     digits = max(len(str(row.number)) for row in inputs)
