@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import runpy
 import sys
@@ -13,8 +14,10 @@ from collections.abc import Iterator
 from contextlib import chdir, closing, contextmanager
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import httpx
+from IPython.core.interactiveshell import InteractiveShell
 from nbformat import v4
 from playwright.sync_api import Browser, Page, sync_playwright
 
@@ -22,6 +25,7 @@ import hexdag_lab as hx
 from hexdag_lab.demo.project import new_notebook
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.browser.conftest import CHROMIUM, QUIET, JupyterLab, Serving, starting
+from tests.docs import readme_example
 
 IMAGES = Path(__file__).parent / "images"
 THE_IDEA = Path(__file__).parents[1] / "notebooks" / "the_idea.py"
@@ -110,7 +114,7 @@ def main() -> None:
     if CHROMIUM is None:
         sys.exit("there is no chromium here (Debian: apt-get install chromium)")
     scenes = {"check": shoot_check, "cell": shoot_one_cell, "waves": shoot_waves, "compare": shoot_versions}
-    scenes |= {"calls": shoot_calls, "prompt": shoot_prompt}
+    scenes |= {"calls": shoot_calls, "prompt": shoot_prompt, "research": shoot_research}
     if unknown := set(sys.argv[1:]) - scenes.keys():
         sys.exit(f"there is no scene {min(unknown)}; choose from {', '.join(scenes)}")
     draw_difference()
@@ -170,6 +174,26 @@ def jupyterlab(browser: Browser, notebook: Path) -> Iterator[Page]:
 def run_all(page: Page) -> None:
     page.get_by_role("menuitem", name="Run", exact=True).click()
     page.locator(".lm-Menu").get_by_text("Run All Cells", exact=True).click()
+
+
+def shoot_research(browser: Browser) -> None:
+    """The README's cell, while the scout's proposal waits for Dana. The answers are scripted."""
+
+    def run_cell() -> hx.Lab:
+        shell = InteractiveShell.instance()
+        shell.run_cell(readme_example.CELL, store_history=True).raise_error()
+        return shell.user_ns["lab"]
+
+    with (
+        ScriptedEndpoint(readme_example.answer) as endpoint,
+        patch.dict(os.environ, OPENAI_BASE_URL=endpoint.url, OPENAI_API_KEY="none", LOGNAME="dana"),
+        run_cell() as lab,
+        closing(Serving(lab, {"t": "dana"})) as serving,
+    ):
+        page = open_page(browser, f"{serving.address}?token=t&page=Run", width=1360, height=600)
+        page.get_by_text("it reads all eight answers again").first.wait_for()
+        page.get_by_text("would mislead the reader").first.wait_for()
+        shoot(page, "research")
 
 
 def shoot_check(browser: Browser) -> None:

@@ -235,12 +235,12 @@ def test_the_navigation_leads_wherever_the_map_does(part: Any) -> None:
     tree = part("conf").navigation((DOCS / "index.md").read_text("utf-8"))
     captions = [line.removeprefix(":caption: ") for line in tree.splitlines() if line.startswith(":caption:")]
     assert captions == [
-        "Start", "Notebooks and scripts", "Graphs and runs", "Agents", "Decisions", "Operation", "Reference",
+        "Start", "Graphs and runs", "Agents", "Decisions", "Notebooks and scripts", "Operation", "Reference",
         "Development", "Tutorials",
     ]  # fmt: skip
     entries = [line for line in tree.splitlines() if line.endswith((".md", ".ipynb"))]
     assert len(set(entries)) == len(entries)
-    assert {"../README.md", "../notebooks/02_a_living_graph.ipynb", "policies.md", "architecture.md"} < {*entries}
+    assert {"../README.md", "../notebooks/04_a_living_graph.ipynb", "policies.md", "architecture.md"} < {*entries}
 
 
 @pytest.mark.parametrize(
