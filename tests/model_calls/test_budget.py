@@ -41,6 +41,31 @@ def test_a_map_stops_at_the_budget_and_goes_on_after_a_raise(lab, model):
     assert (run.spent, run.state.ledger.held) == (model.bill, 0)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("policy", [hx.Majority() & hx.OwnerDecides(), hx.Supermajority(), "committee"])
+def test_the_owner_can_raise_a_budget_that_cannot_pay_for_the_votes_on_it(inline_lab, model, policy):
+    for name in ("critic", "treasurer"):
+        inline_lab.add_agent(hx.LLMAgent(name, model="dear", url=model.url, price=(100, 100)))
+    run = inline_lab.start(hx.Dag.of(read), {"numbers": [1], "url": model.url}, policy=policy, budget=0.001)
+    request = out_of_money(run)
+    until(lambda: len(request.tally.ballots) == 2, 60)
+
+    assert (request.state, request.tally.needs, model.bill) == ("OPEN", ("dana",), 0)
+    request.vote("dana", "reject")
+    assert request.wait(60) == "REJECTED"
+    assert run.raise_budget(cost=1).wait(60) == "APPLIED"
+    assert len(run.wait(60)["read"]) == 1
+
+
+def test_a_voter_that_answers_can_still_refuse_more_money(inline_lab, model):
+    inline_lab.add_agent(hx.Agent("broken", vote=lambda context: 1 / 0))
+    inline_lab.add_agent(hx.Agent("treasurer", vote=lambda context: "reject"))
+    run = inline_lab.start(hx.Dag.of(read), {"numbers": [1], "url": model.url}, policy=hx.Unanimous(), budget=0.001)
+    until(lambda: run.status == "PAUSED", 60)
+
+    assert run.raise_budget(cost=1).wait(60) == "REJECTED"
+
+
 def test_a_node_that_swallows_the_refusal_ends_like_a_wait(lab, model, tmp_path):
     @hx.node(retries=1, on_error=lambda failure: "rescued")
     def chain(url: str, log: str):

@@ -97,6 +97,7 @@ class Electorate:
         measured: Whether it comes from a study. It then needs a person's vote, and has no deadline.
         authors: The people who have written a part of it in a study, and whose vote is therefore not that one.
         fixes_file: Whether it is the fix of a file. That needs a person's vote too, and has no deadline.
+        raises_cost: Whether it adds money to the budget. If no voter can answer, the lab's owner decides that.
     """
 
     seats: tuple[Seat, ...]
@@ -112,6 +113,7 @@ class Electorate:
     measured: bool = False
     authors: tuple[str, ...] = ()
     fixes_file: bool = False
+    raises_cost: bool = False
 
 
 Ballots = dict[str, Ballot]

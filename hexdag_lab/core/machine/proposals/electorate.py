@@ -30,7 +30,9 @@ def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
         terms = study_terms_in(state, proposal)
         touches = () if terms is None else tuple(sorted(terms.may_change))
         touches += (proposal.steers.node,) if isinstance(proposal.steers, Move) else ()
-        return Electorate(seats, proposal.by, state.owner, proposal.at, cost, False, touches, earned)
+        return Electorate(
+            seats, proposal.by, state.owner, proposal.at, cost, False, touches, earned, raises_cost=cost > 0
+        )
     new = set(changeset.added)
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)
     additive = additive and not changeset.results and not changeset.inputs

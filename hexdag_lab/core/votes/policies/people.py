@@ -141,6 +141,8 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
     could keep it going for ever. A request for changes never rejects the proposal of a study."""
     if _needs_person(electorate) and not isinstance(policy, PersonForRisk):
         policy = PersonForRisk(policy)
+    if electorate.raises_cost:
+        return _opinion_on_money(policy, ballots, electorate, now)
     if not _can_wait(electorate):
         return policy.evaluate(ballots, electorate, now)
     at = electorate.opened_at  # so no deadline passes
@@ -149,6 +151,21 @@ def opinion_of(policy: Policy, ballots: Ballots, electorate: Electorate, now: fl
         return opinion
     without_requests = {name: b for name, b in ballots.items() if b.choice is not Choice.REQUEST_CHANGES}
     return policy.evaluate(without_requests, electorate, at)
+
+
+def _opinion_on_money(policy: Policy, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+    """Models pay for their votes from the budget. Without the owner, an empty one could never be raised."""
+    opinion = policy.evaluate(ballots, electorate, now)
+    is_late = any(deadline.fired(electorate, now) for deadline in _deadlines(policy))
+    if opinion.verdict is not Verdict.NO or is_late:
+        return opinion
+    others = [seat for seat in electorate.seats if seat.id != electorate.owner]
+    choices = {ballots[seat.id].choice for seat in others if seat.id in ballots}
+    if choices != {Choice.ABSENT} or any(seat.human for seat in others):
+        return opinion
+    if thinking := tuple(seat.id for seat in others if seat.votes is not None and seat.id not in ballots):
+        return waiting_for(thinking)
+    return OwnerDecides().evaluate(ballots, electorate, now)
 
 
 def deadline_of(policy: Policy, electorate: Electorate, after: float = -inf) -> float | None:
