@@ -197,14 +197,15 @@ def find_predictions(
     for clock, values in _columns_beside(rows, score, sweep):
         # A number may be parsed as a text, but no number stands for a label that is a text.
         is_typed = not are_texts or any(isinstance(value, str) for value in values)
-        if is_typed and [_is_same(value, label) for value, label in zip(values, labels, strict=True)] == is_right:
+        if is_typed and [is_same_label(value, label) for value, label in zip(values, labels, strict=True)] == is_right:
             fitting.append((_purity(answers, values), fmean(map(mentions, answers, values)), clock, values))
     best = max(fitting, key=lambda fit: fit[:3], default=None)
     # With no right row, any column differs from the labels.
     return None if best is None or (not any(is_right) and best[1] < NEARLY_ALL) else best[3]
 
 
-def _is_same(value: Scalar, label: Scalar) -> bool:
+def is_same_label(value: Scalar, label: Scalar) -> bool:
+    """Return whether a value is a label, apart from capitals and blanks."""
     return str(value).strip().casefold() == str(label).strip().casefold() or value == label
 
 

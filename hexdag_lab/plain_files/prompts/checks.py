@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ...core.base.wording import counted, listed
 from ...core.dag.cells import Place
 from ...core.evidence.finding import Finding, caution, failed, not_run, passed, remark
-from .alignment import AlignedScore
+from .alignment import AlignedScore, is_same_label
 from .labels import tell_each_other
 from .probe import ReplayProbe
 from .row_map import RowMap
@@ -155,8 +155,8 @@ def _dropped(facts: PassFacts, dropped: list[AnsweredRow]) -> Finding:
 
 def _outside_labels(facts: PassFacts, rows: list[AnsweredRow], classes: set[str]) -> Finding:
     scored = facts.scored
-    without_label = [row for row in rows if not any(label in words_of(row.answer) for label in classes)]
-    outside = without_label
+    without_label = {row for row in rows if not any(label in words_of(row.answer) for label in classes)}
+    outside = [row for row in rows if _is_own_label(row) or row in without_label]
     guessed = []
     if scored.has_predictions:
         labels = {str(row.label) for row in rows}
@@ -180,8 +180,7 @@ def _outside_labels(facts: PassFacts, rows: list[AnsweredRow], classes: set[str]
 
 
 def _is_own_label(row: AnsweredRow) -> bool:
-    """Return whether a prediction is its row's label, apart from capitals and blanks."""
-    return str(row.prediction).strip().casefold() == str(row.label).strip().casefold()
+    return is_same_label(row.prediction, row.label)
 
 
 def _advise_on_other_answers(scored: ScoredPass, rows: list[AnsweredRow], classes: set[str]) -> str:
