@@ -9,7 +9,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 
-from rich.console import Console, Group
+from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
@@ -185,22 +185,19 @@ class ResearchDemo:
         with ExitStack() as stack:
             live = Live(console=console, auto_refresh=False, transient=True)
             if console.is_terminal:
-                self.pager.make_room(terminal.height_of(self._waves(self.run.state), console.width))
+                self.pager.make_room(terminal.height_of(terminal.wave_lines(self.run.state), console.width))
                 stack.enter_context(live)
             while not is_reached(state := self.run.state):
                 if self.is_live and state.status is RunStatus.PAUSED:
                     raise HexdagError(f"the run is paused after {self.run.calls.totals}; try a cheaper --model")
                 if console.is_terminal:
-                    live.update(self._waves(state), refresh=True)
+                    live.update(terminal.wave_lines(state), refresh=True)
                 time.sleep(FRAME)
         return state
 
-    def _waves(self, state: RunState) -> Group:
-        return Group(terminal.header(state), terminal.graph(state, self.pager.console.width, terminal.MOST_ROWS))
-
     def _print_proposal(self, state: RunState, proposal: Proposal) -> None:
         with self.pager.step() as console:
-            console.print(self._waves(state))
+            console.print(terminal.wave_lines(state))
         with self.pager.step("The scout proposes a step, while the report waits") as console:
             say(console, clean(f"{title_of(state, proposal)}, because {proposal.reason}", MAX_LINE_LENGTH))
             print_diff(console, state, proposal)

@@ -35,7 +35,7 @@ def print_ballots(console: Console, trust: Mapping[str, float], ballots: Mapping
 
 def approve_for(person: str, proposal: ProposalHandle, console: Console) -> None:
     """Approve in a person's place, and say so. Only for code that this package has written."""
-    console.print("There is no prompt this time, so the demo approves for you.")
+    console.print("You are not asked this time, so the demo approves for you.")
     proposal.vote(person, "approve", "scripted by the demo", "rule")
     proposal.wait()
 

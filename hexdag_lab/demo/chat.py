@@ -11,13 +11,14 @@ from ..agents.model_config import Endpoint
 
 ANSWER_SECONDS = 180.0  #: a small local model is slow
 MAX_REASON_LENGTH = 200
+_ssl_context = cache(httpx2.create_ssl_context)  # loading the certificates takes longer than a replayed call
 
 
 async def ask(model: Endpoint, prompt: str) -> str:
     """Return a model's answer to one prompt."""
     if model.url is None:
         return await _ask_provider(model, prompt)
-    return await asyncio.to_thread(_ask_server, model, prompt)
+    return await _ask_server(model, prompt)
 
 
 def check_model(model: Endpoint) -> None:
@@ -36,13 +37,15 @@ async def _ask_provider(model: Endpoint, prompt: str) -> str:
     return result.output.strip()
 
 
-def _ask_server(model: Endpoint, prompt: str) -> str:
+async def _ask_server(model: Endpoint, prompt: str) -> str:
     address = f"{str(model.url).rstrip('/')}/chat/completions"
     body = {"model": model.name, "messages": [{"role": "user", "content": prompt}], "temperature": 0}
     key = model.secret() or "no-key"
     headers = {"Authorization": f"Bearer {key}"}
+    is_local = model.host.startswith(("127.0.0.1:", "localhost:"))  # a proxy could not reach it
     try:
-        response = _client(model.host).post(address, json=body, headers=headers)
+        async with httpx2.AsyncClient(timeout=ANSWER_SECONDS, trust_env=not is_local, verify=_ssl_context()) as client:
+            response = await client.post(address, json=body, headers=headers)
     except httpx2.TransportError as error:
         raise ConnectionError(f"{model.host} does not answer ({error})") from None
     if response.is_error:
@@ -50,9 +53,3 @@ def _ask_server(model: Endpoint, prompt: str) -> str:
         raise ConnectionError(f"{model.host} has answered with HTTP {response.status_code}: {reason}")
     answer: str = response.json()["choices"][0]["message"]["content"] or ""
     return answer.strip()
-
-
-@cache
-def _client(host: str) -> httpx2.Client:
-    is_local = host.startswith(("127.0.0.1:", "localhost:"))  # a proxy could not reach it
-    return httpx2.Client(timeout=ANSWER_SECONDS, trust_env=not is_local)

@@ -40,7 +40,6 @@ def live_team(model: Endpoint) -> list[Agent]:
         goal="The report should say once what the bank can do.",
         role="executor",
         votes=False,
-        may="add",
         proposes=AFTER_RESEARCH,
         reads={"research"},
         holds=True,

@@ -85,12 +85,17 @@ def test_on_a_small_terminal_the_user_rejects_the_step_and_still_gets_the_verdic
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("way", ["server", "provider"])
-def test_a_live_model_answers_proposes_and_votes(shell, way):
+def test_a_model_can_be_named_by_its_provider(monkeypatch):
+    with ScriptedEndpoint(" Change_PIN\n") as server:
+        monkeypatch.setenv("OPENAI_BASE_URL", server.url)
+        monkeypatch.setenv("OPENAI_API_KEY", "none")
+        assert asyncio.run(research.read("A new PIN, please", hx.Endpoint("openai-chat:small"))) == "change_pin"
+
+
+@pytest.mark.slow
+def test_a_live_model_answers_proposes_and_votes(shell):
     with live_model() as server:
-        shell.environment |= {"OPENAI_BASE_URL": server.url, "OPENAI_API_KEY": "none"}
-        flags = {"server": ("--llm", server.url, "--model", "small"), "provider": ("--model", "openai-chat:small")}
-        text = words(shell(*INLINE, *flags[way]))
+        text = words(shell(*INLINE, "--llm", server.url, "--model", "small"))
     for said in ("because the model wants it", "critic 0.8 approve the model has voted", "Verdict: better"):
         assert said in text
     assert "recorded answers" not in text

@@ -116,10 +116,10 @@ def run(
     below += [_waiting(state, p, now) for p in open_ if p is not shown][:3]
     lines = sum(height_of(part, width) for part in below)
     rows = min(MOST_ROWS, height - lines - 4)
-    waves = [graph(state, width, rows)] if rows >= 2 else []
+    graph = [_graph(state, width, rows)] if rows >= 2 else []
     tallest = max(map(len, state.dag.waves), default=0)
-    failed = _failed_items(state, room=height - lines - 4 - min(rows, tallest)) if waves else []
-    return Group(header(state), history(state, width), *waves, *failed, *below)
+    failed = _failed_items(state, room=height - lines - 4 - min(rows, tallest)) if graph else []
+    return Group(header(state), history(state, width), *graph, *failed, *below)
 
 
 def _failed_items(state: RunState, room: int) -> list[Text]:
@@ -187,8 +187,16 @@ def header(state: RunState) -> Text:
     )
 
 
-def graph(state: RunState, width: int, most: int) -> Table:
-    """The waves that fit into `width`, with at most `most` rows each."""
+def wave_lines(state: RunState) -> Group:
+    """The header, and a line for each wave. That shows all of a small graph on a narrow screen."""
+    lines = [header(state)]
+    for number, rows in enumerate(models.waves(state), 1):
+        parts = [Text(f"wave {number}", "dim"), *map(_node, rows)]
+        lines.append(Text(" " * GAP).join(parts))
+    return Group(*lines)
+
+
+def _graph(state: RunState, width: int, most: int) -> Table:
     waves = models.waves(state)
     current = models.wave(state)[0] - 1
     columns = [_wave(rows, most) for rows in waves]
