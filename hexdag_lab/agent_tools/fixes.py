@@ -42,6 +42,7 @@ FIXES = {
     "proposed": "`finish_study` without arguments shows the proposal; if it is yours, `withdraw` it to name another",
     "caps": f"propose less at once, or `withdraw` an open proposal; if the limit is used up, {_OWNER}",
     "budget": f"propose less work, or remove nodes with `edit`; for a higher budget, {_OWNER}",
+    "inspect": "read the wrong rows of the open half instead, with `experiments`",
     "unanswered": "the command is saved, and counts when the owner continues the run: tell the person you work for",
     **dict.fromkeys(("stranger", "observer", "capability", "agent", "not-invited", "unsigned", "result"), _OWNER),
     **dict.fromkeys(("baseline", "budget-refused", "closed", "damaged", "lease", "no-leader", "no-key"), _OWNER),

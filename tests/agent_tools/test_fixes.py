@@ -44,6 +44,7 @@ ONLY_FOR_PEOPLE = (
     "lab/study/study.py::_proposal_with_parts",
     "lab/study/study.py::_started",
     "lab/study/study.py::table",
+    "lab/study/wrong_rows.py::find_wrong_rows",  # tools catch its refusals, and pass on no fix
     "lab/tools/",
     "runtime/follower.py::_drain",
     "runtime/journal/export_import.py",

@@ -193,7 +193,10 @@ def test_an_edit_is_compared_with_the_latest_accepted_version_that_evaluates_ali
     assert (again.to_dict(), again.base) == (back.to_dict(), back.base)
     assert isinstance(again._checked, RunAgain)  # nothing has run
     assert str(again).startswith("You are back at v2")
-    assert ["Nothing has changed" in str(report) for report in (back, again)] == [False, True]
+    assert ["Nothing has changed" in " ".join(report.text.notes("terminal")) for report in (back, again)] == [
+        False,
+        True,
+    ]
 
 
 @pytest.mark.slow

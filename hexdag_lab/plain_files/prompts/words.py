@@ -6,8 +6,10 @@ import re
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import lru_cache
+from typing import TYPE_CHECKING
 
-from .values import Scalar
+if TYPE_CHECKING:  # it loads pandas, which a kept report does not need
+    from .values import Scalar
 
 MAX_MATCHED_WORDS = 40  #: code often cuts a long input
 #: Scripts without spaces count character by character.
