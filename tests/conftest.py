@@ -16,6 +16,7 @@ import pytest
 from hypothesis import settings
 from hypothesis.internal.conjecture import providers
 
+from hexdag_lab.model_calls.recorder import recording
 from tests import servers, settled
 from tests.depth import DEEP, examples
 
@@ -100,6 +101,13 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     filters = [text for mark in item.iter_markers("filterwarnings") for text in mark.args]
     if "error" in filters or item.get_closest_marker("records_warnings"):
         collect_garbage()
+
+
+@pytest.fixture(autouse=True)
+def no_recorder_of_earlier_tests() -> Iterator[None]:
+    """After `%load_ext` in a shell of this process, its calls would be recorded in all later tests."""
+    with recording(None):
+        yield
 
 
 def collect_garbage() -> None:
