@@ -76,7 +76,7 @@ PARTS = (
     ),
     SettledPart(
         name="the checks and studies of files",
-        commit="90507411",
+        commit="4b23bb23",
         files=(
             *(f"hexdag_lab/{folder}/*" for folder in _OF_FILES.split()),
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
@@ -97,25 +97,25 @@ PARTS = (
     ),
     SettledPart(
         name="the screens of files",
-        commit="90507411",
+        commit="4b23bb23",
         files=(*(f"hexdag_lab/views/{name}" for name in _FILE_SCREENS.split()), "extensions/jupyterlab/src/*"),
         tests=_TESTS_OF_FILE_SCREENS,
     ),
     SettledPart(
         name="the core, the lab and the workers",
-        commit="6f97d9e8",
+        commit="4b23bb23",
         files=_ENGINE,
         tests=rf"(?!{_TESTS_OF_SERVER_STORES})tests/(core|lab|runtime|simulation|worker)/",
     ),
     SettledPart(
         name="the screens of runs",
-        commit="6f97d9e8",
+        commit="4b23bb23",
         files=(*_ENGINE, "hexdag_lab/views/*", "hexdag_lab/widgets/*", "extensions/*"),
         tests=rf"(?!{_TESTS_OF_FILE_SCREENS})tests/browser/(?!test_first_day)",
     ),
     SettledPart(
         name="the commands, tools and views",
-        commit="6f97d9e8",
+        commit="4b23bb23",
         files=("hexdag_lab/*", "extensions/*"),
         tests=rf"(?!{_TESTS_OF_FILE_COMMANDS})tests/({'|'.join(_ABOVE_THE_ENGINE.split())})",
     ),
