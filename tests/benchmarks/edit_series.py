@@ -3,14 +3,13 @@
     python -m tests.benchmarks.edit_series HOUSING.csv BOOKINGS.csv CREDIT.csv [--checked N] [--draws N] [--write]
 
 Each draw takes some rows of a table, and tries all its edits in a random order. A rule keeps each edit or takes it
-back. The rows that were not drawn give the true gain of the last model. A few series go through `hx.check`; for a
-precise figure, more are fitted in this process, and go to the same rule.
-docs/benchmarks.md names the sources of the tables.
+back. The rows that were not drawn give the true gain of the last model. A precise figure needs more than a thousand
+edits, so the models are fitted in this process, on the folds of `check`, and go to its rule. The first series of each
+table also go through `hx.check`, to show that it decides in the same way. docs/benchmarks.md names the tables' sources.
 
 A script has 3,000 rows, or 2,000 of `credit`, and tests on a fifth of them; at least 2,400 rows are not drawn. `credit`
 gets a logistic regression and the log loss, and the others boosted trees and the mean absolute error. "The best
-possible" may look at the rows that were not drawn. The series that go through `check` have the rows and orders of the
-first ones in this process, but other folds.
+possible" may look at the rows that were not drawn.
 """
 
 from __future__ import annotations
@@ -28,13 +27,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
-from sklearn.model_selection import KFold, train_test_split
+from sklearn.model_selection import train_test_split
 
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.keep_rule import REASONS_TO_KEEP
 from hexdag_lab.core.evidence.verdict_rule import FIRST_USES
 from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
 from hexdag_lab.plain_files.judging.folds.preparation import FOLDS
+from hexdag_lab.plain_files.rows.arrangement import Arrangement, Fold, keep_rare_rows
 from tests.benchmarks.page import publish
 
 MAX_FRESH_ROWS = 8000
@@ -180,11 +180,13 @@ TABLES = {"housing": HOUSING, "hotel": HOTEL, "credit": CREDIT}
 
 
 class Outcome(NamedTuple):
-    """The true gain of each rule, in percent of the first error."""
+    """The true gain of each rule, in percent of the first error, and how often `check` decides as its rule does."""
 
     keep: float
     printed: float
     best: float
+    checked_edits: int = 0
+    agreements: int = 0
 
 
 class Series:
@@ -212,8 +214,14 @@ class Series:
         return np.split(both, [len(self._test)])
 
     def _losses_of_folds(self, kept: Kept) -> Any:
-        folds = KFold(FOLDS).split(self._train)
-        return np.hstack([self._losses(kept, self._train[fit], self._train[scored]) for fit, scored in folds])
+        """Return them by the row's number, since an edit that adds a rare category leaves some rows unscored."""
+        names = {"df": self._rows[: self._table.rows].copy()}
+        exec(self._table.script(kept).replace(READ, "").partition(SPLIT)[0], names)
+        labels = names["y"].to_numpy()
+        independent = Arrangement()
+        folds = independent.folds(Fold(self._train, self._test), labels, FOLDS)
+        folds = [keep_rare_rows(fold, [names["X"], names["y"]], labels, independent) for fold in folds]
+        return pd.concat(pd.Series(self._losses(kept, fold.train, fold.scored), fold.scored) for fold in folds)
 
     def _printed_error(self, kept: Kept) -> float:
         return self._on_other_rows(kept)[0].mean()
@@ -221,15 +229,18 @@ class Series:
     def _true_error(self, kept: Kept) -> float:
         return self._on_other_rows(kept)[1].mean()
 
-    def _follow(self, keeps: Callable[[Kept, Kept], bool]) -> float:
-        """Return the true gain of the edits that a rule keeps."""
+    def _follow(self, keeps: Callable[[Kept, Kept], bool]) -> Kept:
+        """Return the edits that a rule keeps."""
         kept = NO_EDITS
         for edit in self._order:
             if keeps(kept, kept | {edit}):
                 kept |= {edit}
+        return kept
+
+    def _true_gain(self, kept: Kept) -> float:
         return 100 * (1 - self._true_error(kept) / self._true_error(NO_EDITS))
 
-    def follow_check(self) -> float:
+    def follow_check(self) -> Kept:
         """Send each edit through `hx.check`."""
         with (
             tempfile.TemporaryDirectory() as folder,
@@ -248,39 +259,44 @@ class Series:
             keeps(NO_EDITS, NO_EDITS)
             return self._follow(keeps)
 
-    def follow_rule(self) -> float:
+    def follow_rule(self) -> Kept:
         """Fit the same models in this process, and give their losses to the rule that `check` uses."""
         uses = count(FIRST_USES)
 
         def keeps(before: Kept, after: Kept) -> bool:
             test = PairedScores(self._on_other_rows(before)[:1], self._on_other_rows(after)[:1])
-            folds = PairedScores([self._on_folds(before)], [self._on_folds(after)])
+            old, new = self._on_folds(before).align(self._on_folds(after), join="inner")
+            folds = PairedScores([old.to_numpy()], [new.to_numpy()])
             return judge(test, folds, best="min", versions=next(uses)).keep_reason in REASONS_TO_KEEP
 
         return self._follow(keeps)
 
-    def outcome(self, follow_keep: Callable[[Series], float]) -> Outcome:
+    def outcome(self, *, is_checked: bool) -> Outcome:
         by_printed = self._follow(lambda old, new: self._printed_error(new) < self._printed_error(old))
         by_truth = self._follow(lambda old, new: self._true_error(new) < self._true_error(old))
-        return Outcome(follow_keep(self), by_printed, by_truth)
+        by_rule = self.follow_rule()
+        by_keep = self.follow_check() if is_checked else by_rule
+        outcome = Outcome(*map(self._true_gain, (by_keep, by_printed, by_truth)))
+        if not is_checked:
+            return outcome
+        edits = len(self._order)
+        return outcome._replace(checked_edits=edits, agreements=edits - len(by_keep ^ by_rule))
 
 
-def measure(
-    tables: Mapping[str, pd.DataFrame], follow_keep: Callable[[Series], float], draws: int
-) -> dict[str, list[Outcome]]:
+def measure(tables: Mapping[str, pd.DataFrame], draws: int, checked: int) -> dict[str, list[Outcome]]:
     outcomes: dict[str, list[Outcome]] = {name: [] for name in tables}
     for draw in range(draws):
         for name, rows in tables.items():
-            outcomes[name].append(Series(TABLES[name], rows, draw).outcome(follow_keep))
+            outcomes[name].append(Series(TABLES[name], rows, draw).outcome(is_checked=draw < checked))
             print(name, draw, outcomes[name][-1], file=sys.stderr, flush=True)
     return outcomes
 
 
-def spell_table(title: str, outcomes: Mapping[str, Sequence[Outcome]]) -> str:
+def spell_table(outcomes: Mapping[str, Sequence[Outcome]]) -> str:
     head = [
-        f"| {title} | series | following `keep` | following the printed score | the best possible "
-        "| lead of `keep`, in points | share of the best |",
-        "| --- | --- | --- | --- | --- | --- | --- |",
+        "| table | series | following `keep` | following the printed score | the best possible "
+        "| lead of `keep`, in points | share of the best | `check` agrees |",
+        "| --- | --- | --- | --- | --- | --- | --- | --- |",
     ]
     rows = {**outcomes, "all": list(chain(*outcomes.values()))}
     return "\n".join([*head, *starmap(spell_row, rows.items())])
@@ -288,6 +304,7 @@ def spell_table(title: str, outcomes: Mapping[str, Sequence[Outcome]]) -> str:
 
 def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
     mean = Outcome(*np.mean(outcomes, axis=0))
+    total = Outcome(*np.sum(outcomes, axis=0))
     leads = [outcome.keep - outcome.printed for outcome in outcomes]
     noise = np.std(leads, ddof=1) / np.sqrt(len(leads))
     cells = [
@@ -298,6 +315,7 @@ def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
         f"{mean.best:.1f} %",
         f"{mean.keep - mean.printed:+.1f} ± {noise:.1f}",
         f"{100 * mean.keep / mean.best:.0f} %",
+        f"{total.agreements:.0f} of {total.checked_edits:.0f} edits",
     ]
     return f"| {' | '.join(cells)} |"
 
@@ -305,14 +323,12 @@ def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("files", nargs=len(TABLES), type=Path, metavar="CSV", help=f"of {', '.join(TABLES)}")
-    parser.add_argument("--checked", type=int, default=2, help="the series of each table that go through `check`")
-    parser.add_argument("--draws", type=int, default=13, help="those that go to the rule in this process")
-    parser.add_argument("--write", action="store_true", help="put the tables into docs/benchmarks.md")
+    parser.add_argument("--draws", type=int, default=40, help="the series of each table")
+    parser.add_argument("--checked", type=int, default=2, help="how many of them also go through `check`")
+    parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()
     tables = dict(zip(TABLES, map(pd.read_csv, options.files), strict=True))
-    checked = spell_table("through `check`", measure(tables, Series.follow_check, options.checked))
-    ruled = spell_table("in one process", measure(tables, Series.follow_rule, options.draws))
-    text = f"{checked}\n\n{ruled}"
+    text = spell_table(measure(tables, options.draws, options.checked))
     print(text)
     if options.write:
         publish("edit_series", text)
