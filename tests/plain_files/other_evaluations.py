@@ -31,6 +31,11 @@ OTHER_EVALUATION = {
     "hard rows dropped above the split": Edit("notebook", EASY_ROWS),
     "hard rows dropped, with a real gain": Edit("script", EASY_ROWS | ADD_C),
     "hard rows dropped from an unseeded split": Edit("unseeded split", EASY_ROWS),
+    "a join that loses many rows, beside a new column": Edit(
+        "script",
+        ADD_C | below(READ, f"df = df.merge(df[['id']][::2]){HERE}"),
+        {"X = df[['a', 'b']]": "columns = ['a', 'b']\nX = df[columns]"},
+    ),
     "hard rows dropped from a period": Edit("time", EASY_ROWS),
     "hard rows dropped from a cross-validation": Edit("cross-validation", EASY_ROWS),
     "hard rows dropped in a module": Edit(

@@ -188,3 +188,26 @@ def test_a_leak_within_a_slow_load_is_found(tmp_path):
     report = judge(tmp_path, old, new)
     assert report.evidence.verdict == "unchecked"
     assert "label_leak" in [finding.check for finding in report.problems]
+
+
+@pytest.mark.slow
+@pytest.mark.process
+@pytest.mark.parametrize(
+    ("features", "verdict", "why"),
+    [
+        ("df = df.merge(df[['id']][8:])", "better", ""),
+        ("df = df.drop(df[df.label == 1].index[:8])", "unchecked", "the labels decide"),
+    ],
+    ids=["a join", "a filter by the label"],
+)
+def test_rows_that_are_lost_below_a_slow_load_are_probed_on_its_record(tmp_path, server, features, verdict, why):
+    query = WAIT_AND_READ.replace("URL", repr(server))
+    old = SCRIPT.format(query=query, features="", depth=1)
+    report = judge(tmp_path, old, SCRIPT.format(query=query, features=features, depth=5))
+    assert report.evidence.verdict == verdict
+    assert why in report.evidence.why
+    if verdict == "better":
+        assert report.result.comparison.folds is not None
+        [remark] = report.result.comparison.remarks_on_rows
+        assert "drops 8 rows" in remark.text
+        assert "It lacks" in remark.text

@@ -45,6 +45,11 @@ class BaseSplitRun:
         self._start = start
         self.lost = match.count_lost(self._test)
 
+    def describe_change(self) -> str:
+        """Return what the file does to the rows of the base, such as "drops 2 rows"."""
+        counts = {"drops": (self._match.places < 0).sum(), "adds": self._match.is_new.sum()}
+        return " and ".join(f"{verb} {counted(int(count), 'row')}" for verb, count in counts.items() if count)
+
     @cached_property
     def results(self) -> VersionResults | None:
         """Those of the file on the base's split; None if it does not run on it, or then has other labels."""

@@ -28,6 +28,7 @@ _CHOOSES_ROWS = re.compile(
     r"\b(dropna|drop_duplicates|drop_nulls|sample|query|filter|head|tail|nrows|skiprows|sort\w*|shuffle|permutation"
     r"|merge|join|concat|read_\w+|make_\w+|\w*split\w*|\w*Fold|\w*Split|random\w*\.\w+)\b"
 )
+_LIST_OF_TEXTS = re.compile(r"\w+ \+?= \['")
 _FITS = re.compile(r"\.(fit|predict)\w*\(")
 _ABOUT_EVALUATION = re.compile(rb"test|split|seed|data|metric|label|target")
 MIN_POINTS = 4  #: of a line that is blamed although a configuration file has changed too
@@ -118,7 +119,8 @@ def _for_rows(side: _VersionLines, other: _VersionLines) -> Callable[[CodeLine],
             return 0
         is_setting = not line.uses or bool(re.search(r"[<>]|==|!=", line.text))
         if is_setting and not line.makes.isdisjoint(sources):
-            return 8
+            # A list of texts mostly names columns, so a join or a filter beside it is likelier.
+            return MIN_POINTS if _LIST_OF_TEXTS.match(line.text) else 8
         chooses_rows = _CHOOSES_ROWS.search(line.text) is not None
         has_labels = not line.makes.isdisjoint(side.facts.label_names) or line.key in side.facts.scoring
         return 4 * chooses_rows + 3 * has_labels + (not line.makes.isdisjoint(sources))

@@ -392,7 +392,8 @@ class PairedVersions:
         base = self.old.code.name
         remarks = []
         if self.on_base_split is not None and not self._has_own_test_rows():
-            text = f"Your file drops or adds rows, so it was compared on the split of {base}, not by its printed score"
+            change = self.on_base_split.describe_change()
+            text = f"Your file {change}, so it was compared on the split of {base}, not by its printed score"
             if lost := self.on_base_split.lost:
                 text += f". It lacks {counted(lost, 'test row')}, which both scores take from {base}"
             remarks.append(remark("other_rows", f"{text}."))

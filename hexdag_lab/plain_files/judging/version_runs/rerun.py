@@ -14,6 +14,7 @@ from ...facts.variant import Variant
 from ...rows.labels import RowNumbers, length
 from ...rows.tables import member_at, select_instead, selected_rows, tables_in, write_column
 from ...running.execution.generators import GeneratorStates, pin_generators, restore_some_generators, seed_unseeded
+from ...running.execution.namespace import PickledValue
 from ...running.execution.running import Names
 from ...running.first_run.plain_run import PlainRun
 from ...running.replay.program import ColumnPatch, statement_keys
@@ -195,10 +196,15 @@ class _DealingRecorder(ReplayingRecorder):
         return load.is_only_source and self._patch is not None and not changes_reads
 
     def replay_load(self, load: SlowLoad) -> Names:
-        values = super().replay_load(load)
-        if load.read is not None:
-            self._with_false_labels(load.read, values[load.name])
-        return values
+        """The trace gets the false labels too, or the rows that reach the split would not be found in it."""
+        labels = self._conditions.labels
+        if load.read is None or not (labels.in_reads or labels.disturb):
+            return super().replay_load(load)
+        read = next(result for result in load.results if result.key == load.read)
+        table = self._with_false_labels(load.read, read.value.load())
+        false_read = read._replace(value=PickledValue.of(table))
+        results = tuple(false_read if result is read else result for result in load.results)
+        return super().replay_load(load._replace(results=results))
 
     def _with_false_labels(self, key: ReadKey, value: Any) -> Any:
         for path, column, values in self._conditions.labels.in_reads:
