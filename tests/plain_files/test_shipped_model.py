@@ -63,6 +63,11 @@ SHIPPED = {
     "beside its scaler": (f"{FINAL}{DUMP}joblib.dump(make_pipeline(StandardScaler()).fit(X), 's.pkl')\n", "final", []),
     "two": (f"{FINAL}{DUMP}joblib.dump(models['tree'], 't.pkl')\nscore = errors['tree']\n", "tree", ["note"]),
     "never scored": (f"final = Ridge(9).fit(X, y)\n{DUMP}score = errors['tree']\n", "tree", ["leak"]),
+    "fitted again on the test rows": (
+        f"final = clone(models['tree']).fit(X_test, y_test)\n{DUMP}score = errors['tree']\n",
+        "tree",
+        ["leak"],
+    ),
     "a metric that only the weaker gets": ("rival.score(X_test, y_test)\nscore = errors['tree']\n", "tree", []),
 }
 

@@ -84,7 +84,7 @@ class ShippedModel:
             "not the scored model"
         )
         for candidate in self._choice.candidates:
-            if candidate.seen.model is not None and candidate.seen.model.state.is_like(save.state):
+            if candidate.seen.model is not None and save.state.is_copy_of(candidate.seen.model.state):
                 score = Option("score", self._choice.describe(candidate).option)
                 return caution("saved_model", text, "go by the saved model's score", score).at(self._place(save))
         fix = "score the model that you save on the test rows, or save the scored one"

@@ -28,6 +28,7 @@ from .readers import path_of
 MAX_RECENT_PREDICTIONS = 50
 MAX_BUNDLE_DEPTH = 4
 MAX_BUNDLE_MEMBERS = 100
+MIN_ROWS_OF_COPY = 0.5  #: as a share of the scored model's, which may have been oversampled
 SAVES = ("dump", "dumps", "log_model", "save", "save_model", "to_pickle")
 _UNSUPERVISED = frozenset({"ClusterMixin", "DensityMixin", "OutlierMixin"})
 
@@ -41,6 +42,7 @@ class SeenModel:
         settings: Those at that call.
         columns: The number of columns that it got there; None if that depends on the rows, as with words.
         fit_keywords: What else it got there, such as `sample_weight`.
+        rows: The number of rows that it got there; 0 if that is not known.
     """
 
     estimator: Any
@@ -50,6 +52,7 @@ class SeenModel:
     settings: frozenset[Settings] = frozenset()
     columns: int | None = None
     fit_keywords: tuple[str, ...] = ()
+    rows: int = 0
 
 
 class ModelState(NamedTuple):
@@ -67,6 +70,7 @@ class ModelState(NamedTuple):
     settings: frozenset[Settings]
     columns: int | None
     sample: InputSample | None = None
+    rows: int = 0
 
     @property
     def name(self) -> str:
@@ -77,6 +81,10 @@ class ModelState(NamedTuple):
         """Return whether two models have the same steps, settings and inputs, whatever rows they were fitted on."""
         has_same_inputs = None in (self.columns, other.columns) or self.columns == other.columns
         return has_same_inputs and not self.settings.isdisjoint(other.settings)
+
+    def is_copy_of(self, scored: ModelState) -> bool:
+        """Return whether the score of another model holds for it. A fit on a sample, or on the test rows, is worse."""
+        return self.is_like(scored) and not 0 < self.rows < MIN_ROWS_OF_COPY * scored.rows
 
     def has_same_fit(self, other: ModelState) -> bool:
         """Return whether two models end in the same fitted predictor."""
@@ -90,6 +98,8 @@ class ModelState(NamedTuple):
         """Return what it has in place of what another model has."""
         if self.settings.isdisjoint(other.settings):
             return describe_difference(self.settings, other.settings)
+        if self.is_like(other):
+            return f"{self.rows:,} training rows instead of {other.rows:,}"
         return f"{self.columns} columns instead of {other.columns}"
 
 
@@ -164,11 +174,11 @@ class SeenModels:
         model = self.of(estimator)
         fit = self.of(_steps_of(estimator)[-1]).fit
         settings = model.settings or settings_of(estimator)
-        return ModelState(model, _variable_of(estimator, site), fit, settings, model.columns)
+        return ModelState(model, _variable_of(estimator, site), fit, settings, model.columns, rows=model.rows)
 
     def state_after_validation(self, estimator: Any, features: Any, call: OwnerCall) -> ModelState:
         """Return the model that a cross-validation has just scored. Unless it is a search, only clones were fitted."""
-        state = self.state_of(estimator, call.site)
+        state = self.state_of(estimator, call.site)._replace(rows=length(features))
         fit = state.fit if estimator is call.receiver else None
         sample = InputSample.of(features)
         return state._replace(fit=fit, settings=settings_of(estimator), columns=_count_columns(features), sample=sample)
@@ -190,6 +200,7 @@ class SeenModels:
         for model in map(self.of, (estimator, getattr(estimator, "best_estimator_", estimator))):
             model.settings = settings
             model.columns = _count_columns(call.argument(0, "X"))
+            model.rows = length(call.argument(0, "X"))
             model.fit_keywords = _fit_keywords(call)
         return result
 
@@ -269,7 +280,7 @@ class SeenModels:
         return [
             save
             for save in self.saves
-            if save.state.is_like(scored) or (has_all_steps and save.state.has_same_fit(scored))
+            if save.state.is_copy_of(scored) or (has_all_steps and save.state.has_same_fit(scored))
         ]
 
     def has_saved(self, step: Any) -> bool:
