@@ -247,3 +247,24 @@ def test_a_script_in_a_subfolder_finds_its_settings_beside_its_function_as_hydra
     hx.check("jobs/job.py", lab=lab)
     (tmp_path / "jobs/columns.txt").write_text("a b c")
     assert hx.check("jobs/job.py", lab=lab).evidence.verdict == "better"
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_a_fit_on_few_rows_between_the_score_and_the_save_is_not_kept(tmp_path, lab):
+    save = below(SCORE, "import joblib", "joblib.dump(model, 'model.pkl')")
+    check(tmp_path, lab, save)
+    spoiled = check(tmp_path, lab, save, below(SCORE, "model.fit(X_test, y_test)"))
+    assert (spoiled.keep, spoiled.result.comparison.keep_reason) == (False, "failed_check")
+    assert "training rows instead of" in spoiled.evidence.why
+    assert check(tmp_path, lab, save, below(SCORE, "model.fit(X, y)")).keep is True
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_an_idea_on_top_of_a_loss_is_not_blamed_for_it(tmp_path, lab):
+    loss = {"Ridge()": "Ridge(1e6)"}
+    _, worse, on_top, other = (check(tmp_path, lab, edit) for edit in ({}, loss, loss | ADD_C, ONLY_A))
+    assert [report.keep for report in (worse, on_top, other)] == [False, False, False]
+    assert [report.text.edit.on_top_of for report in (worse, on_top, other)] == [None, 2, None]
+    assert "edit of v2" in str(on_top)

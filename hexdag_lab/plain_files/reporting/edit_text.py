@@ -76,6 +76,7 @@ class EditText(NamedTuple):
         diff: The code against the base, as a unified diff.
         metric: What a screen calls the metric of the comparison; "" for its name in the user's code.
         is_accepted: Whether the history has accepted the present version.
+        on_top_of: The version that was worse, and whose edit the file still has; None if there is none.
     """
 
     comparison: BaseComparison
@@ -84,6 +85,7 @@ class EditText(NamedTuple):
     diff: str = ""
     metric: str = ""
     is_accepted: bool = False
+    on_top_of: int | None = None
 
     @property
     def verdict(self) -> HoldoutVerdict:
@@ -254,6 +256,8 @@ class EditText(NamedTuple):
         notes = [safe_line(finding.text) for finding in comparison.remarks_on_rows]
         if comparison.returns_to is not None and not self._is_welcome_return:
             notes.append(f"This is the code of v{comparison.returns_to} again.")
+        if self.on_top_of is not None:
+            notes.append(f"It still has the edit of v{self.on_top_of}, which was worse. The new one may help alone.")
         if self._why_unchecked and not self.lead:
             notes.append(self._why_unchecked)
         if comparison.keep_reason == "gain" and comparison.folds and not self._has_gained_on_test_rows:

@@ -39,6 +39,7 @@ from ..source.request import FileRequest
 from ..source.waves.marks import MarkedCells, mark_cells
 from .changed_data import describe_new_rows
 from .edit_text import EditText
+from .rejected_edit import find_rejected_edit
 from .report_text import ReportText
 
 _SUBJECTS: dict[VersionOrigin, str] = {
@@ -348,7 +349,18 @@ class Report:
         if version is None:
             return EditText(comparison, None, "This change", self.diff)
         subject = "This change" if comparison.version is None else _SUBJECTS[version.origin]
-        return EditText(comparison, version.number, subject, self.diff, is_accepted=version.is_accepted)
+        edit = EditText(comparison, version.number, subject, self.diff, is_accepted=version.is_accepted)
+        return edit._replace(on_top_of=self._rejected_edit) if edit.outcome == "rejected" else edit
+
+    @cached_property
+    def _rejected_edit(self) -> int | None:
+        comparison = self.result.comparison
+        history = self.history()
+        if comparison is None or comparison.version is None or history is None or self.version is None:
+            return None
+        if comparison.keep_reason not in ("worse", "no_gain"):
+            return None
+        return find_rejected_edit(self.version, comparison.version, history)
 
     # -- as text and as data
 
