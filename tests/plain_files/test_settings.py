@@ -291,3 +291,15 @@ def test_a_module_is_compared_with_its_commit_and_other_data_alone_is_unchecked(
     write({"visits.csv": "".join(Path("visits.csv").read_text().splitlines(keepends=True)[:400])})
     assert main(["check", "shop/job.py", "--base", "HEAD", "--markdown"]) == 3
     assert "Only the data differs from HEAD: visits.csv" in capsys.readouterr().out
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_many_names_of_absent_files_do_not_turn_a_setting_into_data(lab, tmp_path):
+    write_visits(tmp_path)
+    names = [f"plot_{number}.png" for number in range(60)]
+    looks = f"import json\nfor name in {names}:\n    try: open(name)\n    except OSError: pass\n"
+    write({"job.py": looks + WITH_SETTINGS, "p.json": '{"alpha": 1}'})
+    settings = hx.check("job.py", lab=lab).code.settings
+    assert settings.digests.keys() >= set(names)
+    assert list(settings.files) == ["p.json"]

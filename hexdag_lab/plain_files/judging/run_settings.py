@@ -100,7 +100,8 @@ def _roles(checked: CheckedFile, stamps: dict[str, tuple[Path, Stamp]]) -> dict[
     from .version_runs.read_tables import TableFiles  # it loads pandas, which a stored result does not need
 
     tables = TableFiles() if checked.first_score is None else checked.first_score.table_files
-    is_collection = _count_others(path for path, _ in stamps.values()) > MAX_OTHER_FILES
+    # A file that was only looked for has a stamp too, but no digest.
+    is_collection = _count_others(path for path, stamp in stamps.values() if stamp.digest) > MAX_OTHER_FILES
     return {
         name: _role(path, tables, is_collection=is_collection) if stamp.kind == "file" else "rows"
         for name, (path, stamp) in stamps.items()
