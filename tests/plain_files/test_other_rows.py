@@ -131,7 +131,7 @@ class TestChecks:
         evidence = second.evidence
         assert (evidence.verdict, second.keep, evidence.holdout_before) == ("better", True, pytest.approx(first.value))
         assert evidence.holdout_after != pytest.approx(second.value)
-        assert "not by its printed score" in str(second)
+        assert f"not by its printed score of {second.value:.3f}" in str(second)
         assert second.result.comparison.folds is not None
         assert (third.evidence.verdict, third.evidence.holdout_before) == ("better", pytest.approx(second.value))
         history = third.history()

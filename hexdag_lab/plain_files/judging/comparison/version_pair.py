@@ -11,7 +11,7 @@ from typing import NamedTuple
 from ....core.base.errors import Refused
 from ....core.base.safe_text import safe_line
 from ....core.base.wording import counted
-from ....core.evidence.digits import rounded_change
+from ....core.evidence.digits import rounded_as_printed, rounded_change
 from ....core.evidence.evidence import Evidence
 from ....core.evidence.figures import HoldoutVerdict
 from ....core.evidence.file_check import BaseComparison
@@ -394,6 +394,9 @@ class PairedVersions:
         if self.on_base_split is not None and not self._has_own_test_rows():
             change = self.on_base_split.describe_change()
             text = f"Your file {change}, so it was compared on the split of {base}, not by its printed score"
+            printed = self.present.first.scored.metric
+            if printed.name == old.metric.name and printed.value is not None:
+                text += f" of {rounded_as_printed(printed.value)}"
             if lost := self.on_base_split.lost:
                 text += f". It lacks {counted(lost, 'test row')}, which both scores take from {base}"
             remarks.append(remark("other_rows", f"{text}."))
