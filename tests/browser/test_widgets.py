@@ -34,6 +34,18 @@ def test_an_own_app_shows_live_waves_and_takes_a_vote(start: Start, port: int, p
     assert pages.errors == []
 
 
+def test_an_app_without_a_template_fits_a_phone(start: Start, port: int, pages: Pages, tmp_path: Path) -> None:
+    app = tmp_path / "app.py"
+    app.write_text(APP.read_text().replace('template.BootstrapTemplate(title="My lab", main=main)', "Column(*main)"))
+    where = ["--address=127.0.0.1", f"--port={port}", f"--allow-websocket-origin=127.0.0.1:{port}"]
+    start("panel", "serve", str(app), *where).line("process id", 120)
+    page = pages.open("about:blank")
+    page.set_default_timeout(90_000)
+    page.goto(f"http://127.0.0.1:{port}/app")
+    approve_button(page).wait_for()
+    assert "width=device-width" in page.locator("meta[name=viewport]").get_attribute("content")
+
+
 def test_a_saved_template_says_that_its_widgets_need_a_server(pages: Pages, tmp_path: Path) -> None:
     import panel as pn
 

@@ -52,7 +52,7 @@ export const improvePlugin: JupyterFrontEndPlugin<void> = {
         neighbour = verb.name;
       }
       panel.context.model.metadataChanged.connect(refresh);
-      answerCells(panel);
+      answerCells(app, panel);
       void restoreViews(panel);
       if (files.has(panel.context)) return;
       const file = new PulledCells(panel.context, app.serviceManager.contents);

@@ -1,5 +1,6 @@
 // Lets the cell of `hx.improve()` write an approved change into the notebook that it stands in.
 
+import type { JupyterFrontEnd } from "@jupyterlab/application";
 import type { ICodeCellModel } from "@jupyterlab/cells";
 import type { NotebookPanel } from "@jupyterlab/notebook";
 import type {
@@ -9,8 +10,8 @@ import type {
   TextEdit,
 } from "../../../hexdag_lab/views/static/study/notebook.d.ts";
 
-export function answerCells(panel: NotebookPanel): void {
-  const notebook = openNotebook(panel);
+export function answerCells(app: JupyterFrontEnd, panel: NotebookPanel): void {
+  const notebook = openNotebook(app, panel);
   panel.node.addEventListener("hexdag-lab:notebook", (event) => {
     (event as CustomEvent<NotebookRequest>).detail.notebook = notebook;
   });
@@ -29,7 +30,7 @@ async function revealLine({ content }: NotebookPanel, index: number, line: numbe
 
 const hasText = (cell: ICodeCellModel, text: string) => cell.sharedModel.getSource().trimEnd() === text.trimEnd();
 
-function openNotebook(panel: NotebookPanel): OpenNotebook {
+function openNotebook(app: JupyterFrontEnd, panel: NotebookPanel): OpenNotebook {
   const { model } = panel.context;
   const written = new Map<string, ICodeCellModel>(); // by the text that they got
   const codeCells = () => [...model.cells].filter((cell) => cell.type === "code") as ICodeCellModel[];
@@ -84,6 +85,11 @@ function openNotebook(panel: NotebookPanel): OpenNotebook {
       }
     },
     save: () => panel.context.save().catch(() => undefined), // JupyterLab tells her why it has not saved
+    async restartAndRunAll() {
+      await panel.context.save(); // this also brings in the cells of a restore, if the editor lacks them yet
+      app.shell.activateById(panel.id);
+      await app.commands.execute("notebook:restart-run-all");
+    },
     observe(changed) {
       model.contentChanged.connect(changed);
       return () => model.contentChanged.disconnect(changed);

@@ -97,11 +97,11 @@ const isOfCode = (change: Change) => [change.old, change.new].every((cell) => !c
 
 function tell(name: string, conflicts: number): void {
   if (conflicts === 0) {
-    Notification.success(`${name} was changed outside JupyterLab. Its cells here have that change.`, {
+    Notification.success(`${name} has changed on disk. Its cells here have that change.`, {
       autoClose: 10_000,
     });
     return;
   }
-  const text = `${name} was changed outside JupyterLab, in a cell that you edited. Both texts are kept, one in a raw cell.`;
+  const text = `${name} has changed on disk, in a cell that you edited. Both texts are kept, one in a raw cell.`;
   Notification.warning(text, { autoClose: false });
 }

@@ -16,7 +16,6 @@ _TABLES = (".csv", ".tsv")
 def changed_lines(diff: Sequence[str], file: str, most: int = MAX_LINES) -> ChangedLines:
     """Return the first added and removed lines of a unified diff. Only the first of each cell or module has a place."""
     lines = [line for line in marked_lines(tuple(diff)) if line.text.strip()]
-    total = len(lines)
     # A joined table is part of a version, but its rows would crowd out the code.
     lines = [line for line in lines if not line.section.endswith(_TABLES)] or lines
     shown = []
@@ -25,7 +24,7 @@ def changed_lines(diff: Sequence[str], file: str, most: int = MAX_LINES) -> Chan
         place = line.section.partition("/")[2].removeprefix(f"{file}, ")
         shown.append(_shown(line, "" if place == place_above else place))
         place_above = place
-    return {"lines": shown, "more": total - len(shown)}
+    return {"lines": shown, "more": len(lines) - len(shown)}
 
 
 def _most_telling(lines: list[MarkedLine]) -> list[MarkedLine]:

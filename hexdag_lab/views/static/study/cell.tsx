@@ -101,14 +101,16 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
   const review = fix?.is_of_report && parts.review?.card?.id === fix.proposal && parts.review;
   useFixInSight(bench.box, review ? fix.proposal : "");
   const isFixed = Boolean(fix?.is_of_report && fix.is_applied && !update.hasOldCode);
-  const isRestored = !step && !fix?.is_of_report && hasLaterVersion(parts, report);
+  const hasOtherCode = !fix?.is_of_report && hasLaterVersion(parts, report);
+  const isRestored = !step && hasOtherCode;
   const isOutdated = isFixed || isRestored;
   const mayFix = !step && !isRestored && !(fix?.is_of_report && fix.is_applied);
   const proposeFix = (findings: number[], unconfined: boolean) =>
     bench.acts({ t: "cell", ask: "fix", findings, unconfined });
   const [restored, setRestored] = useState<RestoredData>();
   useEffect(() => setRestored(undefined), [report?.version]);
-  const wentBack = isRestored ? restored : undefined; // by the card's own button, so the card has done its job
+  const wentBack = hasOtherCode ? restored : undefined; // by the card's own button, so the card has done its job
+  const runAll = isRestored ? update.notebook()?.restartAndRunAll : undefined;
   const shownReport = wentBack ? null : report;
   return (
     <>
@@ -132,24 +134,29 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
         {shownReport && <ReportFolds of={shownReport} waves={step ? undefined : data.waves} />}
         {shownReport && <ModelErrors html={data.errors_html} />}
         {!step && <HistoryFold of={parts.file_history} bench={bench} />}
-        {!step && <NextSteps {...{ bench, parts, data, start, isOutdated }} onRestored={setRestored} />}
+        {!step && <NextSteps {...{ bench, parts, data, start, isOutdated, runAll }} onRestored={setRestored} />}
       </div>
       {!step && !isOutdated && <WhyNoSearch of={data} />}
     </>
   );
 }
 
-type NextProps = StudyProps & { start: Start; isOutdated: boolean; onRestored: (restored: RestoredData) => void };
+type NextProps = StudyProps & {
+  start: Start;
+  isOutdated: boolean;
+  runAll: (() => unknown) | undefined;
+  onRestored: (restored: RestoredData) => void;
+};
 
-/** The card has one main button: to check again, to fix, to go back, or else to search. */
-function NextSteps({ bench, parts, data, start, isOutdated, onRestored }: NextProps) {
+/** The card has one main button: to run or check again, to fix, to go back, or else to search. */
+function NextSteps({ bench, parts, data, start, isOutdated, runAll, onRestored }: NextProps) {
   const { report } = data;
   const edit = isOutdated ? null : report?.edit;
   const mustCheck = data.is_check && (isOutdated || !report);
   const mustFix = Boolean(report && !isOutdated && hasFixForFailure(report));
   const mustDecide = Boolean(edit?.accept);
   const maySearch = data.may_search && (isOutdated || !report?.refusal) && !(data.is_check && mustDecide);
-  const isSearchMain = !mustCheck && !mustFix && !mustDecide && !(data.is_in_doubt && !isOutdated);
+  const isSearchMain = !runAll && !mustCheck && !mustFix && !mustDecide && !(data.is_in_doubt && !isOutdated);
   const button = (label: string, ask: Parameters<Start>[0], isMain: boolean) => (
     <button type="button" class={isMain ? "leading" : ""} onClick={() => start(ask)}>
       {label}
@@ -166,7 +173,12 @@ function NextSteps({ bench, parts, data, start, isOutdated, onRestored }: NextPr
         />
       )}
       {maySearch && button(searchLabel(data, isOutdated), "search", isSearchMain)}
-      {mustCheck && button("Check again", "check_again", true)}
+      {mustCheck && button("Check again", "check_again", !runAll)}
+      {runAll && (
+        <button type="button" class="leading" onClick={runAll}>
+          Restart and run all
+        </button>
+      )}
     </div>
   );
 }

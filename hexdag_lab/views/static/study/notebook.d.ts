@@ -25,6 +25,8 @@ export type OpenNotebook = {
   /** Replaces the output that stands for the view. After a reload, the kernel's own updates no longer reach it. */
   keepPicture(picture: SavedPicture): void;
   save(): Promise<void>;
+  /** Asks first, as JupyterLab's own command does. An older extension lacks it. */
+  restartAndRunAll?: () => Promise<void>;
   /** Calls a function after each change of the notebook. Returns a function that ends this. */
   observe(changed: () => void): () => void;
 };

@@ -148,9 +148,11 @@ export function UpdateOutcome({ update, data }: Props) {
   );
   // The kernel keeps a module as it was imported.
   const howToRun = modules ? "Restart the kernel and run all cells" : "Run the notebook";
+  const runAll = !error && update.needsRun && notebook?.restartAndRunAll;
   const next = (
     <>
       {error || (update.needsRun && `${howToRun} to use the new code. `)}
+      {runAll && [button("Restart and run all", runAll), " "]}
       {button("Undo", update.undo)}
     </>
   );

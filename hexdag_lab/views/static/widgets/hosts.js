@@ -57,6 +57,13 @@ function keepEmpty(el, selector) {
   empty();
 }
 
+/** A Panel app without a template has no such tag, so a phone would shrink it to less than half its size. */
+function fitToPhones() {
+  if (document.querySelector("meta[name=viewport]")) return;
+  const attributes = { name: "viewport", content: "width=device-width, initial-scale=1" };
+  document.head.append(Object.assign(document.createElement("meta"), attributes));
+}
+
 /** @type {WeakMap<object, () => void>} */
 const drawn = new WeakMap();
 
@@ -67,6 +74,7 @@ const drawn = new WeakMap();
  */
 function drawInPanel(panel, container, view) {
   drawn.get(view)?.();
+  fitToPhones();
   /** @type {Listener | undefined} */
   let listener;
   /** @param {{ json?: string }} packed see views/component.py */
