@@ -3,6 +3,7 @@
 import json
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import hexdag_lab as hx
@@ -15,7 +16,7 @@ from hexdag_lab.lab.history.reading import read_code
 from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge, judge_total
 from hexdag_lab.plain_files.reporting.report import RunAgain
 from tests.plain_files.edit_table import ADD_C, BLEND, below
-from tests.plain_files.edited_files import KINDS, SCORE, replaced, write_files, write_visits
+from tests.plain_files.edited_files import KINDS, SCORE, VALIDATE, replaced, write_files, write_visits
 from tests.plain_files.test_bases import git
 
 ROWS = 400
@@ -268,3 +269,22 @@ def test_an_idea_on_top_of_a_loss_is_not_blamed_for_it(tmp_path, lab):
     assert [report.keep for report in (worse, on_top, other)] == [False, False, False]
     assert [report.text.edit.on_top_of for report in (worse, on_top, other)] == [None, 2, None]
     assert "edit of v2" in str(on_top)
+
+
+@pytest.mark.slow
+@pytest.mark.process
+def test_the_best_score_of_a_search_on_stratified_folds_gets_its_verdict(tmp_path, lab):
+    search = {
+        VALIDATE: "from sklearn.model_selection import GridSearchCV\n"
+        "y = df['high']\n"
+        "search = GridSearchCV(LogisticRegression(), {'C': [1, 2]}, cv=3).fit(X, y)\n",
+        "-scores.mean()": "search.best_score_",
+    }
+    table = pd.read_csv(tmp_path / "visits.csv")
+    table.assign(high=(table.c + table.noise / 2 > 0).astype(int)).to_csv(tmp_path / "visits.csv", index=False)
+    check(tmp_path, lab, search, kind="cross-validation")
+    gain = check(tmp_path, lab, search, ADD_C, kind="cross-validation")
+    assert (gain.evidence.verdict, gain.keep) == ("better", True)
+    leak = {"search = ": "X = X.assign(rate=y.groupby(df['id'] // 3).transform('mean'))\nsearch = "}
+    leaking = check(tmp_path, lab, search, ADD_C, leak, kind="cross-validation")
+    assert (leaking.evidence.verdict, leaking.keep) == ("unchecked", False)

@@ -327,7 +327,10 @@ class _Version:
             calls = [run.trace.scores[self._run.trace.scores.index(call)] for call in score.calls]
             if calls[-1].sites != score.calls[-1].sites:
                 return None
-            y_true, y_pred = scored_arrays(calls, score.main.position, None if rows is None else rows.fold)
+            # A search draws its own folds, and stratified ones would move with the false labels.
+            validation = score.calls[-1].validation
+            pairs = [] if rows is None or validation is None else [validation.pairs[rows.fold]]
+            y_true, y_pred = scored_arrays(calls, score.main.position, pairs)
             if rows is None or calls[-1].validation is not None:
                 return y_true, y_pred
             return (y_true[rows.places], y_pred[rows.places]) if len(y_true) == len(score.rows.scored) else None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
 from hashlib import sha256
@@ -251,14 +251,13 @@ def other_metrics(checked: CheckedRun, chosen: ScoreCandidate | None) -> list[Sc
     return [candidate for candidate in called if is_of_same_model(candidate, chosen)]
 
 
-def scored_arrays(calls: list[SeenScore], position: int, fold: int | None = None) -> tuple[Array, Array]:
-    """Return the labels and the predictions of a score. A cross-validation, or one `fold` of it, is fitted again."""
+def scored_arrays(calls: list[SeenScore], position: int, pairs: Sequence[Pair] = ()) -> tuple[Array, Array]:
+    """Return the labels and the predictions of a score. A cross-validation is fitted again, on any given `pairs`."""
     last = calls[-1]
     if last.validation is None:
         arguments = [seen.call.arguments for seen in calls]
     else:
-        pairs = last.validation.pairs
-        arguments = [_fit_fold(last, pair) for pair in (pairs if fold is None else [pairs[fold]])]
+        arguments = [_fit_fold(last, pair) for pair in pairs or last.validation.pairs]
     labels = np.concatenate([pair[position] for pair in arguments])
     return labels, np.concatenate([pair[1 - position] for pair in arguments])
 
