@@ -264,8 +264,8 @@ def test_a_fit_on_few_rows_between_the_score_and_the_save_is_not_kept(tmp_path, 
 @pytest.mark.slow
 @pytest.mark.process
 def test_an_idea_on_top_of_a_loss_is_not_blamed_for_it(tmp_path, lab):
-    loss = {"Ridge()": "Ridge(1e6)"}
-    _, worse, on_top, other = (check(tmp_path, lab, edit) for edit in ({}, loss, loss | ADD_C, ONLY_A))
+    edits = ({}, ONLY_A, {"['a', 'b']": "['a', 'noise']"}, {"Ridge()": "Ridge(1e6)"})
+    _, worse, on_top, other = (check(tmp_path, lab, edit) for edit in edits)
     assert [report.keep for report in (worse, on_top, other)] == [False, False, False]
     assert [report.text.edit.on_top_of for report in (worse, on_top, other)] == [None, 2, None]
     assert "edit of v2" in str(on_top)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+import re
+from collections import Counter
 
-from ...lab.history.code import FileCode, statement_keys
+from ...lab.history.code import FileCode, code_lines
 from ...lab.history.history import FileHistory
 from ...lab.history.version import FileVersion
+
+_WORD = re.compile(r"\d[\w.]*|\w+")
 
 
 def find_rejected_edit(version: FileVersion, base: int, history: FileHistory) -> int | None:
@@ -21,17 +24,17 @@ def find_rejected_edit(version: FileVersion, base: int, history: FileHistory) ->
     return None
 
 
-def _difference(old: FileCode | None, new: FileCode | None) -> set[Hashable]:
+def _difference(old: FileCode | None, new: FileCode | None) -> Counter[str]:
+    """Return the added and the removed words. Lines would not do, since both edits may be in one list of columns."""
     if old is None or new is None:
-        return set()
-    return _parts_of(old) ^ _parts_of(new)
+        return Counter()
+    before = _count_words(old)
+    after = _count_words(new)
+    added = Counter(f"+{word}" for word in (after - before).elements())
+    removed = Counter(f"-{word}" for word in (before - after).elements())
+    return added + removed
 
 
-def _parts_of(code: FileCode) -> set[Hashable]:
-    """Return its statements, and the lines of its settings."""
-    parts: set[Hashable] = set(statement_keys(code.cells))
-    for name, text in code.modules.items():
-        parts.update((name, key) for key in statement_keys({1: text}))
-    for name, text in code.settings.texts.items():
-        parts.update((name, line) for line in text.splitlines())
-    return parts
+def _count_words(code: FileCode) -> Counter[str]:
+    texts = [*code_lines(code.cells), *code.modules.values(), *code.settings.texts.values()]
+    return Counter(_WORD.findall("\n".join(texts)))
