@@ -18,9 +18,11 @@ The rule of the draw:
 The list for `cml.yml` took the place of other names of scripts, after `train_model.py` had given only one commit.
 The labels are model-made, from the diff and from plain runs. `WRONG_ANSWERS` says what each of them rules out.
 
-The published refusal is of a script in a subfolder, whose settings Hydra did not find; the current `check` runs it. The
-needless "unchecked" takes a changed file of results for a setting. One commit "predicts the same" for its scored model,
-although a search below the score picks another one.
+Both halves have since served for fixes, so they count as development. Numbers 21 to 30 are kept aside: they continue
+the list for `cml.yml`, and then those for `params.yaml` and `dvc.yaml`. That draw also skipped names that suggest
+texts, deep learning or templates. Their stored answers are the first ones.
+
+One commit "predicts the same" for its scored model, although a search below the score picks another one.
 """
 
 import argparse

@@ -1,18 +1,18 @@
 """How often does a study say "better": without an effect, and for a gain of four standard errors?
 
-    python -m tests.benchmarks.verdicts [STUDIES] [--write]
+    python -m tests.benchmarks.verdicts [HOLDOUTS] [--write]
 
-Each study has new rows, runs in the sandbox, and proposes its best experiment. The truth comes from 240,000 other rows
-and 100 other fits: they give the true gain, and the size of a holdout on which that is four standard errors.
+Each holdout has new rows, and its scores go to the rule in this process. The truth comes from 240,000 other rows and
+100 other fits: they give the true gain, and the size of a holdout on which that is four standard errors.
 
-Without an effect, a study tries three values of an unused parameter, or three other inputs of the same quality.
+A whole study takes seconds, so one runs for every 20 holdouts, in the sandbox. It tries three values of an unused
+parameter, or three other inputs of the same quality, and proposes the best.
 """
 
 from __future__ import annotations
 
 import io
 import multiprocessing
-import os
 import tempfile
 import warnings
 from collections import Counter
@@ -26,10 +26,12 @@ from sklearn.ensemble import RandomForestRegressor
 from sklearn.neural_network import MLPRegressor
 
 import hexdag_lab as hx
-from tests.benchmarks.page import command, machine
+from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge
+from tests.benchmarks.page import command
 from tests.benchmarks.scores import auc, f1, rmse
 
 MANY_ROWS, MANY_FITS, REPEATS = 240_000, 100, 5
+HOLDOUTS_PER_STUDY = 20
 GROUP_SIZES = (5, 10, 15, 30)
 BLOCK = sum(GROUP_SIZES)  #: rows; each sample is a multiple of it
 TRAINING, OTHER = 10**6, 10**6 + 1  #: the seeds of rows that no study scores
@@ -152,6 +154,20 @@ class Truth:
         return min(low * BLOCK, high * BLOCK, key=lambda count: abs(self.in_standard_errors(count) - standard_errors))
 
 
+# -- the rule
+
+
+def verdict_of_rule(task, change, seed, count):
+    rows = task.rows(seed, count)
+    fits = 1 if task.predict is sensor else REPEATS
+
+    def scores(params):
+        predictions = [task.predict(rows.features, **params) for _ in range(fits)]
+        return [hx.score(task.metric, rows.labels, fit, groups=rows.groups, best=task.best) for fit in predictions]
+
+    return judge(PairedScores(scores({}), scores(change)), best=task.best).verdict
+
+
 # -- the studies
 
 
@@ -200,26 +216,31 @@ def verdicts_of(dag, changes, studies):
         return Counter(verdict(lab, dag, seed, changes) for seed in range(studies))
 
 
-def row(task, studies):
+def row(task, holdouts):
     truth = Truth(task, task.gain)
     count = truth.rows_for(4)
     cells = [task.title, f"{count:,}"]
-    for changes in (task.no_effect, [task.gain]):
-        effect = truth if changes == [task.gain] else Truth(task, changes[0])
-        verdicts = verdicts_of(graph(task, count), changes, studies)
+    for change in (task.no_effect[0], task.gain):
+        verdicts = Counter(verdict_of_rule(task, change, seed, count) for seed in range(holdouts))
         assert not verdicts["unchecked"], verdicts
-        cells += [f"{effect.in_standard_errors(count):+.1f}", f"{100 * verdicts['better'] / studies:.1f} %"]
+        cells.append(f"{100 * verdicts['better'] / holdouts:.1f} %")
+    cells.insert(3, f"{truth.in_standard_errors(count):+.1f}")
+    of_studies = verdicts_of(graph(task, count), task.no_effect, holdouts // HOLDOUTS_PER_STUDY)
+    assert not of_studies["unchecked"], of_studies
+    cells.append(f"{of_studies['better']} of {of_studies.total()}")
     print(cells, flush=True)
-    return f"| {' | '.join(cells)} | at most 5 %; at least 80 % |"
+    return f"| {' | '.join(cells)} |"
 
 
-def table(studies):
-    load = os.getloadavg()[0]
+def table(holdouts):
     with ProcessPoolExecutor(2, multiprocessing.get_context("spawn"), max_tasks_per_child=1) as pool:
-        rows = list(pool.map(row, TASKS, [studies] * len(TASKS)))
-    head = '| task | rows of the holdout | no effect: true gain | "better" | a gain: true gain | "better" | goal |'
-    return "\n".join([f"{machine(load)}; {studies} studies a figure.", "", head, "| --- " * 7 + "|", *rows])
+        rows = list(pool.map(row, TASKS, [holdouts] * len(TASKS)))
+    head = (
+        f'| {holdouts} holdouts | rows | no effect: "better" | a true gain | "better" '
+        '| whole studies without an effect: "better" |'
+    )
+    return "\n".join([head, "| --- " * 6 + "|", *rows])
 
 
 if __name__ == "__main__":
-    command("verdicts", __doc__ or "", table, 200, what="studies")
+    command("verdicts", __doc__ or "", table, 400, what="holdouts")
