@@ -76,7 +76,7 @@ PARTS = (
     ),
     SettledPart(
         name="the checks and studies of files",
-        commit="4b23bb23",
+        commit="98b3576f",
         files=(
             *(f"hexdag_lab/{folder}/*" for folder in _OF_FILES.split()),
             *(f"hexdag_lab/cli/{name}" for name in _FILE_COMMANDS.split()),
@@ -97,7 +97,7 @@ PARTS = (
     ),
     SettledPart(
         name="the screens of files",
-        commit="4b23bb23",
+        commit="98b3576f",
         files=(*(f"hexdag_lab/views/{name}" for name in _FILE_SCREENS.split()), "extensions/jupyterlab/src/*"),
         tests=_TESTS_OF_FILE_SCREENS,
     ),
@@ -109,7 +109,7 @@ PARTS = (
     ),
     SettledPart(
         name="the screens of runs",
-        commit="4b23bb23",
+        commit="98b3576f",
         files=(*_ENGINE, "hexdag_lab/views/*", "hexdag_lab/widgets/*", "extensions/*"),
         tests=rf"(?!{_TESTS_OF_FILE_SCREENS})tests/browser/(?!test_first_day)",
     ),
