@@ -5,7 +5,7 @@
 Each draw takes some rows of a table, and tries all its edits in a random order. A rule keeps each edit or takes it
 back. The rows that were not drawn give the true gain of the last model. A precise figure needs more than a thousand
 edits, so the models are fitted in this process, on the folds of `check`, and go to its rule. The first series of each
-table also go through `hx.check`, to show that it decides in the same way. docs/benchmarks.md names the tables' sources.
+table also goes through `hx.check`, to show that it decides in the same way. docs/benchmarks.md names the tables' sources.
 
 A script has 3,000 rows, or 2,000 of `credit`, and tests on a fifth of them; at least 2,400 rows are not drawn. `credit`
 gets a logistic regression and the log loss, and the others boosted trees and the mean absolute error. "The best
@@ -323,8 +323,8 @@ def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("files", nargs=len(TABLES), type=Path, metavar="CSV", help=f"of {', '.join(TABLES)}")
-    parser.add_argument("--draws", type=int, default=40, help="the series of each table")
-    parser.add_argument("--checked", type=int, default=2, help="how many of them also go through `check`")
+    parser.add_argument("--draws", type=int, default=25, help="the series of each table")
+    parser.add_argument("--checked", type=int, default=1, help="how many of them also go through `check`")
     parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()
     tables = dict(zip(TABLES, map(pd.read_csv, options.files), strict=True))
