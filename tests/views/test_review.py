@@ -65,6 +65,18 @@ def test_a_card_waits_only_for_those_whose_yes_counts(lab: hx.Lab, policy: Any, 
     assert ("sam" in shown["tally"], card(run, p, "sam")["needs_you"]) == (needs_sam, needs_sam)
 
 
+@pytest.mark.parametrize(
+    ("rule", "needs"), [(hx.HumanApproval(), ("lead",)), (hx.OwnerDecides(), ("you", "lead"))], ids=["anybody", "owner"]
+)
+def test_an_owner_without_weight_is_waited_for_only_if_that_yes_helps(rule: Any, needs: tuple[str, ...]) -> None:
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        lab.add_agent(hx.HumanAgent("lead"))
+        lab.add_agent(hx.Agent("claude", role="executor"))
+        run = started(lab, hx.Majority() & rule)
+        shown = card(run, run.rewrite("report", CODE, by="claude"))
+        assert (shown["needs"], shown["needs_you"]) == (needs, "you" in needs)
+
+
 def test_a_long_list_of_voters_is_shortened_and_a_policys_own_words_stay() -> None:
     assert Needed(some=tuple("abcdef")).words("e") == "you or a or b or 3 others"
     waiting = waiting_for(("a.b", "a"), "0.61 of 0.66")

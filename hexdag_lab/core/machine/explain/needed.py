@@ -65,7 +65,8 @@ def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
     missing = proposal.tally(state.policy, state.at, viewer).needs
     if not 1 < len(missing) <= MOST_TRIED or proposal.sealed_to(viewer, state.policy):  # it would reveal the ballots
         return Needed(some=missing)
-    if any(isinstance(leaf, Supermajority) or leaf.learns() for leaf in leaves(state.policy)):  # every weight counts
+    is_by_weight = any(isinstance(leaf, Supermajority) or leaf.learns() for leaf in leaves(state.policy))
+    if is_by_weight and not (state.owner in missing and _is_owner_weightless(state, proposal)):  # every weight counts
         return Needed(some=missing)
 
     def passes(voters: Iterable[str]) -> bool:
@@ -75,7 +76,15 @@ def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
     if not passes(missing):
         return Needed(some=missing)
     each = tuple(name for name in missing if not passes(other for other in missing if other != name))
+    if is_by_weight:
+        is_owner_idle = state.owner not in each and passes(each)  # a colleague who is needed anyway also stands in
+        return Needed(some=tuple(name for name in missing if name != state.owner or not is_owner_idle))
     return Needed(each, () if passes(each) else tuple(name for name in missing if name not in each))
+
+
+def _is_owner_weightless(state: RunState, proposal: Proposal) -> bool:
+    seats = () if proposal.electorate is None else proposal.electorate.seats
+    return any(seat.id == state.owner and seat.implicit for seat in seats)
 
 
 def rejected_by(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str, ...]:
@@ -99,13 +108,12 @@ def describe_wait(state: RunState, proposal: Proposal, viewer: str = "") -> str:
 
 def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
     """Say that the owner has no weight in a vote by weight, and how she gets some; empty if she has."""
-    seats = () if proposal.electorate is None else proposal.electorate.seats
-    is_weightless = any(seat.id == state.owner and seat.implicit for seat in seats)
+    is_weightless = _is_owner_weightless(state, proposal)
     is_by_weight = any(isinstance(leaf, Supermajority) for leaf in leaves(state.policy))
     # Agents may reject it before she has seen it, so a rejected one says so too.
     if not (is_weightless and is_by_weight) or proposal.state not in (ProposalState.OPEN, ProposalState.REJECTED):
         return ""
-    if state.owner in proposal.tally(state.policy, state.at).needs:  # another rule waits for her
+    if state.owner in needed_for(state, proposal).names:  # another rule waits for her
         return ""
     owner = safe_line(state.owner)
     fix = f"lab.add_agent(hx.HumanAgent({owner!r}))"
