@@ -19,6 +19,7 @@ from hexdag_lab.core.dag.code.identity.content_digest import ContentDigest
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.identity.reached_names import MOST_NAMES
 from hexdag_lab.core.dag.code.identity.reading import Reading
+from hexdag_lab.core.dag.code.source.capture import source_of_node
 from hexdag_lab.core.dag.code_change import changed_names, reloaded, same_graph, same_node
 from hexdag_lab.core.dag.formats.spec_data import spec_from_data, spec_to_data
 from hexdag_lab.core.dag.keys import spec_key, under_first_scheme
@@ -340,6 +341,16 @@ def test_a_large_constant_is_hashed_once_for_all_nodes(large: Any, monkeypatch: 
     assert sum(size > 50_000 for size in sizes) == 1
     large[7] = 1
     assert all(new != old for new, old in zip(all_current(specs), specs, strict=True))
+
+
+def test_the_source_of_a_node_that_opens_a_file_lacks_the_code_of_ipython(monkeypatch: pytest.MonkeyPatch) -> None:
+    from IPython.core.interactiveshell import _modified_open
+
+    def read():
+        return open("notes.txt")  # noqa: PTH123
+
+    monkeypatch.setitem(globals(), "open", _modified_open)
+    assert [definition.name for definition in source_of_node(NodeSpec("read", read)).definitions] == ["read"]
 
 
 def test_an_update_of_ipython_does_not_change_a_node_that_opens_a_file(monkeypatch: pytest.MonkeyPatch) -> None:

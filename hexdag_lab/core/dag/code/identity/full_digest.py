@@ -41,6 +41,11 @@ _SHELL_RELEASE = "9.18.1"  #: never change it: stored digests contain it
 _MOST_TEXTS, _LONGEST_TEXT = 1000, 10_000  #: values that are searched for names; larger ones are data
 
 
+def is_notebook_open(value: Any) -> bool:
+    """Return whether a value is IPython's stand-in for the built-in `open`."""
+    return isinstance(value, FunctionType) and (module_of(value), value.__code__.co_qualname) == (SHELL, _SHELL_OPEN)
+
+
 class FullDigest(ContentDigest):
     """Walks over everything that a function can reach.
 
@@ -112,7 +117,7 @@ class FullDigest(ContentDigest):
 
     def describe_function(self, fn: FunctionType) -> list[bytes]:
         """Describe a function as the first scheme does, but a notebook's `open` without IPython's real release."""
-        if (module_of(fn), fn.__code__.co_qualname) != (SHELL, _SHELL_OPEN):
+        if not is_notebook_open(fn):
             return super().describe_function(fn)
         return [b"named", _SHELL_OPEN.encode() + b"@" + self.shell_release()]
 

@@ -29,7 +29,7 @@ from ..identity.clients.finding import recipe_of
 from ..identity.clients.recipe import ClientRecipe
 from ..identity.content_digest import scope_of
 from ..identity.definition_source import DefinitionSource, class_in, function_in, source_of
-from ..identity.full_digest import IMPORT, FullDigest
+from ..identity.full_digest import IMPORT, FullDigest, is_notebook_open
 from ..identity.imported_modules import ImportWalk, Module
 from ..identity.reached_names import as_written
 from ..identity.reading import Reading, has_more_items, is_plain
@@ -416,6 +416,8 @@ class Capture:
         for name, value in sorted(used_values.items()):
             first_name = package_of(name)  # "helpers" for "helpers.clean"
             if first_name in imported_in_body:  # the function's own text defines it
+                continue
+            if name == "open" and is_notebook_open(value):
                 continue
             if first_name != name:
                 yield from self._bind_members(visible.get(first_name), name)

@@ -223,7 +223,7 @@ class _Slice:
         elif not statement.calls or isinstance(statement.tree, ast.ClassDef):
             self._replay(name, at)
         else:
-            raise NotRebuildable(f"`{name}` has changed since `{self._name}` was made, which must be made again")
+            raise NotRebuildable(f"`{name}` has changed since `{self._name}` was made")
 
     def _need_submodules(self, statement: PastStatement) -> None:
         """Add `a.b` for `a.b.c()`, since `import a` alone may not load it."""
