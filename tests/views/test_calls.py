@@ -280,6 +280,7 @@ def test_a_diff_has_the_change_in_dollars_once_both_sides_are_known(lab, url):
     run.set_params("read", {"name": "large"})
     run.wait(60)
     assert run.calls[-1].replayed
+    assert model.money_line(run.state) == "8 calls (1 replayed) · $0.39"
     assert run.diff(1, 2).cost == run.compare(1, 2).cost == (0.12, 0.30)
     assert str(run.compare(1, 2)).endswith("one pass costs $0.12 -> $0.30 (+$0.18)")
     run.set_params("read", {"name": "unheard-of"})
@@ -307,6 +308,17 @@ def test_a_card_estimates_the_calls_of_its_proposal_and_rejects_nothing(url):
         assert estimate(run.propose(twin, reason="once more")) == ("about $0.03 for 1 call; $0.08 is left", "")
         untried = run.dag.add_node(hx.node(name="other")(lambda read: 1))
         assert estimate(run.propose(untried, reason="new"))[0].startswith("not known for 1 node")
+
+
+def test_a_card_says_in_plain_words_that_a_voter_has_no_money(url):
+    with hx.Lab(pool="inline", store="memory://", owner="dana", models=PRICES, policy=hx.Majority()) as lab:
+        lab.add_agent(hx.HumanAgent("marie"))
+        lab.add_agent(hx.LLMAgent("critic", url=url, model="large", goal="Keep it sound"))
+        run = finished(lab, url, budget=0.2)
+        proposal = run.set_params("read", {"name": "large"})
+        [ballot] = until(lambda: decision(run.state, run.state.proposals[proposal.id], 0.0)["ballots"])
+        assert ballot["choice"] == "absent"
+        assert ballot["reason"].startswith("the run's budget has 0.08 left")
 
 
 # -- the terminal

@@ -73,7 +73,8 @@ def money_line(state: RunState) -> str:
     limit = None if state.budget is None else state.budget.cost
     in_studies = sum(paid for paid, _ in state.ledger.studies.values())
     totals = totals._replace(cost=totals.cost + in_studies)
-    parts = [counted(totals.calls, "call")] if totals.calls else []
+    replayed = f" ({totals.replayed:,} replayed)" if totals.replayed else ""
+    parts = [counted(totals.calls, "call") + replayed] if totals.calls else []
     note = f" ({dollars(in_studies)} in studies)" if in_studies else ""
     if limit is not None and counts_dollars(state):
         return " · ".join([*parts, _money_within(totals, dollars(limit)) + note])

@@ -29,7 +29,7 @@ from ...core.machine.studies.requests import how_to_propose
 from ...core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
 from ...core.runs.plan import Plan, plan
 from ...core.runs.run import is_set_by_hand
-from ...core.votes.ballot import Ballot
+from ...core.votes.ballot import Ballot, Choice
 from ...core.votes.policies.people import deadline_of, opinion_of
 from ...core.votes.policies.weights import ORCHESTRATORS, voting_weight
 from ...core.votes.policy import Opinion, Policy, Verdict, progress_of
@@ -451,12 +451,15 @@ def ballot_data(ballot: Ballot, proposal: Proposal, policy: Policy) -> BallotDat
         weight = voting_weight(seat, proposal.electorate, ORCHESTRATORS)
     limits = [] if ballot.most_lost is None else [f"at most {duration(ballot.most_lost)} of work lost"]
     limits += [] if ballot.most_cost is None else [f"at most {ballot.most_cost:g} spent"]
+    reason = ballot.reason
+    if ballot.choice is Choice.ABSENT:  # the card already says "did not answer"
+        reason = reason.removeprefix("NoAnswer: ")
     return {
         "voter": wording.clean(ballot.voter, 40),
         "person": seat.human,
         "choice": ballot.choice.value,
         "trust": float(weight) if weight else None,
-        "reason": wording.clean(ballot.reason, LONGEST_REASON),
+        "reason": wording.clean(reason, LONGEST_REASON),
         "limits": ", ".join(limits),
     }
 
