@@ -18,9 +18,10 @@ from hexdag_lab.agents.prompt_context import brief, tokens_of
 from hexdag_lab.core.dag.catalog import operation_of
 from hexdag_lab.core.votes.ballot import CHOICES
 from tests.agents import local_model
-from tests.agents.conftest import NEEDS_MODELS, Room, calls
+from tests.agents.conftest import NEEDS_MODELS, Room, calls, load
 from tests.agents.test_brief import wide
-from tests.agents.test_llm import proposed, said, voted
+from tests.agents.test_llm import said, voted
+from tests.runtime.kit import until
 
 pytestmark = [
     NEEDS_MODELS,
@@ -55,14 +56,19 @@ def test_its_ballots_are_valid_and_counted(room: Room, url: str) -> None:
 
 
 def test_its_changes_are_built_from_the_catalogue_and_pass_the_checks(room: Room, url: str) -> None:
+    # The model never declines, so it would also answer each node that it has added.
     scout = agent(
-        "scout", url, role="executor", votes=False, proposes={"NodeSucceeded"}, may="add", caps=hx.Caps(nodes=2),
+        "scout", url, role="executor", votes=False, proposes={"NodeSucceeded:load"}, may="add", caps=hx.Caps(nodes=2),
         goal="Add one node that cleans the table.",
     )  # fmt: skip
-    run = proposed(room, scout, timeout=250)
-    (call, *_) = calls(run)
+    room.lab.add_agent(scout)
+    run = room.lab.start(hx.Dag.of(load), policy=hx.OwnerDecides())  # the risky operation would need a person anyway
+    [waiting] = until(room.lab.inbox, seconds=250)
+    waiting.vote(room.lab.owner.id, "approve")
+    run.wait(60)
+    [call] = calls(run)
     assert (call.purpose, call.outcome) == ("propose", "answered")
-    (proposal, *_) = run.proposals.values()
+    [proposal] = run.proposals.values()
     new = [change.new for change in proposal.changeset.nodes.values()]
     assert new
     assert all(operation_of(run.view.state.operations, spec) for spec in new)
