@@ -12,6 +12,7 @@ from hexdag_lab.core.machine.explain.needed import Needed
 from hexdag_lab.core.runs.sandbox import UNCONFINED
 from hexdag_lab.core.votes.policy import Opinion, Verdict, joined, progress_of, waiting_for
 from hexdag_lab.views.model.decision import decision
+from hexdag_lab.views.model.run_panel import header
 from tests.lab.study.conftest import DAG, improved, slope
 from tests.runtime.kit import until
 from tests.views.protocol import only_declared_messages
@@ -75,6 +76,7 @@ def test_an_owner_without_weight_is_waited_for_only_if_that_yes_helps(rule: Any,
         run = started(lab, hx.Majority() & rule)
         shown = card(run, run.rewrite("report", CODE, by="claude"))
         assert (shown["needs"], shown["needs_you"]) == (needs, "you" in needs)
+        assert header(run.state, {}, "dana")["word"] == ("Waits for you" if "you" in needs else "Waits for a vote")
 
 
 def test_a_long_list_of_voters_is_shortened_and_a_policys_own_words_stay() -> None:

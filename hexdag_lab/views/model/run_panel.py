@@ -14,6 +14,7 @@ from ...core.evidence.digits import margin_of, rounded_pair
 from ...core.evidence.evidence import Evidence
 from ...core.machine.events import AnyEvent
 from ...core.machine.execution.holds import held_by
+from ...core.machine.explain.needed import needed_for
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
 from ...core.machine.state import RunState
@@ -98,7 +99,7 @@ def failures(state: RunState) -> list[dict[str, str]]:
 
 
 def _word(state: RunState, viewer: str) -> str:
-    needed = (state.proposals[id_].tally(state.policy, state.at).needs for id_ in state.open)
+    needed = (needed_for(state, state.proposals[id_], viewer).names for id_ in state.open)
     if viewer and any(viewer in names for names in needed):
         return "Waits for you"
     voted_on = any(state.proposals[id_].state is ProposalState.OPEN for id_ in state.open)
