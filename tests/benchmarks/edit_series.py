@@ -1,6 +1,6 @@
 """Does an assistant that follows `keep` end with a better model than one that follows the printed score?
 
-    python -m tests.benchmarks.edit_series HOUSING.csv BOOKINGS.csv CREDIT.csv [--checked N] [--draws N] [--write]
+    python -m tests.benchmarks.edit_series HOUSING.csv BOOKINGS.csv CREDIT.csv [--draws N] [--jobs N] [--write]
 
 Each draw takes some rows of a table, and tries all its edits in a random order. A rule keeps each edit or takes it
 back. The rows that were not drawn give the true gain of the last model. A precise figure needs more than a thousand
@@ -9,7 +9,8 @@ table also goes through `hx.check`, to show that it decides alike. docs/benchmar
 
 A script has 3,000 rows, or 2,000 of `credit`, and tests on a fifth of them; at least 2,400 rows are not drawn. `credit`
 gets a logistic regression and the log loss, and the others boosted trees and the mean absolute error. "The best
-possible" may look at the rows that were not drawn.
+possible" keeps each edit that helps on the rows that were not drawn. It cannot look ahead, so a rule sometimes beats
+it. The second script for `housing` needs `pip install lightgbm`.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
+from joblib import Parallel, delayed
 from sklearn.model_selection import train_test_split
 
 import hexdag_lab as hx
@@ -61,10 +63,18 @@ model = make_pipeline(StandardScaler(), LogisticRegression({settings})).fit(X_tr
 pred = model.predict_proba(X_test)[:, 1]
 print(log_loss(y_test, pred))
 """
+LIGHTGBM = """\
+from lightgbm import LGBMRegressor
+model = LGBMRegressor({settings}).fit(X_train, np.log(y_train) if use_log else y_train)
+pred = model.predict(X_test)
+pred = np.exp(pred) if use_log else pred
+pred = pred.clip(y_train.min(), y_train.max()) if use_clip else pred
+print(mean_absolute_error(y_test, pred))
+"""
 SMALL_TREES = {"max_iter": 40, "learning_rate": 0.15, "max_leaf_nodes": 15, "max_bins": 63, "random_state": 0}
 
 Edit = str | Mapping[str, Any]
-"""A line that changes `X`, or settings of the model."""
+"""A line above the split, or settings of the model."""
 Kept = frozenset[int]
 NO_EDITS: Kept = frozenset()
 
@@ -122,6 +132,33 @@ HOUSING = Table(
         {"l2_regularization": 0.01},
     ],
 )
+# The edits on which the rule was chosen.
+HOUSING_LIGHTGBM = Table(
+    3000,
+    HOUSING.features + "use_log = use_clip = False\n",
+    LIGHTGBM,
+    {"n_estimators": 60, "num_leaves": 15, "learning_rate": 0.12, "max_bin": 63, "verbose": -1, "n_jobs": 1},
+    absolute_errors,
+    [
+        "X = X.assign(rooms=df.total_rooms / df.households, people=df.population / df.households)",
+        "X = X.assign(coast=df.latitude + df.longitude, along=df.latitude - df.longitude)",
+        'X["to_los_angeles"] = np.hypot(df.latitude - 34.05, df.longitude + 118.24)\n'
+        'X["to_san_francisco"] = np.hypot(df.latitude - 37.77, df.longitude + 122.42)',
+        "use_log = True",
+        "use_clip = True",
+        {"n_estimators": 120, "learning_rate": 0.07},
+        {"colsample_bytree": 0.6},
+        {"objective": "l1"},
+        'X[["noise", "more_noise"]] = np.random.default_rng(0).normal(size=(len(X), 2))',
+        'X["square"] = df.median_income**2',
+        'X = X.drop(columns="housing_median_age")',
+        'X = X.drop(columns="total_rooms")',
+        {"max_depth": 3},
+        {"min_child_samples": 80},
+        {"reg_lambda": 0.01},
+        {"max_bin": 40},
+    ],
+)
 HOTEL = Table(
     3000,
     """\
@@ -176,7 +213,7 @@ X = df[["Seniority", "Time", "Age", "Expenses", "Income", "Amount", "Price"]].fi
         {"class_weight": "balanced"},
     ],
 )
-TABLES = {"housing": HOUSING, "hotel": HOTEL, "credit": CREDIT}
+TABLES = {"housing": HOUSING, "hotel": HOTEL, "credit": CREDIT, "housing, LightGBM": HOUSING_LIGHTGBM}
 
 
 class Outcome(NamedTuple):
@@ -283,13 +320,18 @@ class Series:
         return outcome._replace(checked_edits=edits, agreements=edits - len(by_keep ^ by_rule))
 
 
-def measure(tables: Mapping[str, pd.DataFrame], draws: int, checked: int) -> dict[str, list[Outcome]]:
-    outcomes: dict[str, list[Outcome]] = {name: [] for name in tables}
-    for draw in range(draws):
-        for name, rows in tables.items():
-            outcomes[name].append(Series(TABLES[name], rows, draw).outcome(is_checked=draw < checked))
-            print(name, draw, outcomes[name][-1], file=sys.stderr, flush=True)
-    return outcomes
+def run_series(name: str, rows: pd.DataFrame, draw: int, checked: int) -> Outcome:
+    outcome = Series(TABLES[name], rows, draw).outcome(is_checked=draw < checked)
+    print(name, draw, outcome, file=sys.stderr, flush=True)
+    return outcome
+
+
+def measure(tables: Mapping[str, pd.DataFrame], draws: int, checked: int, jobs: int) -> dict[str, list[Outcome]]:
+    with Parallel(jobs) as parallel:
+        return {
+            name: parallel(delayed(run_series)(name, rows, draw, checked) for draw in range(draws))
+            for name, rows in tables.items()
+        }
 
 
 def spell_table(outcomes: Mapping[str, Sequence[Outcome]]) -> str:
@@ -322,13 +364,15 @@ def spell_row(name: str, outcomes: Sequence[Outcome]) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("files", nargs=len(TABLES), type=Path, metavar="CSV", help=f"of {', '.join(TABLES)}")
-    parser.add_argument("--draws", type=int, default=25, help="the series of each table")
+    parser.add_argument("files", nargs=3, type=Path, metavar="CSV", help="of housing, hotel and credit")
+    parser.add_argument("--draws", type=int, default=75, help="the series of each table")
     parser.add_argument("--checked", type=int, default=1, help="how many of them also go through `check`")
+    parser.add_argument("--jobs", type=int, default=1, help="the number of processes")
     parser.add_argument("--write", action="store_true", help="put the table into docs/benchmarks.md")
     options = parser.parse_args()
-    tables = dict(zip(TABLES, map(pd.read_csv, options.files), strict=True))
-    text = spell_table(measure(tables, options.draws, options.checked))
+    housing, hotel, credit = map(pd.read_csv, options.files)
+    tables = dict(zip(TABLES, [housing, hotel, credit, housing], strict=True))
+    text = spell_table(measure(tables, options.draws, options.checked, options.jobs))
     print(text)
     if options.write:
         publish("edit_series", text)
