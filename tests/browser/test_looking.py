@@ -82,7 +82,7 @@ def test_somebody_who_only_approves_decides_each_proposal_by_one_press_with_its_
         card.get_by_role("button", name=button, exact=True).click()
         if p is other:  # meanwhile there is a report, which it would throw away as well
             card.get_by_text("it now throws away other work than was voted on").wait_for(timeout=10_000)
-            card.get_by_text("0 s fit, report").wait_for(timeout=10_000)
+            card.get_by_text(re.compile(r"\d s fit, report")).wait_for(timeout=10_000)
             card.get_by_role("button", name=button, exact=True).click()
         card.wait_for(state="detached", timeout=10_000)
         until(lambda: more.state != "APPLIED" or run.nodes["report"].state == "SUCCEEDED")

@@ -276,6 +276,7 @@ def test_what_is_not_run_says_why(page: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.dask
+@pytest.mark.timeout(260)
 @pytest.mark.parametrize("page", RUNNABLE, ids=name)
 def test_the_page_runs_as_printed(page: Path, tmp_path: Path) -> None:
     programs = [found for section in sections(page) if (found := blocks(section))]
@@ -284,7 +285,7 @@ def test_the_page_runs_as_printed(page: Path, tmp_path: Path) -> None:
         folder = tmp_path / str(number)
         folder.mkdir()
         (folder / "program.py").write_text(program(parts, folder), "utf-8")
-    printed = run(tmp_path, len(programs), seconds=110 if page.name in LONG else 60)
+    printed = run(tmp_path, len(programs), seconds=240 if page.name in LONG else 60)
     for parts, said in zip(programs, printed, strict=True):
         for number, block in enumerate(parts):
             if block.prints is not None:

@@ -34,6 +34,7 @@ from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.core.votes.ballot import Choice
+from hexdag_lab.pickling import ship
 from hexdag_lab.runtime.journal.audit import audited
 from hexdag_lab.runtime.publish.node_output import Log
 from hexdag_lab.views.model.card_model import card
@@ -246,7 +247,10 @@ def test_whatever_an_agent_returns_counts_or_makes_it_absent(name, hidden):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", VOTES)
-def test_every_odd_value_of_an_agent_counts_or_makes_it_absent(name):
+def test_every_odd_value_of_an_agent_counts_or_makes_it_absent(name, monkeypatch):
+    # Each pickle searches the user's modules for clients, and in a whole run those are hundreds of test files.
+    modules = {__name__: ship.own_modules()[__name__]}
+    monkeypatch.setattr(ship, "own_modules", lambda: modules)
     for value in ODD:
         try_agent(name, value)
 
