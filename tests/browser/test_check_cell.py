@@ -159,9 +159,30 @@ def test_she_edits_a_cell_runs_all_reads_the_verdict_and_goes_back(opened: Any, 
     page.get_by_text("The kernel of this cell has stopped").wait_for()
 
 
+def test_the_advice_to_renew_stale_outputs_is_a_button(opened: Any) -> None:  # noqa: F811
+    book = opened([LOAD, MODEL, SCORE])
+    page, view = book.page, book.view
+    book.menu("Run", "Run All Cells")
+    page.locator(".jp-OutputArea pre", has_text="accuracy 0").wait_for()
+    book.editor(1).click()
+    page.keyboard.press("Control+a")
+    page.keyboard.insert_text(NEIGHBOURS)
+    page.get_by_role("button", name="Check this notebook").click()
+    warning = view.get_by_text("but a clean run gives")
+    warning.wait_for()
+    expect(view.locator("button.leading")).to_have_text(["Restart and run all"], timeout=PATIENCE)
+    screenshot(page, "stale outputs")
+    book.button("Restart and run all").click()
+    page.get_by_role("button", name="Confirm Kernel Restart").click()
+    expect(view.locator("button.leading")).to_have_text(["Let agents improve it"], timeout=PATIENCE)
+    expect(warning).to_have_count(0)
+
+
 def test_a_check_is_live_while_its_cell_runs_and_no_longer_runs_after_a_restart(opened: Any, server: Any) -> None:  # noqa: F811
+    # A restart first interrupts the kernel. A check that has the time to notice that removes its outputs.
+    check = "import signal\nimport hexdag_lab as hx\nsignal.signal(signal.SIGINT, signal.SIG_IGN)\nhx.check()"
     with server.default_settings():
-        book = opened([LOAD, ENDLESS_IN_CHECK, MODEL, SCORE, "import hexdag_lab as hx\nhx.check()"])
+        book = opened([LOAD, ENDLESS_IN_CHECK, MODEL, SCORE, check])
     page, view = book.page, book.view
     cell = page.locator(".jp-Cell", has_text="hx.check()")
     book.menu("Run", "Run All Cells")

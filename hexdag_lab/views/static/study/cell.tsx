@@ -110,7 +110,8 @@ function BeforeStudy({ bench, parts, data, update, start }: PhaseProps) {
   const [restored, setRestored] = useState<RestoredData>();
   useEffect(() => setRestored(undefined), [report?.version]);
   const wentBack = hasOtherCode ? restored : undefined; // by the card's own button, so the card has done its job
-  const runAll = isRestored ? update.notebook()?.restartAndRunAll : undefined;
+  const hasStaleOutputs = report?.findings.some((finding) => finding.fix.startsWith("Restart the kernel"));
+  const runAll = isRestored || hasStaleOutputs ? update.notebook()?.restartAndRunAll : undefined;
   const shownReport = wentBack ? null : report;
   return (
     <>
@@ -175,7 +176,7 @@ function NextSteps({ bench, parts, data, start, isOutdated, runAll, onRestored }
       {maySearch && button(searchLabel(data, isOutdated), "search", isSearchMain)}
       {mustCheck && button("Check again", "check_again", !runAll)}
       {runAll && (
-        <button type="button" class="leading" onClick={runAll}>
+        <button type="button" class={mustFix || mustDecide ? "" : "leading"} onClick={runAll}>
           Restart and run all
         </button>
       )}
