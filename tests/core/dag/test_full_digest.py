@@ -371,3 +371,13 @@ def test_an_update_of_ipython_does_not_change_a_node_that_opens_a_file(monkeypat
     before, after = codes
     assert (before.digest, before.reached) == (after.digest, after.reached)
     assert (after.digest.hex()[:16], dict(after.reached)["open"]) == ("85ec63465b589a1a", "c69ca70d"), "as it is stored"
+
+
+def test_a_class_whose_module_is_no_string_is_hashed_like_cythons_metaclass() -> None:
+    metaclass = type("Compiled", (type,), {"__module__": property(lambda cls: "compiled")})
+
+    def is_compiled(value: Any) -> bool:
+        return isinstance(value, metaclass)
+
+    assert code_of(is_compiled).known
+    assert ContentDigest(metaclass, Reading()).digest() != ContentDigest(type, Reading()).digest()

@@ -46,7 +46,8 @@ def module_of(value: Any) -> str:
         return str(value.__globals__.get("__name__", ""))
     if isinstance(value, ModuleType):
         return value.__name__
-    return getattr(value, "__module__", None) or type(value).__module__
+    module = getattr(value, "__module__", None)  # a descriptor in some classes, such as Cython's metaclass
+    return module if isinstance(module, str) and module else str(type(value).__module__)
 
 
 def cells_of(fn: FunctionType) -> dict[str, Any]:

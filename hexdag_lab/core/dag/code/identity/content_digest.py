@@ -159,7 +159,7 @@ class ContentDigest:
 
         A library's class is described by its name and release."""
         if not self.is_own(cls):
-            return [b"named", self.name_with_release(cls.__qualname__, cls.__module__)]
+            return [b"named", self.name_with_release(cls.__qualname__, module_of(cls))]
         source = source_of(cls)
         if source is None:
             return self.describe_class_without_source(cls)
@@ -206,7 +206,7 @@ class ContentDigest:
         reduced = None if isinstance(recipe, Unbuildable) else self.reading.reduced(value)
         if reduced is None:  # it cannot be pickled, so its content is not visible
             self.known = False
-            return [b"opaque", self.name_with_release(kind.__qualname__, kind.__module__)]
+            return [b"opaque", self.name_with_release(kind.__qualname__, module_of(kind))]
         if isinstance(reduced, str):  # a name, as for a function under `lru_cache`
             return [
                 b"global",
