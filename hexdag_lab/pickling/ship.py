@@ -33,7 +33,7 @@ from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
 from ..core.dag.code import own_code
 from ..core.dag.code.identity.clients.finding import Unbuildable, recipe_of
-from ..core.dag.code.identity.clients.libraries import is_client, is_compiled_graph, library_of
+from ..core.dag.code.identity.clients.libraries import has_client, is_client, is_compiled_graph, library_of
 from ..core.dag.code.identity.clients.recipe import ClientRecipe
 from ..core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
 from ..core.dag.code.identity.function_code import code_of
@@ -216,19 +216,25 @@ def _with_used_clients(value: Any, modules: Iterable[str]) -> set[str]:
     if not candidates:
         return candidates
     reading = Reading()
-    walk = FullDigest(value, reading)
-    walk.digest()
+    walk = _finished_walk(value, reading)
     whole = {part.__name__ for part in walk.queue if type(part) is ModuleType}
     functions = [part for part in walk.queue if type(part) is FunctionType and module_of(part) in candidates]
     using = {module_of(fn) for fn in functions if any(is_client(used, reading) for used in globals_of(fn).values())}
     return candidates & (whole | using)
 
 
+def _finished_walk(value: Any, reading: Reading) -> FullDigest:
+    """A walk over the user's code that a value reaches."""
+    walk = FullDigest((value,), reading)  # as the root, an installed function would have its whole package searched
+    walk.digest()
+    return walk
+
+
 def _with_clients(modules: Iterable[str]) -> set[str]:
     """Those of some modules that have a model client."""
     reading = Reading()
     members = {name: list(getattr(sys.modules.get(name), "__dict__", {}).values()) for name in modules}
-    return {name for name, values in members.items() if any(is_client(value, reading) for value in values)}
+    return {name for name, values in members.items() if has_client(values, reading)}
 
 
 def other_python(data: bytes) -> str:
@@ -510,8 +516,7 @@ def _refusal(client: Unbuildable) -> str:
 
 def _variables_for(value: Any) -> bytes:
     """The environment variables that the model clients need which some code reaches, as JSON."""
-    walk = FullDigest(value, Reading())
-    walk.digest()
+    walk = _finished_walk(value, Reading())
     variables = clients.variables_of(walk.clients, [part for part in walk.queue if type(part) is ClientRecipe])
     return json.dumps(variables).encode()
 

@@ -16,8 +16,10 @@ from typing import Any
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.core.dag.code.identity import content_digest
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.core.dag.code.source.capture import source_of_node
+from hexdag_lab.demo.team import scripted_team
 from hexdag_lab.pickling import ship
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
 from tests.worker.sandbox.confined import MARKS
@@ -223,6 +225,16 @@ def test_a_helper_that_does_not_use_its_modules_client_still_travels_by_value(ce
     names = cells("from own_models import ask, clean", "def f(): return clean", "def g(): return ask")
     assert on_worker(names["f"])[0]() is not names["clean"]
     assert on_worker(names["g"])[0]() is names["ask"]
+
+
+def test_the_search_for_clients_does_not_read_the_package_behind_one_of_its_functions(cells, tmp_path, monkeypatch):
+    (tmp_path / "own_models.py").write_text(f"{IMPORTS}\nclient = OpenAI()")
+    importlib.invalidate_caches()
+    cells("import own_models")
+    read = []
+    monkeypatch.setattr(content_digest, "source_of", lambda code: read.append(code.__name__))
+    ship.pack_value(scripted_team()[0].on_event, "the scout")
+    assert read == []
 
 
 def test_nodes_share_one_client_unless_its_tools_share_a_variable_with_them(cells):

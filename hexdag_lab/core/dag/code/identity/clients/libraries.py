@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import ItemsView, Iterator, KeysView, ValuesView
+from collections.abc import Collection, ItemsView, Iterator, KeysView, ValuesView
 from functools import lru_cache
 from itertools import islice
 from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
@@ -38,6 +38,12 @@ def _library_of_class(cls: type) -> str:
         if is_listed and not is_own(module):  # the user may have an `agents.py`
             return package_of(module)
     return ""
+
+
+def has_client(values: Collection[Any], reading: Reading) -> bool:
+    """Return whether one of many values is a client. Their few classes usually rule that out."""
+    classes = set(map(type, values))
+    return any(map(_library_of_class, classes)) and any(is_client(value, reading) for value in values)
 
 
 def is_client(value: Any, reading: Reading) -> bool:
