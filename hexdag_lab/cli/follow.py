@@ -17,6 +17,7 @@ from rich.text import Text
 
 from ..core.base.errors import HexdagError
 from ..core.machine import events as ev
+from ..core.machine.explain.needed import needed_for
 from ..core.machine.explain.story import seen_by, sentence
 from ..core.machine.questions.questions import may_answer
 from ..core.machine.state import RunState
@@ -127,7 +128,7 @@ class _Screen:
         """An open proposal or question that waits for this person."""
         if self._keys is None:
             return None
-        found = [p.id for p in state.open_proposals() if self._person in p.tally(state.policy, state.at).needs]
+        found = [p.id for p in state.open_proposals() if self._person in needed_for(state, p, self._person).names]
         found += [q.id for q in state.open_questions() if self._person in may_answer(state, q)]
         return found[0] if found else None
 

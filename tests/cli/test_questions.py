@@ -11,6 +11,7 @@ from rich.live import Live
 import hexdag_lab as hx
 from hexdag_lab.cli.follow import _Screen
 from tests.lab.conftest import until
+from tests.views.test_review import CODE, started
 
 
 @pytest.mark.slow
@@ -51,3 +52,14 @@ def test_who_follows_a_run_in_a_terminal_is_asked_there():
             assert "'size' is none of price, rooms" in screen._prompt(screen._asked)[1].plain
             screen.listen()
         assert run.wait(20) == {"column": "price"}
+
+
+def test_an_owner_whose_yes_cannot_help_is_not_asked():
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab:
+        lab.add_agent(hx.HumanAgent("lead"))
+        lab.add_agent(hx.Agent("claude", role="executor"))
+        run = started(lab, hx.Majority() & hx.HumanApproval())
+        proposal = run.rewrite("report", CODE, by="claude")
+        console = Console(file=io.StringIO())
+        asked = [_Screen(run, console, person, Typed())._question(run.state) for person in ("dana", "lead")]
+        assert asked == [None, proposal.id]
