@@ -20,6 +20,7 @@ from .test_one_cell import JARGON, PATIENCE, Notebook, screenshot, server  # noq
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
+ROWS = 2000
 IMPORTS = """import joblib
 import pandas as pd
 from sklearn.linear_model import LogisticRegression
@@ -53,20 +54,25 @@ import pandas as pd
 
 model = joblib.load("model.pkl")
 scaler = joblib.load("scaler.pkl")
-customers = pd.DataFrame({"age": [45, 18], "spend": [50.0, 110.0]})
+customers = pd.DataFrame({"age": [45, 18], "spend": [50.0, 110.0], "visits": [40, 15], "orders": 40, "months": 40})
 print(type(model).__name__, *model.predict(scaler.transform(customers)))
 """
 
 
 def write_project(folder: Path) -> Path:
-    """Customers leave if they are unusual, or have called often. `refund` is paid once they have left."""
+    """Customers leave if they are unusual, or have called often. `refund` is paid once they have left.
+
+    With fewer rows or columns, boosting would not clearly beat a deeper tree, which stays best if it ends first.
+    """
     import pandas as pd
 
     rng = np.random.default_rng(0)
-    age, spend, calls = rng.normal(size=(3, 600))
-    left = (age**2 + spend**2 + calls * 0.7 > 1.5).astype(int)
-    table = {"customer_id": range(600), "age": (45 + 12 * age).round(), "spend": (50 + 20 * spend).round(2)}
-    table |= {"calls": (6 + 2 * calls).round(), "refund": left * rng.integers(5, 50, 600), "left": left}
+    age, spend, visits, orders, months, calls = rng.normal(size=(6, ROWS))
+    left = (age**2 + spend**2 + visits**2 + orders**2 + months**2 + calls * 0.7 > 4.4).astype(int)
+    table = {"customer_id": range(ROWS), "age": (45 + 12 * age).round(), "spend": (50 + 20 * spend).round(2)}
+    counts = {"visits": visits, "orders": orders, "months": months}
+    table |= {name: (40 + 10 * values).round() for name, values in counts.items()}
+    table |= {"calls": (6 + 2 * calls).round(), "refund": left * rng.integers(5, 50, ROWS), "left": left}
     folder.mkdir(exist_ok=True)
     pd.DataFrame(table).to_csv(folder / "customers.csv", index=False)
     (folder / "predict.py").write_text(PREDICT)
@@ -86,6 +92,7 @@ def test_she_takes_the_fix_answers_no_approves_and_her_other_script_works(
     page.get_by_role("button", name="Improve this notebook").click()
     book.button("Fix it").click()
     approve.click()
+    view.locator(".tried").wait_for()
     view.locator(".tried .is-best", has_text="in place of a decision tree").wait_for()
     book.button("Review the best now").click()
 
