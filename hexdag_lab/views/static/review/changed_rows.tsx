@@ -13,7 +13,7 @@ export function ChangedRows({ of: { count, limits, numbers, rows, rest } }: { of
   const [isOpen, setOpen] = useState(false);
   const hasMore = rows.some((row) => !row.is_in_view);
   const mayBeCut = rows.some(({ row, label, before, after }) => [row, label, before, after].some(isLong));
-  const unfold = hasMore ? `Show all ${counted(rows.length, "row")}` : "Show the long texts";
+  const unfold = hasMore ? `${rest ? "Show" : "Show all"} ${counted(rows.length, "row")}` : "Show the long texts";
   return (
     <section class={isOpen ? "changed-rows" : "changed-rows is-folded"} aria-label="Changed rows">
       <p>
