@@ -97,7 +97,7 @@ PARTS = (
     ),
     SettledPart(
         name="the screens of files",
-        commit="98b3576f",
+        commit="710dafa3",
         files=(*(f"hexdag_lab/views/{name}" for name in _FILE_SCREENS.split()), "extensions/jupyterlab/src/*"),
         tests=_TESTS_OF_FILE_SCREENS,
     ),
