@@ -103,19 +103,19 @@ PARTS = (
     ),
     SettledPart(
         name="the core, the lab and the workers",
-        commit="73da26f7",
+        commit="180faa27",
         files=_ENGINE,
         tests=rf"(?!{_TESTS_OF_SERVER_STORES})tests/(core|lab|runtime|simulation|worker)/",
     ),
     SettledPart(
         name="the screens of runs",
-        commit="73da26f7",
+        commit="180faa27",
         files=(*_ENGINE, "hexdag_lab/views/*", "hexdag_lab/widgets/*", "extensions/*"),
         tests=rf"(?!{_TESTS_OF_FILE_SCREENS})tests/browser/(?!test_first_day)",
     ),
     SettledPart(
         name="the commands, tools and views",
-        commit="73da26f7",
+        commit="180faa27",
         files=("hexdag_lab/*", "extensions/*"),
         tests=rf"(?!{_TESTS_OF_FILE_COMMANDS})tests/({'|'.join(_ABOVE_THE_ENGINE.split())})",
     ),
