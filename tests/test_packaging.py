@@ -59,11 +59,12 @@ def test_a_small_installation_has_the_bounds_of_the_whole_one() -> None:
     assert set(PYPROJECT["dependency-groups"]["small"]) < set(PYPROJECT["project"]["dependencies"])
 
 
-def test_no_bound_admits_a_release_without_what_is_used() -> None:
-    """httpx 1.0 has no `AsyncClient`."""
-    bounds = [found for found in map(Requirement, NAMED) if found.name == "httpx"]
+@pytest.mark.parametrize(("name", "release"), [("httpx", "1.0"), ("linkify-it-py", "3.0")])
+def test_no_bound_admits_a_release_without_what_is_used(name: str, release: str) -> None:
+    """httpx 1.0 has no `AsyncClient`, and linkify-it-py 3.0 has no `pretest`, which Panel's Markdown parser calls."""
+    bounds = [found for found in map(Requirement, NAMED) if found.name == name]
     assert bounds
-    assert not [str(found) for found in bounds if found.specifier.contains("1.0")]
+    assert not [str(found) for found in bounds if found.specifier.contains(release)]
 
 
 def test_no_contract_is_excused() -> None:
