@@ -16,7 +16,10 @@ RELEASED = Path(__file__).parents[1] / "released"
 TABLE = Path(abbreviations.__file__).with_name("released_flags.json")
 SURFACES = [  # the oldest first; each has the commands that are new or have changed
     RELEASED / "078832d" / "surface-c121443.json",
-    *(RELEASED / name / "surface.json" for name in ("078832d", "17acb25", "c290a134", "2a0f4551", "b266439c")),
+    *(
+        RELEASED / name / "surface.json"
+        for name in ("078832d", "17acb25", "c290a134", "2a0f4551", "b266439c", "76faa2cc")
+    ),
 ]
 
 
