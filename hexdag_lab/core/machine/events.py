@@ -623,6 +623,8 @@ class VersionCommitted(Event):
 
     Attributes:
         scored: Whether its voters are judged by the objective. Earlier releases never set it.
+        refreshed: The nodes that the change asks to run again because of its own edits. They keep their recorded
+            answers. Release 0.6 and earlier never set it.
     """
 
     version: int
@@ -633,6 +635,7 @@ class VersionCommitted(Event):
     restarted: tuple[str, ...] = ()
     rerun: tuple[str, ...] = ()
     scored: bool = False
+    refreshed: tuple[str, ...] = ()
 
 
 @record

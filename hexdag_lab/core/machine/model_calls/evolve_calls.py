@@ -220,6 +220,7 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
     if not state.ledger.totals.calls:
         return state
     asked = [name for name, outcome in e.changeset.results.items() if outcome is None and name in before.nodes]
+    asked = sorted(set(asked).difference(e.refreshed))
     reruns = [name for name in asked if _is_rerun(before, e, name)]
     for name in asked:
         if before.nodes[name].items.rescued:

@@ -32,6 +32,7 @@ from ..studies.requests import pass_on_review
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
 from .impact import busy, reaches_further
+from .other_results import refreshed_by
 from .outcomes import reaches_objective
 
 MOVED = "hexdag_lab"  #: who decided, if no person had to: the graph had changed, or a budget was raised
@@ -195,6 +196,7 @@ def _commit_version(step: Step, proposal: Proposal, rebased: Changeset, effect: 
         ev.VersionCommitted, version=step.state.version + 1, changeset=rebased, proposal=proposal.id, by=proposal.by,
         reason=proposal.reason, restarted=effect.restart, rerun=effect.rerun,
         scored=bool(proposal.ballots) and reaches_objective(step.state, rebased, effect),
+        refreshed=refreshed_by(step.state, rebased),
     )  # fmt: skip
     step.act(ef.Publish(step.state.version, rebased))
     take_over(step, proposal)

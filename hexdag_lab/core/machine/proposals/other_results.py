@@ -11,7 +11,7 @@ from ...base.errors import Refused
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...dag.changeset import FROM_SCRATCH, Changeset, Handling
-from ...runs.inputs import differing
+from ...runs.inputs import differing, readers
 from ...runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from ...runs.value import Kept
 from ..execution.pruning import is_pruned, needs_pruned, to_make_again
@@ -57,6 +57,23 @@ def run_again(state: RunState, names: Iterable[str], finished: bool) -> Changese
     that depends on them. It may be empty."""
     again = {name for name in names if state.nodes[name].state in (_HAS_RUN if finished else _TO_RETRY)}
     return rerun(state, again | _resting_on(state, again))
+
+
+def refreshed_by(state: RunState, change: Changeset) -> tuple[str, ...]:
+    """The nodes that a change asks to run again because it edits them, or something above them.
+
+    A cell brings its edit and the request to run in one change, which must not be taken for a `run.rerun`.
+    """
+    asked = {name for name, outcome in change.results.items() if outcome is None}
+    if not asked:
+        return ()
+    dag = state.dag.apply(change)
+    edited = {name for name, node in change.nodes.items() if node.old != node.after}
+    edited.update(down for _, down in change.edges)
+    edited.update(readers(dag, state.inputs, change))
+    edited.update(change.results.keys() - asked)
+    edited = {name for name in edited if name in dag}
+    return tuple(sorted(asked & edited.union(dag.below(*edited))))
 
 
 def set_by_hand(state: RunState, node: str, result: Kept, by: str, reason: str, text: str = "") -> Changeset:
