@@ -29,9 +29,9 @@ from ..core.base.field_types import encodable
 from ..core.base.secrets import masked_known
 from ..core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, CallSettings, CallText, ModelRoute
 from ..core.runs.value import Kept
-from .receipts import name_for_journal, receipt_for, reservation_for
+from .receipts import intent_for, receipt_for
 from .recorder import CallEnd, MadeResponse, RetriesStopped, done_future, recording
-from .request import ModelRequest
+from .request import ModelRequest, schema_order
 from .response import ResponseReader
 from .routes import options_of, route_of
 from .texts import CallTexts, encode_batch, texts_at
@@ -265,14 +265,11 @@ class AttemptCalls:
         request, scope, models = ticket.request, ticket.scope, self.settings.models
         digest = ""
         if models.text:
-            ticket.place = (of_request := request.digest()), scope.take_count(of_request)
+            ticket.place = (of_request := request.unordered_digest()), scope.take_count(of_request)
             digest = sha256(json.dumps([scope.item_id, *ticket.place]).encode()).hexdigest()[:24]
-        model = name_for_journal(request.model, request)
-        amount = reservation_for(request, models)
-        scope.has_priced_calls |= amount is not None
-        if amount is None and self.settings.has_budget and self._is_first(f"price of {model}"):
-            self.link.warn_of_price(model)
-        ticket.intent = CallIntent(ticket.id, model, request.host, amount, digest, scope.item, scope.failures)
+        intent = intent_for(ticket.id, request, models)
+        scope.has_priced_calls |= intent.amount is not None
+        ticket.intent = replace(intent, digest=digest, item=scope.item, item_failures=scope.failures)
         return ticket.intent
 
     def _new_route(self, request: ModelRequest) -> ModelRoute | None:
@@ -322,6 +319,13 @@ class AttemptCalls:
             ticket.intent = replace(ticket.intent, is_fresh=True)
             self._news.put(ticket)
             return
+        order = schema_order(ticket.request.content)
+        if not ticket.intent.digest.endswith(order) and order != schema_order(texts.request.encode()):
+            # The first order of a schema has the plain digest, as in stored runs. Each further one has its own.
+            ticket.intent = replace(ticket.intent, digest=ticket.intent.digest + order)
+            self._news.put(ticket)
+            return
+        self._note_price(ticket.scope, recorded)
         receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=self._is_private)
         response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
         self._news.put(_Replayed(ticket, receipt, response))
@@ -342,6 +346,7 @@ class AttemptCalls:
                 ticket.scope.free_count(*ticket.place)
             if receipt is None or end is None:
                 continue
+            self._note_price(ticket.scope, receipt)
             texts.append(CallTexts.of(ticket.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
             receipts.append(replace(receipt, is_replayable=is_whole and not receipt.error, is_private=self._is_private))
@@ -349,6 +354,14 @@ class AttemptCalls:
         if batch is None:
             return [replace(receipt, is_replayable=False) for receipt in receipts]
         return [replace(receipt, text=CallText(batch, position)) for position, receipt in enumerate(receipts)]
+
+    def _note_price(self, scope: CallScope, receipt: CallReceipt) -> None:
+        """Only an answer tells whether the name of a deployment has a price."""
+        if receipt.error:
+            return
+        scope.has_priced_calls |= receipt.price is not None
+        if receipt.cost is None and self.settings.has_budget and self._is_first(f"price of {receipt.model}"):
+            self.link.warn_of_price(receipt.model)
 
     def _store(self, texts: list[CallTexts]) -> Kept | None:
         if not texts or not self.settings.models.text:

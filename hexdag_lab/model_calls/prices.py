@@ -9,13 +9,12 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from ..core.runs.model_calls import Models
+from ..core.runs.model_calls import MILLION, Models
 from .formats.format import TokenUsage
 
 if TYPE_CHECKING:
     from genai_prices.types import ModelInfo, Provider
 
-MILLION = 10**6
 #: The names of their embedding models do not tell the provider.
 _EMBEDDING_PROVIDERS = ("openai", "google")
 

@@ -7,13 +7,14 @@ from fractions import Fraction
 from ..core.base.field_types import encodable
 from ..core.base.secrets import masked_known
 from ..core.base.wording import shortened
-from ..core.runs.model_calls import FREE, CallReceipt, Models
+from ..core.runs.model_calls import FREE, CallIntent, CallReceipt, Models
 from .formats.format import ModelAnswer, TokenUsage
 from .prices import price_of
 from .recorder import CallEnd
 from .request import ModelRequest
 
 TOO_MANY_REQUESTS, SERVER_ERROR = 429, 500
+BYTES_IN_TOKEN = 4  #: in usual text
 MAX_NAME = 200  #: characters of a model's name in the journal
 
 
@@ -24,6 +25,17 @@ def name_for_journal(name: str, request: ModelRequest) -> str:
 def reservation_for(request: ModelRequest, models: Models) -> Fraction | None:
     """Return the most that a call is expected to cost; None if its price is unknown."""
     return price_of(models, request.address, request.model, request.most_usage())
+
+
+def intent_for(id_: str, request: ModelRequest, models: Models) -> CallIntent:
+    """Return the figures of a call that is about to be sent."""
+    most = request.most_usage()
+    least = None
+    if request.format.token_limit(request.body, default=0) < most.output_tokens:
+        prompt = TokenUsage(most.input_tokens // BYTES_IN_TOKEN)
+        least = price_of(models, request.address, request.model, prompt) or FREE
+    model = name_for_journal(request.model, request)
+    return CallIntent(id_, model, request.host, reservation_for(request, models), most_tokens=most[:2], least=least)
 
 
 def receipt_for(id_: str, request: ModelRequest, end: CallEnd, models: Models, seconds: float) -> CallReceipt:

@@ -6,13 +6,14 @@ import json
 import re
 import zlib
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha256
 from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlsplit
 
 from .formats import format_of
-from .formats.format import ApiFormat, Json, TokenUsage
+from .formats.format import ApiFormat, Json, TokenUsage, as_object
 
 KEY_HEADERS = ("authorization", "x-api-key", "api-key", "x-goog-api-key")
 KEY_PARAMETERS = ("key", "api_key", "api-key")
@@ -128,6 +129,10 @@ class ModelRequest:
 
     def digest(self) -> str:
         """Return a digest of all that decides the answer."""
+        return self.unordered_digest() + schema_order(self.content)
+
+    def unordered_digest(self) -> str:
+        """Return a digest that is the same for any order of the keys."""
         parts = [self.address, self.parameters, self.option_headers, self.body]
         return sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
 
@@ -136,6 +141,24 @@ class ModelRequest:
         without_attachments, attachments = _ATTACHMENT.subn(b"", self.content)
         input_tokens = len(without_attachments) + attachments * ATTACHMENT_TOKENS
         return TokenUsage(input_tokens, self.format.token_limit(self.body))
+
+
+def schema_order(content: bytes) -> str:
+    """Return a suffix for a digest; empty if a request has no schema. A model writes fields in the schema's order."""
+    if b'"properties"' not in content:
+        return ""
+    orders = []
+
+    def note_order(part: Json) -> Json:
+        if len(fields := as_object(part.get("properties"))) > 1:
+            orders.append(list(fields))
+        return part
+
+    with suppress(ValueError, RecursionError):  # a mask may have damaged a stored request
+        json.loads(content, object_hook=note_order)
+    if not orders:
+        return ""
+    return "/" + sha256(json.dumps(sorted(orders)).encode()).hexdigest()[:16]
 
 
 def _spellings_of(secret: str) -> set[str]:

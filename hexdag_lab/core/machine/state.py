@@ -9,7 +9,7 @@ from typing import NamedTuple
 from ..base.frozen import FrozenDict
 from ..base.persistent.heap import Heap
 from ..base.persistent.overlay import Overlay
-from ..base.speedups import wide
+from ..base.speedups import last_answer, wide
 from ..dag.catalog import Listed
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
@@ -318,9 +318,16 @@ class RunState(NamedTuple):
             last_answer=answers[-1] if answers else 0,
             budget=None if most is None else most - self.paid,
             models=self.ledger.models,
+            has_own_units=declares_cost(self.dag),
         )
 
     def used(self, at: float) -> Budget:
         """The time, money and nodes that it has used."""
         seconds = self.ran + (max(0.0, at - self.since) if self.since is not None else 0.0)
         return Budget(seconds, self.paid, self.begun)
+
+
+@last_answer
+def declares_cost(dag: Dag) -> bool:
+    """Whether a node has a `cost=`, which may be in units of the user's own."""
+    return any(entry.spec.cost for entry in dag.entries.values())

@@ -111,6 +111,7 @@ class Spending(NamedTuple):
         last_answer: The tokens of its latest answer.
         budget: The cost that the run's budget has left; None if there is no limit.
         models: The run's prices and settings.
+        has_own_units: Whether the run's costs may be in other units than dollars.
     """
 
     run: str = ""
@@ -121,6 +122,7 @@ class Spending(NamedTuple):
     last_answer: int = 0
     budget: Fraction | None = None
     models: Models = DEFAULT_MODELS
+    has_own_units: bool = False
 
     def why_over(self, limits: AgentLimits, tokens: int, cost: Fraction | None) -> str:
         """Return why a further call does not fit; empty if it does. Its `cost` is None if the price is unknown."""

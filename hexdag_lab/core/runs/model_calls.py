@@ -21,6 +21,7 @@ from ..dag.options import exact
 from .value import Kept
 
 FREE = Fraction(0)
+MILLION = 10**6  #: tokens that a rate is for
 AGAIN = " again"  #: ends the name of a study's fit that gets the recorded answers of the fit with the rest of that name
 MAX_ROUTE_OPTIONS = 200  #: an option such as `user` may differ in every call
 
@@ -96,6 +97,7 @@ class ModelRoute:
         key_digest: A short digest, by which a key that stands in the code is known again.
         address_variables: The environment variables that had the beginning of the address, with their values.
         options: Short digests of the other headers, parameters and fields that were sent, each with its value.
+        api_version: The parameter "api-version", without which Azure answers no request.
     """
 
     address: str
@@ -105,6 +107,7 @@ class ModelRoute:
     key_digest: str = ""
     address_variables: FrozenDict[str] = FrozenDict()
     options: tuple[str, ...] = ()
+    api_version: str = ""
 
     @property
     def name(self) -> str:
@@ -138,6 +141,8 @@ class CallIntent:
         agent: The `LLMAgent` that makes it, and reports it as an `AgentCalled`.
         seconds: How long that agent waits for the answer at most.
         tokens: The most that it is expected to take of that agent's `limits`.
+        most_tokens: Those behind `amount`, in and out.
+        least: If it sets no token limit, about what its prompt costs.
     """
 
     id: str
@@ -152,6 +157,8 @@ class CallIntent:
     seconds: float = 0.0
     tokens: int = 0
     limits: AgentLimits = AgentLimits()
+    most_tokens: tuple[int, int] = (0, 0)
+    least: Fraction | None = None
 
 
 @record
@@ -177,7 +184,10 @@ class CallReceipt:
         is_cut: Whether the answer has hit its token limit.
         is_replayable: Whether the text has the whole response.
         is_private: Whether its node has `preview=False`.
-        is_transient: Whether its error is a 429, a 5xx or a lost connection, which say nothing about the request.
+        is_transient: Whether the provider has failed, which says nothing about the request.
+        rates: Dollars for a million tokens, in and out, if the response has shown others than those of `model`.
+        cached_tokens: Those of `input_tokens` that were read from the provider's cache.
+        reasoning_tokens: Those of `output_tokens` that the model has thought with.
     """
 
     id: str
@@ -198,6 +208,9 @@ class CallReceipt:
     is_replayable: bool = False
     is_private: bool = False
     is_transient: bool = False
+    rates: tuple[Fraction, Fraction] | None = None
+    cached_tokens: int = 0
+    reasoning_tokens: int = 0
 
     def __post_init__(self) -> None:
         if self.price is not None and self.price < 0:

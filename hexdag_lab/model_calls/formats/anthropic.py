@@ -45,8 +45,8 @@ class AnthropicMessages(ApiFormat):
         turns = objects_in(body.get("messages"))
         return [*system, *(chat_message(turn.get("role"), _text_of(turn.get("content"))) for turn in turns)]
 
-    def token_limit(self, body: Json) -> int:
-        return first_count(body, "max_tokens") or DEFAULT_TOKEN_LIMIT
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
+        return first_count(body, "max_tokens") or default
 
     def read(self, event: Json, answer: ModelAnswer) -> None:
         delta = as_object(event.get("delta"))

@@ -116,8 +116,8 @@ class ApiFormat(ABC):
         """Return the prompt."""
 
     @abstractmethod
-    def token_limit(self, body: Json) -> int:
-        """Return the output tokens to reserve."""
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
+        """Return the output tokens to reserve. `default` stands for a limit that the request does not set."""
 
     @abstractmethod
     def read(self, event: Json, answer: ModelAnswer) -> None:

@@ -59,9 +59,9 @@ class GeminiContent(ApiFormat):
         contents = body.get("contents")
         return [*system, *map(_message, [contents] if isinstance(contents, dict) else objects_in(contents))]
 
-    def token_limit(self, body: Json) -> int:
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         config = as_object(body.get("generationConfig") or body.get("generation_config"))
-        limit = first_count(config, "maxOutputTokens", "max_output_tokens") or DEFAULT_TOKEN_LIMIT
+        limit = first_count(config, "maxOutputTokens", "max_output_tokens") or default
         return limit * (first_count(config, "candidateCount", "candidate_count") or 1)
 
     def read(self, event: Json, answer: ModelAnswer) -> None:
@@ -98,7 +98,7 @@ class GeminiEmbeddings(GeminiContent):
         requests = objects_in(body.get("requests")) or [body]
         return [_message(as_object(request.get("content"))) for request in requests]
 
-    def token_limit(self, body: Json) -> int:
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return 0
 
 

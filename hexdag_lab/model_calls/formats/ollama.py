@@ -37,8 +37,8 @@ class OllamaChat(ApiFormat):
     def messages(self, body: Json) -> list[ChatMessage]:
         return [_message(each.get("role"), each.get("content"), each) for each in objects_in(body.get("messages"))]
 
-    def token_limit(self, body: Json) -> int:
-        return first_count(as_object(body.get("options")), "num_predict") or DEFAULT_TOKEN_LIMIT
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
+        return first_count(as_object(body.get("options")), "num_predict") or default
 
     def read(self, event: Json, answer: ModelAnswer) -> None:
         message = as_object(event.get("message"))
@@ -78,7 +78,7 @@ class OllamaEmbeddings(OllamaChat):
     def messages(self, body: Json) -> list[ChatMessage]:
         return plain_inputs(body.get("input", body.get("prompt")))
 
-    def token_limit(self, body: Json) -> int:
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return 0
 
 

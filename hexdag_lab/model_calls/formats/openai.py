@@ -48,8 +48,8 @@ class OpenAIChat(ApiFormat):
     def messages(self, body: Json) -> list[ChatMessage]:
         return [_message(each) for each in objects_in(body.get("messages"))]
 
-    def token_limit(self, body: Json) -> int:
-        limit = first_count(body, "max_completion_tokens", "max_tokens") or DEFAULT_TOKEN_LIMIT
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
+        limit = first_count(body, "max_completion_tokens", "max_tokens") or default
         return limit * (first_count(body, "best_of", "n") or 1)
 
     def read(self, event: Json, answer: ModelAnswer) -> None:
@@ -88,8 +88,8 @@ class OpenAICompletions(OpenAIChat):
     def messages(self, body: Json) -> list[ChatMessage]:
         return plain_inputs(body.get("prompt"))
 
-    def token_limit(self, body: Json) -> int:
-        return super().token_limit(body) * max(1, len(self.messages(body)))
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
+        return super().token_limit(body, default) * max(1, len(self.messages(body)))
 
 
 class OpenAIEmbeddings(ApiFormat):
@@ -102,7 +102,7 @@ class OpenAIEmbeddings(ApiFormat):
     def messages(self, body: Json) -> list[ChatMessage]:
         return plain_inputs(body.get("input"))
 
-    def token_limit(self, body: Json) -> int:
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return 0
 
     def read(self, event: Json, answer: ModelAnswer) -> None:

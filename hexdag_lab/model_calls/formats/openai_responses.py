@@ -43,8 +43,8 @@ class OpenAIResponses(ApiFormat):
             return [*system, chat_message("user", prompt)]
         return [*system, *map(_message, objects_in(prompt))]
 
-    def token_limit(self, body: Json) -> int:
-        return first_count(body, "max_output_tokens") or DEFAULT_TOKEN_LIMIT
+    def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
+        return first_count(body, "max_output_tokens") or default
 
     def read(self, event: Json, answer: ModelAnswer) -> None:
         kind = event.get("type")

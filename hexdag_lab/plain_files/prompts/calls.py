@@ -19,11 +19,10 @@ from ...model_calls.listener import HeardCall
 from ...model_calls.prices import price_at
 from ...model_calls.receipts import name_for_journal, receipt_for
 from ...model_calls.recorder import MadeResponse
+from ...model_calls.request import schema_order
 from ...model_calls.texts import CallTexts, encode_batch
 from ...runtime.publish.call_list import CallList
 from .words import words_of
-
-TOO_MANY_REQUESTS = 429
 
 
 class RecordedCall(NamedTuple):
@@ -48,10 +47,10 @@ class RecordedCall(NamedTuple):
         request, end, seconds, at = heard
         receipt = receipt_for("", request, end, DEFAULT_MODELS, seconds)
         texts = CallTexts.of(request, end.response)
-        is_transient = bool(end.fault) or texts.status == TOO_MANY_REQUESTS or texts.status >= 500
         if end.fault:  # half an answer cannot be replayed
             texts = texts._replace(status=0)
-        return cls(request.digest(), name_for_journal(request.address, request), at, receipt, texts, is_transient)
+        address = name_for_journal(request.address, request)
+        return cls(request.digest(), address, at, receipt, texts, receipt.is_transient)
 
     @property
     def has_failed(self) -> bool:
@@ -118,7 +117,10 @@ def decode_calls(data: bytes) -> Iterator[RecordedCall]:
     for line in data.splitlines():
         with suppress(ValueError, TypeError, SchemaError):
             digest, address, at, receipt, texts, is_transient = json.loads(line)
-            yield RecordedCall(digest, address, at, decode(receipt), CallTexts(*texts), is_transient)
+            texts = CallTexts(*texts)
+            if "/" not in digest:  # older tables lack the order of schemas
+                digest += schema_order(texts.request.encode())
+            yield RecordedCall(digest, address, at, decode(receipt), texts, is_transient)
 
 
 def cost_of(calls: Sequence[RecordedCall], models: Models) -> CostOfPass:

@@ -8,13 +8,11 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from ...base.speedups import last_answer
-from ...dag.dag import Dag
 from ...dag.node import NodeSpec
 from ...runs.budget import Budget
 from ...runs.run import SETTLED, NodeRecord, NodeState
 from ..model_calls.estimates import money_for_refused
-from ..state import RunState
+from ..state import RunState, declares_cost
 from .item_costs import remaining_cost
 
 
@@ -28,12 +26,7 @@ def counts_dollars(state: RunState) -> bool:
     """Whether the run's money is known to be dollars. A node's `cost=` may be in units of the user's own."""
     ledger = state.ledger
     of_calls = ledger.totals.cost + sum(paid for paid, _ in ledger.studies.values())
-    return state.paid <= of_calls and not _declares_cost(state.dag)
-
-
-@last_answer
-def _declares_cost(dag: Dag) -> bool:
-    return any(entry.spec.cost for entry in dag.entries.values())
+    return state.paid <= of_calls and not declares_cost(state.dag)
 
 
 def describe_amount(state: RunState, amount: Budget) -> str:

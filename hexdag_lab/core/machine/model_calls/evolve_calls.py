@@ -14,6 +14,7 @@ from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, Ca
 from ...runs.run import NodeState
 from .. import events as ev
 from ..state import RunState
+from .amounts import learn_rates
 from .ledger import CallAccount, CallEntry, RecordedAnswer
 
 _TRANSIENT = (CallOutcome.DOWN, CallOutcome.SLOW, CallOutcome.RATE_LIMITED, CallOutcome.SERVER_ERROR)
@@ -67,7 +68,8 @@ def _forget(state: RunState, id_: str) -> RunState:
 
 def _book(state: RunState, entry: CallEntry) -> RunState:
     state = _count(_forget(state, entry.receipt.id), entry, 1)
-    return state._replace(ledger=state.ledger._replace(entries=state.ledger.entries.set(entry.receipt.id, entry)))
+    ledger = learn_rates(state.ledger, entry.receipt)
+    return state._replace(ledger=ledger._replace(entries=ledger.entries.set(entry.receipt.id, entry)))
 
 
 def reservation_of(state: RunState, id_: str) -> CallReservation | None:

@@ -33,6 +33,7 @@ from ..budget.limits import Purse
 from ..proposals.advice import reviewer_seats
 from ..state import RunState
 from ..step import Step
+from .amounts import amount_of, rest_for, unreserved_beside, with_reserved_price
 from .evolve_calls import reservation_of, reserve
 
 MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
@@ -100,7 +101,8 @@ def answer(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
 def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
     """Record that a node lacks money. An agent that runs a node gives no answer instead, as it does for a vote."""
     pairs = zip(m.report.intents, grants, strict=True)
-    amounts = [intent.amount or FREE for intent, grant in pairs if grant.kind == "refuse" and not intent.agent]
+    refused = [intent for intent, grant in pairs if grant.kind == "refuse" and not intent.agent]
+    amounts = [amount_of(step.state.ledger, intent) or FREE for intent in refused]
     if amounts and step.state.ledger.refused.get(m.node, -1) < max(amounts):
         step.emit(ev.CallRefused, node=m.node, version=step.state.version, amount=max(amounts))
 
@@ -109,7 +111,7 @@ def record_ends(step: Step, report: CallReport) -> None:
     """Journal the calls that have ended. A report is repeated until it is answered, so known ones are skipped."""
     for receipt in report.receipts:
         if (reservation := reservation_of(step.state, receipt.id)) is not None:
-            _record(step, reservation, receipt)
+            _record(step, reservation, with_reserved_price(receipt, reservation))
     if released := tuple(id_ for id_ in report.unsent if reservation_of(step.state, id_) is not None):
         step.emit(ev.CallsReserved, released=released)
 
@@ -135,13 +137,13 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         if intent.agent and (stop := _stop_for_agent(state, intent)) is not None:
             grants.append(stop)
             continue
-        reserved = reserve(state, reservation)
-        if limit is None or _fits(state, reserved, limit):
-            state = reserved
-            reservations.append(reservation)
-            grants.append(_grant_for(state, reservation))
-        else:
-            grants.append(_wait_or_refuse(state, intent, limit, step.at))
+        fitted = reservation if limit is None else _fit(state, intent, reservation, limit, step.at)
+        if isinstance(fitted, CallGrant):
+            grants.append(fitted)
+            continue
+        state = reserve(state, fitted)
+        reservations.append(fitted)
+        grants.append(_grant_for(state, fitted))
     routes = _new_routes(state, report.routes)
     if reservations or routes:
         step.emit(ev.CallsReserved, reservations=tuple(reservations), routes=routes)
@@ -150,7 +152,9 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
 
 def _is_repeat(known: CallReservation, new: CallReservation) -> bool:
     """An agent raises its reservation with each request, and an answer that cannot be read is asked for afresh."""
-    return (known.amount, known.tokens, known.replays) == (new.amount, new.tokens, new.replays)
+    if known.source.agent:
+        return (known.amount, known.tokens) == (new.amount, new.tokens)
+    return known.replays == new.replays
 
 
 def _stop_for_agent(state: RunState, intent: CallIntent) -> CallGrant | None:
@@ -164,17 +168,22 @@ def _stop_for_agent(state: RunState, intent: CallIntent) -> CallGrant | None:
     return CallGrant("wait") if spending._replace(budget=None).why_over(intent.limits, tokens, cost) else None
 
 
-def _fits(before: RunState, after: RunState, limit: CallLimit) -> bool:
-    needs_nothing = after.ledger.held <= before.ledger.held  # a replay, a free model, or paid by the node's `cost=`
-    return needs_nothing or after.paid + after.ledger.held <= limit.amount
-
-
-def _wait_or_refuse(state: RunState, intent: CallIntent, limit: CallLimit, now: float) -> CallGrant:
+def _fit(
+    state: RunState, intent: CallIntent, wanted: CallReservation, limit: CallLimit, now: float
+) -> CallReservation | CallGrant:
+    """Return what a call reserves within a limit, or else the grant that holds it back."""
+    held = reserve(state, wanted).ledger.held
+    unreserved = unreserved_beside(state.ledger, wanted, now)
+    needs_nothing = held <= state.ledger.held  # a replay, a free model, or paid by the node's `cost=`
+    if needs_nothing or state.paid + held + unreserved <= limit.amount:
+        return wanted
     others = (each for each in state.ledger.open.values() if each.id != intent.id)
-    if limit.is_shared or any(each.amount and now < each.due for each in others):
+    if limit.is_shared or unreserved or any(each.amount and now < each.due for each in others):
         return CallGrant("wait")
+    if rest := rest_for(state, intent, wanted.source, limit.amount):
+        return replace(wanted, amount=rest)
     left = max(FREE, limit.amount - state.paid - state.ledger.held)
-    why = f"{limit.name} has {dollars(left)} left, and a call of {intent.model} may cost {dollars(intent.amount or 0)}"
+    why = f"{limit.name} has {dollars(left)} left, and a call of {intent.model} may cost {dollars(wanted.amount or 0)}"
     return CallGrant("refuse", why=why)
 
 
@@ -187,7 +196,8 @@ def _grant_for(state: RunState, reservation: CallReservation) -> CallGrant:
 def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, now: float) -> CallReservation:
     source = replace(source, item=intent.item, agent=intent.agent)
     seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
-    reservation = CallReservation(intent.id, source, intent.model, intent.host, intent.amount, now + seconds)
+    amount = amount_of(state.ledger, intent)
+    reservation = CallReservation(intent.id, source, intent.model, intent.host, amount, now + seconds)
     if not intent.digest:
         return replace(reservation, tokens=intent.tokens)
     reservation = _with_key(state, reservation, intent)

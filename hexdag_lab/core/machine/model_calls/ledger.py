@@ -90,6 +90,7 @@ class CallLedger(NamedTuple):
         answers: By the key of a request.
         refused: What each node lacked money for, until the run resumes.
         studies: What each study has paid, and what it holds.
+        rates: What answers have shown of the price of a name, such as that of a deployment on Azure.
     """
 
     models: Models = DEFAULT_MODELS
@@ -102,6 +103,7 @@ class CallLedger(NamedTuple):
     routes: FrozenDict[ModelRoute] = FrozenDict()
     refused: FrozenDict[Fraction] = FrozenDict()
     studies: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()
+    rates: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()
 
     def account(self, name: str) -> CallAccount:
         return self.accounts.get(name, NEW_ACCOUNT)

@@ -15,6 +15,7 @@ from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..model_calls import grants
+from ..model_calls.amounts import amount_of
 from ..model_calls.grants import CallLimit
 from ..state import RunState
 from ..step import Step
@@ -47,7 +48,7 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
 
 def _too_many_unpriced(state: RunState, m: ms.CallsReported, source: CallSource) -> str:
     ledger, terms = state.ledger, study_of(state).terms
-    new = [intent for intent in m.report.intents if intent.amount is None and intent.id not in ledger.open]
+    new = [intent for intent in m.report.intents if amount_of(ledger, intent) is None and intent.id not in ledger.open]
     if not new or not terms.calls.run_calls:
         return ""
     under_way = sum(each.amount is None and each.source.account == source.account for each in ledger.open.values())

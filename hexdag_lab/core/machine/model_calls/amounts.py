@@ -1,0 +1,69 @@
+"""What a call reserves where its request does not tell: its name has no price, or it sets no token limit."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+
+from ...runs.model_calls import FREE, MILLION, CallIntent, CallReceipt, CallReservation, CallSource, CallTotals
+from ..state import RunState, declares_cost
+from .ledger import CallLedger
+
+
+def learn_rates(ledger: CallLedger, receipt: CallReceipt) -> CallLedger:
+    """Note what a name stands for. A router answers with several models, so the highest rates count."""
+    if receipt.rates is None:
+        return ledger
+    known = ledger.rates.get(_name_of(receipt), receipt.rates)
+    highest = max(known[0], receipt.rates[0]), max(known[1], receipt.rates[1])
+    return ledger._replace(rates=ledger.rates.updated({_name_of(receipt): highest}))
+
+
+def amount_of(ledger: CallLedger, intent: CallIntent) -> Fraction | None:
+    """Return the most that a call is expected to cost; None if neither its name nor an earlier answer tells."""
+    rates = ledger.rates.get(_name_of(intent))
+    if rates is None or intent.agent or ledger.models.price_of(intent.model) is not None:
+        return intent.amount
+    tokens_in, tokens_out = intent.most_tokens
+    return max(intent.amount or FREE, (tokens_in * rates[0] + tokens_out * rates[1]) / MILLION)
+
+
+def unreserved_beside(ledger: CallLedger, call: CallReservation, now: float) -> Fraction:
+    """Return what the calls under way may cost that were sent before the price of this call's name was known."""
+    if not call.amount or _name_of(call) not in ledger.rates:
+        return FREE
+    unpriced = (each for each in ledger.open.values() if each.amount is None and now < each.due)
+    return call.amount * sum(_name_of(each) == _name_of(call) for each in unpriced)
+
+
+def with_reserved_price(receipt: CallReceipt, reservation: CallReservation) -> CallReceipt:
+    """A lost answer names no model, so only the ledger may know its price."""
+    if receipt.price is not None or not reservation.amount:
+        return receipt
+    return replace(receipt, price=reservation.amount, is_estimate=True)
+
+
+def rest_for(state: RunState, intent: CallIntent, source: CallSource, limit: Fraction) -> Fraction | None:
+    """Return all that is left, if a call without a token limit may go with that; else None.
+
+    Its usual reservation is a guess of ours. That must not stop a run whose budget was chosen without it: by the
+    `cost=` of its nodes, or for a name without a price.
+    """
+    if intent.least is None or state.study is not None:
+        return None
+    if intent.amount is not None and not declares_cost(state.dag):
+        return None
+    ledger = state.ledger
+    account = ledger.account(source.account)
+    prepaid = max(FREE, account.declared - account.totals.cost - account.reserved)
+    rest = limit - state.paid - ledger.held + prepaid
+    expected = max(intent.least, _mean_cost(account.totals) or _mean_cost(ledger.totals))
+    return rest if rest > expected else None
+
+
+def _mean_cost(totals: CallTotals) -> Fraction:
+    return totals.cost / max(1, totals.calls - totals.replayed - totals.failed - totals.unpriced)
+
+
+def _name_of(call: CallIntent | CallReceipt | CallReservation) -> str:
+    return f"{call.model} at {call.host}"
