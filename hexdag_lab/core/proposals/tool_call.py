@@ -1,0 +1,39 @@
+"""`ProposedCall`: a call of a tool that runs only after a vote."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ..base.codec import record
+from ..runs.steps import call_text
+
+
+@record
+class ProposedCall:
+    """What voters are shown of a call. A yes covers these arguments, once.
+
+    Attributes:
+        item: In a map, the position or key of its item.
+        scope: Identifies that item across attempts: see `StepPlace`.
+        name: That of the tool.
+        arguments: All of them as a JSON object, with secrets masked.
+        digest: Identifies the tool and its arguments, in any run.
+        code: Identifies the code of the tool.
+        needs_person: Why only people are asked, whatever the policy; empty if the policy decides.
+        done_before: If it is off the record, the actions that its scope has run before, a line for each.
+        is_private: Whether its node has `preview=False`.
+    """
+
+    node: str
+    item: Any
+    scope: str
+    name: str
+    arguments: str
+    digest: str
+    code: str
+    needs_person: str = ""
+    done_before: tuple[str, ...] = ()
+    is_private: bool = False
+
+    def __str__(self) -> str:
+        return call_text(self.name, self.arguments)

@@ -1,0 +1,186 @@
+"""Steps, as an attempt reports them.
+
+A *scope* is a node, an item of a map, or the inside of a tool call. A *pass* is one execution of a scope. A *step* is
+a model call, a tool call or a question. An *action* is a call of a tool that is not read-only.
+
+An attempt announces a tool call or a question with a `StepIntent`, and follows the `StepGrant` that it gets. Model
+calls travel in the same reports: see `model_calls`.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Literal, NamedTuple
+
+from ..base.codec import record
+from ..base.field_types import check_nested
+from ..base.safe_text import safe_line
+from ..base.wording import shortened
+from .question import Ask, Question
+from .value import Kept
+
+MAX_CALL_TEXT = 200  #: characters of a call in a title or a sentence
+MAX_ARGUMENTS = 100_000  #: characters of the arguments of a call that the journal takes
+
+StepKind = Literal["action", "read_only", "question"]
+
+
+@record
+class StepPlace:
+    """The pass in which a step is taken.
+
+    Attributes:
+        scope: Empty for a node, and the identity of an item for that. Inside a tool, "/" and its call follow.
+        number: Rises with each pass of an attempt.
+        item: In a map, the position or key of the item.
+        failures: How often that item has failed in this attempt.
+        is_resumed: Whether the node continues from its checkpoint.
+    """
+
+    scope: str = ""
+    number: int = 0
+    item: Any = None
+    failures: int = 0
+    is_resumed: bool = False
+
+    @property
+    def root(self) -> str:
+        """The scope of its node or item."""
+        return self.scope.partition("/")[0]
+
+
+@record
+class StepIntent:
+    """A tool call or a question that a scope has reached.
+
+    Attributes:
+        id: Unique in all labs.
+        name: That of the tool. For a question, the id that it would like to have.
+        key: Identifies a tool call in its scope: the tool, its arguments or its `key=`, and its count.
+        digest: Identifies the tool and all its arguments.
+        arguments: A JSON object, with secrets masked; empty if there is no text of them.
+        is_cut: Whether `arguments` has only the beginning of long values.
+        code: Identifies the code of the tool.
+        inputs: Identifies the inputs of the scope.
+        is_private: Whether its node has `preview=False`.
+        is_unreadable: Whether the worker has failed to read the recorded result.
+        is_quiet: Whether the other tasks of its scope have had time to repeat their steps.
+        gone_items: The items of its map that have acted and are gone, if there are new ones.
+        ends_attempt: Whether a question without an answer ends the attempt, instead of waiting in place.
+    """
+
+    id: str
+    place: StepPlace
+    kind: StepKind
+    name: str
+    key: str = ""
+    digest: str = ""
+    arguments: str = ""
+    is_cut: bool = False
+    code: str = ""
+    inputs: str = ""
+    needs_vote: bool = False
+    is_idempotent: bool = False
+    is_private: bool = False
+    is_unreadable: bool = False
+    is_quiet: bool = False
+    gone_items: tuple[str, ...] = ()
+    ask: Ask | None = None
+    ends_attempt: bool = False
+
+    def __str__(self) -> str:
+        return call_text(self.name, self.arguments)
+
+
+@record
+class StepOutcome:
+    """How a tool call has ended.
+
+    Attributes:
+        value: Its result, or its exception; None if there is none, or if it could not be stored.
+        error: Its exception in one line, the reasons for its rejection, or why its outcome or its value is missing.
+    """
+
+    state: Literal["done", "raised", "unknown", "rejected"]
+    value: Kept | None = None
+    error: str = ""
+    seconds: float = 0.0
+
+
+@record
+class StepEnd:
+    """The outcome of the step with this id."""
+
+    id: str
+    outcome: StepOutcome
+
+
+@record
+class StepReport:
+    """What an attempt has to say about its tool calls and questions.
+
+    Attributes:
+        dropped: The ids of steps whose callers have gone before anything ran.
+        waiting: The ids of steps that wait for people. They are repeated now and then, because a `Wake` can be lost.
+        ended_passes: Those that will reach no further step.
+        is_idle: Whether all work of the attempt waits for people or money.
+    """
+
+    intents: tuple[StepIntent, ...] = ()
+    ends: tuple[StepEnd, ...] = ()
+    dropped: tuple[str, ...] = ()
+    waiting: tuple[str, ...] = ()
+    ended_passes: tuple[StepPlace, ...] = ()
+    is_idle: bool = False
+
+
+NO_STEPS = StepReport()
+
+check_nested(StepEnd, StepIntent, StepOutcome, StepPlace, StepReport)
+
+
+class StepGrant(NamedTuple):
+    """The answer to an intent.
+
+    Attributes:
+        kind: What to do. "run" the tool, or its "dry_run". "replay" the `outcome` or the answer to the `question`.
+            "park" until a `Wake`, or announce the step "again" soon. "suspend": end the attempt with its question.
+            "refuse": fail the scope. "stop": the attempt was replaced.
+        call: The idempotency key of an action that is to run.
+        why: The reason to refuse or to stop.
+    """
+
+    kind: Literal["run", "dry_run", "replay", "park", "again", "suspend", "refuse", "stop"]
+    outcome: StepOutcome | None = None
+    question: Question | None = None
+    call: str = ""
+    why: str = ""
+
+
+class Wake(NamedTuple):
+    """Tells an attempt, unasked, that some of its steps are decided, or that its run has resumed."""
+
+    steps: tuple[str, ...] = ()
+    has_resumed: bool = False
+
+
+class EarlierSteps(NamedTuple):
+    """What an attempt is told about the steps of earlier ones.
+
+    Attributes:
+        saved: The keys of the steps before its checkpoint, from which the counts go on.
+        acted: The items that have acted.
+        asking: The scopes that have open requests.
+    """
+
+    saved: frozenset[str] = frozenset()
+    acted: frozenset[str] = frozenset()
+    asking: frozenset[str] = frozenset()
+
+
+def call_text(name: str, arguments: str, most: int = MAX_CALL_TEXT) -> str:
+    """Return a call in one line: "refund(order='A', amount=40)"."""
+    if not arguments:
+        return safe_line(f"{name}(…)")
+    listed = ", ".join(f"{key}={value!r}" for key, value in json.loads(arguments).items())
+    return safe_line(f"{name}({shortened(listed, most)})")
