@@ -163,6 +163,9 @@ import_module(".core.base.screens", __name__).register(_render)  # screens are l
 import_module(".core.base.own_agents", __name__).register(
     lambda: import_module(".built_in_agents.listing", __name__).BUILT_IN_AGENTS
 )
+import_module(".core.base.file_hook", __name__).register(
+    lambda: import_module(".file_changes.support", __name__).SUPPORT
+)
 import_module(".core.base.typed", __name__).find_kinds_with(
     lambda what: import_module(".standard_types", __name__).kind_of(what)
 )

@@ -38,7 +38,7 @@ class SettledPart(NamedTuple):
         return checkout.difference(self.files) if self.follows_imports else checkout.changed_file(self.files)
 
 
-_OF_FILES = "built_in_agents/prompt_writer lab/history lab/pull lab/tidying plain_files worker/scores"
+_OF_FILES = "built_in_agents/prompt_writer file_changes/history lab/pull file_changes/tidying plain_files worker/scores"
 _FILE_COMMANDS = "check_file.py file_history.py fix_file.py improve_file.py smaller.py"
 _FILE_SCREENS = """model/cell_waves* model/file_* model/report_cell.py session/file_* session/followed_file.py
 session/study_cell.py notebook/history_outputs.py notebook/study_outputs.py notebook/version_offers.py static/file/*

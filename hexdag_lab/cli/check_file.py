@@ -13,8 +13,8 @@ from functools import partial
 from ..core.base.errors import HexdagError
 from ..core.base.urls import without_password
 from ..core.evidence.finding import Finding
+from ..file_changes.histories import store_of_history
 from ..lab import Lab
-from ..lab.histories import store_of_history
 from ..lab.lab import DEFAULT_STORE
 from ..plain_files.check import CheckOptions, CheckScreen, check_request
 from ..plain_files.reporting.first_answer import FirstAnswer

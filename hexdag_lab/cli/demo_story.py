@@ -15,9 +15,9 @@ from ..agents.model_config import Endpoint
 from ..core.base.errors import Refused
 from ..demo.chat import ANSWER_SECONDS
 from ..demo.project import ORIGINAL, new_notebook, write_notebook
+from ..file_changes.histories import open_history
+from ..file_changes.history.text import history_lines
 from ..lab import Lab
-from ..lab.histories import open_history
-from ..lab.history.text import history_lines
 from ..lab.lab import connection_of
 from ..lab.run_index import checked_id
 from ..views.render.terminal import say

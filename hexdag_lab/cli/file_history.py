@@ -14,8 +14,8 @@ from typing import Any
 from ..core.base.safe_text import safe_line, visible
 from ..core.base.urls import without_password
 from ..core.evidence.digits import rounded_as_printed
-from ..lab.history.history import FileHistory
-from ..lab.history.text import PLOT_HEIGHT, answer_lines, history_lines
+from ..file_changes.history.history import FileHistory
+from ..file_changes.history.text import PLOT_HEIGHT, answer_lines, history_lines
 from ..lab.lab import DEFAULT_STORE
 from ..plain_files.history import history_of
 from .parser import must_exist

@@ -31,9 +31,9 @@ from ..core.studies.file_plan import SHORT_SEARCH, FilePlan
 from ..core.studies.plan_text import finding_rows, format_rows
 from ..core.studies.terms import DEFAULT_EXPERIMENTS, DEFAULT_REPEATS, UNLIMITED, describe_count
 from ..core.votes.ballot import Choice
+from ..file_changes.histories import history_in_store, store_of_history
 from ..lab import Lab, ProposalHandle, Study
 from ..lab.connection.blob_users import sqlite_path
-from ..lab.histories import history_in_store, store_of_history
 from ..lab.lab import DEFAULT_STORE
 from ..lab.study.built_in import BuiltInExperiments
 from ..plain_files.judging.first_stage import CheckedFile

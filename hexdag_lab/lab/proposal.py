@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Generator, Iterable
 from dataclasses import replace
-from typing import Any, ClassVar, NamedTuple, TypedDict, Unpack
+from typing import Any, NamedTuple, TypedDict, Unpack
 
 from ..agents import Agent, name_of
 from ..core.base import screens
@@ -34,6 +34,7 @@ from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import ProposalView, RunView
 from .connection.connection import Connection, Waits
 from .file_check import checked_state
+from .file_support import file_support
 from .kernel import public_names
 from .pull.preview import reviewed_diff
 from .run_index import unknown_id
@@ -84,8 +85,6 @@ class ProposalHandle(ProposalView):
         >>> p.vote("dana", "approve")
         >>> p.wait()  # or: await p
     """
-
-    remember_approval: ClassVar[Callable[[Connection, RunState, str, str], None]]  #: :meta private:
 
     def __init__(self, connection: Connection, run_id: str, id_: str) -> None:
         self._connection, self._run_id, self._id = connection, run_id, id_
@@ -266,11 +265,11 @@ class ProposalHandle(ProposalView):
         old = self._proposal.cast().get(message.by)
         deciders = self._deciders_instead_of(message.by)
         answer = self._command(message)
-        if message.choice is Choice.APPROVE:
-            ProposalHandle.remember_approval(self._connection, self._state, self._id, message.by)
+        evidence = self._proposal.evidence
+        if message.choice is Choice.APPROVE and evidence is not None and evidence.new_columns:
+            file_support().remember_approval(self._connection, self._state, self._id, message.by)
         if isinstance(answer, Waits):
             return Voted(str(answer), waits=True)
-        evidence = self._proposal.evidence
         if evidence is not None and message.choice is Choice.REQUEST_CHANGES and self.answer:
             self._connection.read(evidence.study)  # a follower reads the two journals apart
             return Voted(safe_line(self.answer))

@@ -70,7 +70,7 @@ from . import runs
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import checked_state
-from .history.answers import remember_approval
+from .file_support import file_support
 from .inputs import checked_place, inputs_of
 from .kernel import in_cell, public_names
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
@@ -1127,9 +1127,7 @@ class Run:
         view = self.view
         number = view.state.version if version is None else view.version(version).number
         if has_regions(view.state.dag.nodes.get(CELLS)):
-            from .history.old_runs import text_of_run  # a graph does not need these modules
-
-            return text_of_run(view.state, number)
+            return file_support().text_of_run(view.state, number)
         return version_code(view.state, number, earlier=stored_functions(self._connection.shipping))
 
     def compare(self, a: Run | NodeRef | int, b: Run | NodeRef | int | None = None) -> Comparison:
@@ -1200,9 +1198,13 @@ class Run:
         Example:
             >>> print(run.pull("pipeline.py"))
         """
-        from .history.pulls import pull  # libcst is slow to load
+        from .pull.pull import pull  # libcst is slow to load
 
-        pulled = pull(self._connection, self.state, Path(path), check=check)
+        state = self.state
+        if has_regions(state.dag.nodes.get(CELLS)) and not check:
+            pulled = file_support().pull_and_record(self._connection, state, Path(path))
+        else:
+            pulled = pull(self._connection, state, Path(path), check=check)
         for remark in (*pulled.left_out, *pulled.notes, *pending_approvals(self._connection, self.state)):
             warnings.warn(safe(remark), stacklevel=2)
         return pulled.diff
@@ -1388,5 +1390,4 @@ def _run_of_study(connection: Connection, run_id: str) -> Run:
     return Run(connection, run_id)
 
 
-ProposalHandle.remember_approval = remember_approval  # the history of a file stands above a proposal
 Study.run_type = _run_of_study  # a study cannot import what opens it

@@ -17,9 +17,9 @@ from ..core.evidence.finding import Finding, caution, worst_first
 from ..core.proposals.proposal import ProposalState
 from ..core.studies.file_plan import FilePlan
 from ..core.studies.plan_text import finding_rows, format_rows
+from ..file_changes.histories import open_history
+from ..file_changes.history.history import FileHistory
 from ..lab import ProposalHandle, Study
-from ..lab.histories import open_history
-from ..lab.history.history import FileHistory
 from ..lab.kernel import current_shell, in_main_thread
 from ..lab.lab import connection_of
 from ..lab.tracebacks import short_refusals

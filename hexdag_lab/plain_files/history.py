@@ -7,9 +7,9 @@ from os import PathLike
 from pathlib import Path
 
 from ..core.base.errors import Refused
+from ..file_changes.histories import history_in_store, open_history, store_of_history
+from ..file_changes.history.history import FileHistory
 from ..lab import Lab
-from ..lab.histories import history_in_store, open_history, store_of_history
-from ..lab.history.history import FileHistory
 from ..lab.lab import DEFAULT_STORE
 from ..lab.pull.changed_cells import read_document
 from ..lab.tracebacks import short_refusals

@@ -12,8 +12,8 @@ from typing import Any
 from ..core.base.errors import HexdagError
 from ..core.base.screens import Screen
 from ..core.dag.cells import CELLS, has_regions
+from ..file_changes.history.history import FileHistory
 from ..lab import Lab, ProposalHandle, Run, SharedDraft, Study
-from ..lab.history.history import FileHistory
 from ..lab.inbox import InboxList
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from ..agents import Agent
+from ..file_changes.histories import history_lab, open_history
+from ..file_changes.history.history import FileHistory
 from ..lab import Lab
-from ..lab.histories import history_lab, open_history
-from ..lab.history.history import FileHistory
 from ..views.component import Component
 from ..views.session.file_history import CellWavesPart, HistoryPart
 from ..views.session.updates import Bench

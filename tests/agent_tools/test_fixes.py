@@ -31,7 +31,6 @@ ONLY_FOR_PEOPLE = (
     "lab/connection/blob_place.py",
     "lab/connection/service.py",
     "lab/drafts/",
-    "lab/history/",
     "lab/lab.py::__init__",
     "lab/lab.py::delete",
     "lab/lab.py::lab_of",

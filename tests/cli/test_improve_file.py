@@ -10,8 +10,8 @@ import psutil
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.histories import history_lab, open_history
-from hexdag_lab.lab.history.reading import read_code
+from hexdag_lab.file_changes.histories import history_lab, open_history
+from hexdag_lab.file_changes.history.reading import read_code
 from tests.cli.conftest import until
 from tests.plain_files.samples import NEIGHBOURS, write_notebook, write_rows
 from tests.worker.sandbox.confined import MARKS

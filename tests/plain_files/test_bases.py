@@ -7,8 +7,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.files import NO_FILES
-from hexdag_lab.lab.histories import open_history
-from hexdag_lab.lab.history.reading import read_code
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.reading import read_code
 from hexdag_lab.plain_files.source.bases.choosing import choose_base
 from tests.plain_files.samples import notebook_text
 

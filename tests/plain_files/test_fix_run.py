@@ -6,7 +6,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.evidence.finding import Finding
 from hexdag_lab.core.evidence.fix_summary import FixSummary
 from hexdag_lab.core.machine.explain.diffs import versions_diff
-from hexdag_lab.lab.history.code import FileCode
+from hexdag_lab.file_changes.history.code import FileCode
 from hexdag_lab.lab.pull.changed_cells import read_cells
 from hexdag_lab.lab.pull.pull import write_version
 from hexdag_lab.plain_files.fixes.fix_run import propose_fix

@@ -10,17 +10,17 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
-from hexdag_lab.lab.histories import file_histories
-from hexdag_lab.lab.history import pulls
-from hexdag_lab.lab.history.reading import read_code
+from hexdag_lab.file_changes.histories import file_histories
+from hexdag_lab.file_changes.history import pulls
+from hexdag_lab.file_changes.history.reading import read_code
 from hexdag_lab.lab.lab import connection_of
 from hexdag_lab.plain_files.cell_search import Fix, Search
 from hexdag_lab.plain_files.judging.versions import VersionJudge
 from hexdag_lab.plain_files.study.driver import Driver
 from hexdag_lab.runtime.journal import store_schema
 from hexdag_lab.views.session import study_cell
+from tests.file_changes.history.files import record, texts_of, write
 from tests.lab.conftest import until
-from tests.lab.history.files import record, texts_of, write
 from tests.plain_files.samples import CELLS, NEIGHBOURS, write_notebook
 from tests.plain_files.test_fix_run import CELLS as LEAKY_CELLS
 from tests.plain_files.test_fix_run import SUMMARY, approve, edit, propose

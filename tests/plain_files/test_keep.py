@@ -10,9 +10,9 @@ import hexdag_lab as hx
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.serial import dumps, loads
 from hexdag_lab.core.evidence.file_history import FileVersionRecorded, RecordedScore
-from hexdag_lab.lab.histories import open_history
-from hexdag_lab.lab.history.accepted import count_kept, first_accepted, latest_accepted
-from hexdag_lab.lab.history.reading import read_code
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.accepted import count_kept, first_accepted, latest_accepted
+from hexdag_lab.file_changes.history.reading import read_code
 from hexdag_lab.plain_files.judging.comparison.verdict import PairedScores, judge, judge_total
 from hexdag_lab.plain_files.reporting.report import RunAgain
 from tests.plain_files.edit_table import ADD_C, BLEND, below

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 import hexdag_lab as hx
-from hexdag_lab.lab.histories import open_history
-from hexdag_lab.lab.history.reading import read_code
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.reading import read_code
 from hexdag_lab.plain_files import cell_search
 from hexdag_lab.plain_files.cell_search import Search
 from hexdag_lab.plain_files.source import running_cell

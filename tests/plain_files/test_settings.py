@@ -11,10 +11,10 @@ import hexdag_lab as hx
 from hexdag_lab.cli.main import main
 from hexdag_lab.core.evidence.file_check import FileCheck
 from hexdag_lab.core.runs.files import Files, Stamp
-from hexdag_lab.lab.histories import open_history
-from hexdag_lab.lab.history.paired import present_cells
-from hexdag_lab.lab.history.reading import read_code
-from hexdag_lab.lab.history.settings import FileSettings, digest_of_file, is_secret_file, read_settings
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.paired import present_cells
+from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.file_changes.history.settings import FileSettings, digest_of_file, is_secret_file, read_settings
 from hexdag_lab.plain_files.judging.standing import VersionStanding
 from hexdag_lab.plain_files.reporting.report import RunAgain
 from hexdag_lab.plain_files.source.bases.choosing import base_of_version

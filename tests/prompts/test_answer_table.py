@@ -6,7 +6,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.runs.model_calls import CallReceipt
-from hexdag_lab.lab.histories import history_in_store
+from hexdag_lab.file_changes.histories import history_in_store
 from hexdag_lab.model_calls.texts import CallTexts
 from hexdag_lab.plain_files.prompts.answer_table import MAX_AGE_SECONDS, AnswerTable
 from hexdag_lab.plain_files.prompts.calls import RecordedCall, decode_calls, encode_calls

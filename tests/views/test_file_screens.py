@@ -15,18 +15,18 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.evidence.file_history import RecordedScore
 from hexdag_lab.core.evidence.finding import Finding
-from hexdag_lab.lab.histories import open_history
-from hexdag_lab.lab.history.reading import read_code
-from hexdag_lab.lab.history.recording import record_score
-from hexdag_lab.lab.history.shelf import Shelf
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.reading import read_code
+from hexdag_lab.file_changes.history.recording import record_score
+from hexdag_lab.file_changes.history.shelf import Shelf
 from hexdag_lab.plain_files.reporting.changed_data import describe_new_rows
 from hexdag_lab.plain_files.source.waves.progress import publishing, running_position
 from hexdag_lab.runtime.temporary_folders import CELLS_PREFIX, owned
 from hexdag_lab.views.model.file_history import ONLY_SECRETS, version_rows
 from hexdag_lab.views.session.followed_file import FollowedFile
 from tests.depth import deep
+from tests.file_changes.history.files import write
 from tests.lab.conftest import load
-from tests.lab.history.files import write
 from tests.plain_files.samples import NEIGHBOURS, notebook_text, write_notebook
 from tests.plain_files.test_fix_run import CELLS as LEAKY_CELLS
 from tests.plain_files.test_fix_run import propose

@@ -27,6 +27,7 @@ from ...core.runs.change_summary import ModelChange
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.plan_parts import ModelInput
 from ...core.studies.terms import StudyTerms
+from ...file_changes.tidying.tidy import loses_member, tidy
 from ...lab.pull.changed_cells import read_cells
 from ...lab.source_change import source_of
 from ...lab.study.built_in import BuiltInExperiments, time_budget
@@ -34,7 +35,6 @@ from ...lab.study.changes import offered_names
 from ...lab.study.experiment import Experiment
 from ...lab.study.step_writer import KeptStep
 from ...lab.study.study import Study
-from ...lab.tidying.tidy import loses_member, tidy
 from ...runtime.artifacts.shipping import Shipping
 from .families import BY_CLASS
 from .history import MISSING_VALUES, SPARSE_INPUT, facts_of, history_of, look_for_rounds

@@ -84,7 +84,7 @@ def _status(row: RunRow) -> str:
 def _runs(options: argparse.Namespace) -> None:
     from rich.table import Table
 
-    from ...lab.histories import file_histories
+    from ...file_changes.histories import file_histories
 
     table = Table("run", "status", "version", "nodes", "open", "by")
     with watched(options.store) as lab:

@@ -177,7 +177,7 @@ _UNTIL_0_5 = {
     "worker.sent_modules": "pickling.sent_modules",
     "worker.ship": "pickling.ship",
 }
-#: Modules of 0.5, by their package then and now.
+#: Modules of 0.5 and 0.6, by their package then and now.
 _REGROUPED = {
     ("core.votes", "core.runs"): "budget question",
     ("core.votes", "core.evidence"): (
@@ -188,6 +188,15 @@ _REGROUPED = {
     ("feature_finder", "built_in_agents.feature_finder"): (
         "agent candidates categories choosing dates dialect fitted_steps pipeline placing reading recipe screening "
         "search sites step_routes step_writing wiring writing"
+    ),
+    ("lab", "file_changes"): "histories",
+    ("lab.history", "file_changes.history"): (
+        "accepted answers authors code diffs edits history locating log old_runs outdated own_calls paired proposals "
+        "pulls reading recording restore settings shelf splice text titles unsaved uses version"
+    ),
+    ("lab.tidying", "file_changes.tidying"): (
+        "block classes code comments comparison flow grids grown_plots imports joining kinds labels positions "
+        "replacement rivals settings stale tables tidy variables whole_file"
     ),
     ("plain_files.bases", "plain_files.source.bases"): "choosing committed revision",
     ("plain_files", "plain_files.judging"): "check_key summary versions",
@@ -248,7 +257,7 @@ _REGROUPED = {
         "vectorizers writing"
     ),
 }
-#: Modules by their name in 0.5, and today.
+#: Modules by their name in 0.5 or 0.6, and today.
 _SINCE_0_5 = {
     **{
         f"{old}.{module}": f"{new}.{module}" for (old, new), modules in _REGROUPED.items() for module in modules.split()
@@ -268,7 +277,13 @@ _FORMER_FOLDERS = (
     "step2_first_run step3_folds step4_study step5_experiments tracing values version_runs waves"
 )
 #: These stay empty. As aliases, they would let Python load each of their modules a second time.
-_FORMER_PACKAGES = {"feature_finder", "tuner", *(f"plain_files.{name}" for name in _FORMER_FOLDERS.split())}
+_FORMER_PACKAGES = {
+    "feature_finder",
+    "lab.history",
+    "lab.tidying",
+    "tuner",
+    *(f"plain_files.{name}" for name in _FORMER_FOLDERS.split()),
+}
 
 MOVED = {old: _SINCE_0_5.get(name, name) for old, name in _UNTIL_0_5.items()} | _SINCE_0_5
 _NAME_IN_0_5 = {_HOME + new: _HOME + old for old, new in _SINCE_0_5.items()}

@@ -26,7 +26,7 @@ from ...core.machine.studies.evolve_studies import is_built_in, study_of
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.prompt_literals import is_code
 from ...core.studies.prompt_rules import check_prompt_change
-from ..tidying.tidy import tidy
+from ..file_support import file_support
 
 
 @limited_nesting()
@@ -55,6 +55,7 @@ def cell_change(
     if not look:
         is_ours = is_built_in(state, by)
         earlier = tidying_in(like or base)
+        tidy = file_support().tidy
         with suppress(RecursionError):  # an expression of hers is too deep to follow, which is no reason to refuse
             tidying = tidy(plan, regions_in(baseline), regions_in(base), regions, earlier, is_built_in=is_ours)
             new = with_tidying(new, tidying)

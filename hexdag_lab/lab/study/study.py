@@ -49,8 +49,7 @@ from ...runtime.publish.run_view import RunView
 from ...worker.results.preview import Preview
 from .. import runs
 from ..connection.connection import Connection
-from ..history.answers import answers_for, log_of, remember
-from ..history.uses import find_uses_beside
+from ..file_support import file_support
 from ..kernel import public_names
 from ..proposal import ProposalHandle, submit
 from ..tracebacks import short_refusals
@@ -773,7 +772,7 @@ class Study:
     @property
     def answers(self) -> dict[str, bool]:
         """By column, whether you know it when you predict, as remembered for the file."""
-        return answers_for(self._connection, self._connection.feed(self._run).state)
+        return file_support().answers_for(self._connection, self._connection.feed(self._run).state)
 
     def answer(self, columns: Mapping[str, bool], *, by: Agent | str | None = None) -> ProposalHandle | None:
         """Say whether you know some columns when you predict. The answers are remembered for the file.
@@ -797,7 +796,7 @@ class Study:
         run = self._connection.feed(self._run).state
         _check_answers(run, self.plan, columns, who)
         for column, is_known in columns.items():
-            remember(self._connection, run, [column], is_known, who)
+            file_support().remember(self._connection, run, [column], is_known, who)
             self._decide_column(column, is_known, who)
         last = self.proposal
         if last is None or last.terminal:
@@ -866,8 +865,7 @@ class Study:
         if known is None:
             return
         with suppress(HexdagError, OSError):  # a study goes on without its history, as it opens without one
-            log = log_of(self._connection, self._connection.feed(self._run).state)
-            uses = known if log is None else find_uses_beside(log, self._run, known)
+            uses = file_support().present_uses(self._connection, self._connection.feed(self._run).state, known)
             if uses.count > known.count:
                 self._command(ms.CountUses(time.time(), uses))
 

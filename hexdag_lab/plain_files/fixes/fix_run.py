@@ -19,9 +19,9 @@ from ...core.evidence.fix_summary import FixSummary
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.votes.agent import EXECUTOR
+from ...file_changes.histories import open_history
+from ...file_changes.history.code import FileCode
 from ...lab import Lab, ProposalHandle, Run, runs
-from ...lab.histories import open_history
-from ...lab.history.code import FileCode
 from ...lab.lab import connection_of, lab_of
 from ...lab.notebook.own_run import run_name
 

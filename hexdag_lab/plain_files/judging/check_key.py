@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ...core.evidence.file_check import MainScore
-from ...lab.history.code import FileCode
+from ...file_changes.history.code import FileCode
 from ..source.conditions import conditions_of
 from ..source.request import FileRequest
 from ..source.run_all import digest_of

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Literal
 
 from ...core.base.secrets import is_secret_name
 from ...core.runs.files import Stamp
-from ...lab.history.code import FileCode, statement_keys
-from ...lab.history.settings import (
+from ...file_changes.history.code import FileCode, statement_keys
+from ...file_changes.history.settings import (
     ARGUMENTS,
     MAX_SETTINGS_BYTES,
     FileSettings,

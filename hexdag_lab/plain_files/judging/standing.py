@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from ...lab.history.accepted import count_kept, find_same_code, first_accepted, latest_accepted, versions_before
-from ...lab.history.code import FileCode
-from ...lab.history.version import FileVersion
+from ...file_changes.history.accepted import (
+    count_kept,
+    find_same_code,
+    first_accepted,
+    latest_accepted,
+    versions_before,
+)
+from ...file_changes.history.code import FileCode
+from ...file_changes.history.version import FileVersion
 from ..source.bases.base_code import BaseCode
 from ..source.bases.base_settings import is_only_uncompared, uncompared_names
 from ..source.bases.choosing import base_of_version

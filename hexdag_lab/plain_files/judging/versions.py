@@ -19,15 +19,15 @@ from ...core.evidence.verdict_rule import SAME_PREDICTIONS
 from ...core.runs.files import Files, Site
 from ...core.runs.model_calls import Models
 from ...core.studies.plan_parts import HoldoutUses
+from ...file_changes.histories import history_lab, open_history, store_of_history
+from ...file_changes.history.accepted import find_same_code
+from ...file_changes.history.code import FileCode, is_same_version
+from ...file_changes.history.diffs import pair_cells
+from ...file_changes.history.history import FileHistory
+from ...file_changes.history.paired import present_cells
+from ...file_changes.history.reading import read_code
+from ...file_changes.history.version import FileVersion
 from ...lab import Lab
-from ...lab.histories import history_lab, open_history, store_of_history
-from ...lab.history.accepted import find_same_code
-from ...lab.history.code import FileCode, is_same_version
-from ...lab.history.diffs import pair_cells
-from ...lab.history.history import FileHistory
-from ...lab.history.paired import present_cells
-from ...lab.history.reading import read_code
-from ...lab.history.version import FileVersion
 from ...lab.lab import DEFAULT_STORE
 from ...worker.files.stamps import Disk
 from ..prompts.answer_table import AnswerTable

@@ -9,7 +9,7 @@ from functools import cached_property
 
 from ...core.base.errors import HexdagError
 from ...core.runs.model_calls import DEFAULT_MODELS, Models
-from ...lab.history.history import FileHistory
+from ...file_changes.history.history import FileHistory
 from .calls import RecordedAnswers, RecordedCall, by_digest, decode_calls, encode_calls
 
 MAX_AGE_SECONDS = 24 * 3600  #: by which an answer of the base may be older than those of the edit

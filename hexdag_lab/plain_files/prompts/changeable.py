@@ -13,7 +13,7 @@ from ...core.dag.regions import RegionKey, region_name
 from ...core.studies.plan_parts import PromptText
 from ...core.studies.prompt_rules import copies_row
 from ...core.studies.prompt_search import find_prompt_texts
-from ...lab.history.settings import name_of, read_settings
+from ...file_changes.history.settings import name_of, read_settings
 from ..source.cells import PlainFile
 from ..source.request import FileRequest
 from .scored_pass import ScoredPass

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from ...lab.history.settings import read_settings, text_of
+from ...file_changes.history.settings import read_settings, text_of
 from ..source.bases.base_settings import TABLE_SUFFIXES
 from .scored_pass import ScoredPass
 from .words import words_of

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
 from ...core.dag.code.syntax import Function
-from ...lab.history.own_calls import ENTRY_POINTS
+from ...file_changes.history.own_calls import ENTRY_POINTS
 from ..running.tracing.hooks import RawSite
 from ..running.tracing.instrument import site_text
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.file_check import FileCheck
 from ...core.evidence.file_history import RecordedScore
-from ...lab.history.history import FileHistory
-from ...lab.history.version import FileVersion
+from ...file_changes.history.history import FileHistory
+from ...file_changes.history.version import FileVersion
 
 
 def describe_new_rows(check: FileCheck, version: FileVersion, history: FileHistory) -> str:

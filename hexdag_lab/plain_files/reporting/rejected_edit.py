@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections import Counter
 
-from ...lab.history.code import FileCode, code_lines
-from ...lab.history.history import FileHistory
-from ...lab.history.version import FileVersion
+from ...file_changes.history.code import FileCode, code_lines
+from ...file_changes.history.history import FileHistory
+from ...file_changes.history.version import FileVersion
 
 _WORD = re.compile(r"\d[\w.]*|\w+")
 

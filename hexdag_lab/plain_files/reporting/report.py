@@ -22,11 +22,11 @@ from ...core.evidence.finding import Finding
 from ...core.evidence.fix_summary import FixSummary
 from ...core.runs.model_calls import Models
 from ...core.runs.model_errors import ModelErrors
+from ...file_changes.history.code import FileCode
+from ...file_changes.history.diffs import unified_diff
+from ...file_changes.history.history import FileHistory
+from ...file_changes.history.version import FileVersion
 from ...lab import Lab, ProposalHandle, Run
-from ...lab.history.code import FileCode
-from ...lab.history.diffs import unified_diff
-from ...lab.history.history import FileHistory
-from ...lab.history.version import FileVersion
 from ...lab.kernel import in_main_thread, public_names
 from ...lab.tracebacks import short_refusals
 from ...runtime.publish.call_list import CallList

@@ -8,8 +8,8 @@ from dataclasses import replace
 from ...core.base.safe_text import safe_line
 from ...core.evidence.file_check import BaseComparison, finite
 from ...core.studies.plan_parts import LastEdit
+from ...file_changes.histories import history_in_store
 from ...lab import Lab
-from ...lab.histories import history_in_store
 from ..judging.first_stage import PlannedFile, Reporter
 from ..judging.versions import VersionJudge
 from ..prompts.answer_table import AnswerTable

@@ -6,8 +6,8 @@ from difflib import SequenceMatcher
 
 from ...core.base.errors import Refused
 from ...core.dag.cells import is_notebook
-from ...lab.history.code import FileCode, keys_by_cell, statement_key
-from ...lab.history.own_calls import sort_cells
+from ...file_changes.history.code import FileCode, keys_by_cell, statement_key
+from ...file_changes.history.own_calls import sort_cells
 from .cells import PlainFile
 
 

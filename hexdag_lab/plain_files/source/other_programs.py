@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from ...core.dag.cells import statements_of
-from ...lab.history.settings import path_of, read_settings, text_of
+from ...file_changes.history.settings import path_of, read_settings, text_of
 
 MAX_FILES = 100
 _STARTS_PROGRAM = re.compile(

@@ -12,7 +12,7 @@ from pathlib import Path
 from ...core.base.errors import Refused
 from ...core.base.safe_text import safe
 from ...core.dag.cells import is_notebook
-from ...lab.history.paired import present_cells
+from ...file_changes.history.paired import present_cells
 from ...lab.pull.interrupted import recover
 from .cell_names import prompts_of
 from .cells import PlainFile

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ...core.base.errors import HexdagError
+from ...file_changes.histories import open_history
+from ...file_changes.history.code import is_same_version
+from ...file_changes.history.reading import read_code
 from ...lab import Lab, Study
-from ...lab.histories import open_history
-from ...lab.history.code import is_same_version
-from ...lab.history.reading import read_code
 from ...lab.lab import connection_of
 from ...lab.source_check import changed_data
 from ..source.request import FileRequest

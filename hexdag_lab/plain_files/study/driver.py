@@ -14,12 +14,12 @@ from ...core.evidence.finding import Finding
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.plan_parts import HoldoutUses
 from ...core.studies.terms import DEFAULT_COST
+from ...file_changes.histories import open_history
+from ...file_changes.history.code import FileCode, is_same_version
+from ...file_changes.history.proposals import score_of_plan
+from ...file_changes.history.reading import read_code
+from ...file_changes.history.settings import UNKNOWN, FileSettings
 from ...lab import Lab, Run, Study
-from ...lab.histories import open_history
-from ...lab.history.code import FileCode, is_same_version
-from ...lab.history.proposals import score_of_plan
-from ...lab.history.reading import read_code
-from ...lab.history.settings import UNKNOWN, FileSettings
 from ...lab.lab import connection_of
 from ...lab.study.experimenters import agents_held_back
 from ..judging.first_stage import CheckedFile, PlannedFile, PlannedPrompt, Reporter, check_file, prepare_folds

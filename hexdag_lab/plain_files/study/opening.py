@@ -13,12 +13,12 @@ from ...core.dag.options import exact
 from ...core.machine.studies.notes import latest_notes
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.plan_parts import RequestKeys
+from ...file_changes.tidying.whole_file import read_whole_file
 from ...lab import Lab, Run, Study
 from ...lab.lab import connection_of
 from ...lab.source_check import gaps_between
 from ...lab.study.opening import agents_for, open_study
 from ...lab.study.terms import StudyRequest
-from ...lab.tidying.whole_file import read_whole_file
 from ..judging.folds.prepared_file import PreparedFile
 from ..running.confinement.isolation import seen_from
 from ..source.request import FileRequest

@@ -22,7 +22,7 @@ from ...core.studies.file_plan import FilePlan
 from ...core.studies.plan_parts import PromptFacts
 from ...core.studies.prompt_literals import is_code
 from ...core.studies.terms import StudyCalls
-from ...lab.history.settings import path_of
+from ...file_changes.history.settings import path_of
 from ...model_calls.request import ModelRequest
 from ...model_calls.routes import route_of
 from ..facts.recorded_run import RecordedRun

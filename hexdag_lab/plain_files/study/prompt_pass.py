@@ -25,7 +25,7 @@ from ...core.dag.code.syntax import lines_of
 from ...core.runs.model_calls import Models
 from ...core.runs.sandbox import Sandbox
 from ...core.studies.prompt_literals import is_code
-from ...lab.history.settings import path_of
+from ...file_changes.history.settings import path_of
 from ...model_calls import tap
 from ...model_calls.broker.server import WITHHELD_KEY
 from ...model_calls.listener import HeardCall

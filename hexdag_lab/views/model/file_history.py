@@ -13,10 +13,10 @@ from ...core.evidence.digits import rounded_as_printed
 from ...core.evidence.file_check import BaseComparison
 from ...core.evidence.finding import Finding
 from ...core.evidence.row_text import count_line
-from ...lab.history.code import FileCode, is_same_version, settings_texts
-from ...lab.history.diffs import cells_of_hers, pair_cells
-from ...lab.history.text import failed_check_of, is_fix, outcome_of, rows_of_scores, scored_on_other_rows
-from ...lab.history.version import FileVersion
+from ...file_changes.history.code import FileCode, is_same_version, settings_texts
+from ...file_changes.history.diffs import cells_of_hers, pair_cells
+from ...file_changes.history.text import failed_check_of, is_fix, outcome_of, rows_of_scores, scored_on_other_rows
+from ...file_changes.history.version import FileVersion
 from ...plain_files.reporting.edit_text import EditText
 from . import wording
 from .evidence import metric_name

@@ -15,10 +15,10 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now
 from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.studies.file_plan import FilePlan
+from ...file_changes.history.code import FileCode, is_same_version
+from ...file_changes.history.history import FileHistory
+from ...file_changes.history.version import FileVersion
 from ...lab import Study
-from ...lab.history.code import FileCode, is_same_version
-from ...lab.history.history import FileHistory
-from ...lab.history.version import FileVersion
 from ...plain_files.reporting.edit_text import EditText
 from ...plain_files.reporting.report_text import ReportText, spell_advice
 from ...plain_files.source.edits import changed_cells

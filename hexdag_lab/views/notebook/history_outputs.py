@@ -13,7 +13,7 @@ from html import escape
 from IPython.display import publish_display_data
 
 from ...core.base.errors import Refused
-from ...lab.history.history import FileHistory
+from ...file_changes.history.history import FileHistory
 from ...plain_files.source.running_cell import RunningCell, running_notebook
 from ..render.study_cell import HTML, PLAIN
 from ..session.file_history import HistoryPart

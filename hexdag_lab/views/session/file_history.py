@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, cast
 
 from ...core.base.errors import HexdagError
-from ...lab.history.history import FileHistory
+from ...file_changes.history.history import FileHistory
 from ..model.messages import HistoryRequest, ShownParts, ToPage, ToServer
 from .followed_file import FollowedFile
 from .updates import REFRESH_INTERVAL, Updates

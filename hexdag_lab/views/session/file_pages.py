@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from ...core.base.errors import HexdagError, StoreUnavailable
+from ...file_changes.histories import file_histories
 from ...lab import Run
-from ...lab.histories import file_histories
 from ...lab.lab import connection_of
 from ...lab.run_index import RunRow
 from ...lab.source_check import plan_of

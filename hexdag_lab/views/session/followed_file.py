@@ -12,9 +12,9 @@ from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
 from ...core.studies.file_plan import FilePlan
-from ...lab.history.code import FileCode
-from ...lab.history.history import FileHistory
-from ...lab.history.reading import read_code
+from ...file_changes.history.code import FileCode
+from ...file_changes.history.history import FileHistory
+from ...file_changes.history.reading import read_code
 from ...plain_files.source.cell_names import prompts_of
 from ...plain_files.source.waves.marks import MarkedCells
 from ...plain_files.source.waves.progress import running_position

@@ -10,8 +10,8 @@ from typing import cast
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.proposals.proposal import run_of
 from ...core.studies.terms import parent_of
+from ...file_changes.history.answers import answers_for
 from ...lab import Run
-from ...lab.history.answers import answers_for
 from ...lab.lab import connection_of, study_ids
 from ...lab.run_index import RunRow
 from ..model.changed_rows import add_row_texts

@@ -10,8 +10,8 @@ from functools import partial
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
+from ...file_changes.history.pulls import write_version
 from ...lab import ProposalHandle, Run, Study
-from ...lab.history.pulls import write_version
 from ...lab.kernel import current_shell
 from ...lab.lab import connection_of, lab_of
 from ...lab.run import run_holding

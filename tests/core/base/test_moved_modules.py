@@ -22,6 +22,7 @@ def test_every_former_name_leads_to_a_module():
         ("plain_files.probes.later_rows", "plain_files.probes.later_rows"),
         ("core.studies.terms", "core.votes.study"),
         ("built_in_agents.tuner.agent", "tuner.agent"),
+        ("file_changes.history.settings", "lab.history.settings"),
     ],
 )
 def test_a_digest_has_the_first_name_of_a_module_however_often_it_has_moved(today, first):
@@ -37,6 +38,9 @@ def test_a_digest_has_the_first_name_of_a_module_however_often_it_has_moved(toda
         ("plain_files.running", "NestedImprove", "plain_files.running.execution.running"),
         ("core.votes.study", "StudyNote", "core.evidence.study_note"),
         ("built_in_agents", "default_agents", "built_in_agents.listing"),
+        ("lab.history.code", "FileCode", "file_changes.history.code"),
+        ("lab.histories", "open_history", "file_changes.histories"),
+        ("lab.tidying.tidy", "tidy", "file_changes.tidying.tidy"),
     ],
 )
 def test_a_pickle_with_a_former_name_gives_todays_object(stored, name, today):

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from ....core.evidence.file_check import BaseComparison
 from ....core.evidence.verdict_rule import FIRST_USES
-from ....lab.history.settings import UNKNOWN, FileSettings
+from ....file_changes.history.settings import UNKNOWN, FileSettings
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, PlannedFile, Reporter
 from ..version_runs.process import FirstScore, VersionJob, is_filtered_by_label

@@ -6,7 +6,7 @@ from math import isclose
 from typing import NamedTuple
 
 from ....core.dag.forms.seeds import dump_with_seeds, dump_without_seeds
-from ....lab.history.code import statement_keys
+from ....file_changes.history.code import statement_keys
 from ...rows.labels import are_equal
 from ...running.first_run.her_number import NEGLIGIBLE, TOLERANCE
 from ...source.bases.base_code import BaseCode

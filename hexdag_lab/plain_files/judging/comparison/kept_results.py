@@ -9,8 +9,8 @@ from hashlib import sha256
 from pathlib import Path
 
 from ....core.runs.files import Files, Site, Stamp
-from ....lab.history.code import statement_keys
-from ....lab.history.settings import FileSettings, name_of, text_of
+from ....file_changes.history.code import statement_keys
+from ....file_changes.history.settings import FileSettings, name_of, text_of
 from ....worker.files.stamps import Disk
 from ....worker.files.watch import FileRead, stamps_of
 from ...source.bases.base_code import BaseCode

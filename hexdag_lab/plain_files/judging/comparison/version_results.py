@@ -11,7 +11,7 @@ from pathlib import Path
 from queue import SimpleQueue
 
 from ....core.base.errors import Refused
-from ....lab.history.settings import text_of
+from ....file_changes.history.settings import text_of
 from ...facts.variant import Variant
 from ...running.confinement.child import CellProcess
 from ...running.confinement.private_copy import project_folders

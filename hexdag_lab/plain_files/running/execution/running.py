@@ -21,7 +21,7 @@ from typing import Any
 
 from ....core.dag.code.slicing import bound_by
 from ....core.dag.code.syntax import ImportStatement, attribute_chain, name_nodes, run_at_once
-from ....lab.history.own_calls import ENTRY_POINTS
+from ....file_changes.history.own_calls import ENTRY_POINTS
 from ...source.cells import CellStatement
 from ..confinement.child import INSIDE
 from .colab import colab_imports

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ....core.dag.cells import Prompts
-from ....lab.history.code import FileCode
-from ....lab.history.settings import UNKNOWN, FileSettings, text_of
+from ....file_changes.history.code import FileCode
+from ....file_changes.history.settings import UNKNOWN, FileSettings, text_of
 
 
 class BaseCode(NamedTuple):

@@ -8,8 +8,8 @@ from pathlib import PurePath
 
 from ....core.base.wording import listed
 from ....core.dag.forms.seeds import is_seed
-from ....lab.history.code import FileCode, changed_settings, has_same_statements
-from ....lab.history.settings import changed_variables, path_of, spell_name, text_of
+from ....file_changes.history.code import FileCode, changed_settings, has_same_statements
+from ....file_changes.history.settings import changed_variables, path_of, spell_name, text_of
 from ....worker.files.stamps import UNSTEADY
 from .base_code import BaseCode
 

@@ -13,11 +13,11 @@ from ....core.base.errors import Refused
 from ....core.dag.cells import is_notebook
 from ....core.evidence.finding import Finding, caution, remark
 from ....core.runs.files import Files, Site
-from ....lab.history.code import FileCode, changed_settings, has_same_statements, is_same_version
-from ....lab.history.history import FileHistory
-from ....lab.history.reading import read_code
-from ....lab.history.settings import path_of
-from ....lab.history.version import FileVersion
+from ....file_changes.history.code import FileCode, changed_settings, has_same_statements, is_same_version
+from ....file_changes.history.history import FileHistory
+from ....file_changes.history.reading import read_code
+from ....file_changes.history.settings import path_of
+from ....file_changes.history.version import FileVersion
 from ....worker.files.stamps import Disk
 from .base_code import BaseCode
 from .base_settings import spell_names, with_own_settings

@@ -12,9 +12,9 @@ from pathlib import Path
 
 from ....core.base.errors import Refused
 from ....core.dag.cells import statements_of
-from ....lab.history.code import FileCode
-from ....lab.history.paired import cells_as, present_cells
-from ....lab.history.settings import (
+from ....file_changes.history.code import FileCode
+from ....file_changes.history.paired import cells_as, present_cells
+from ....file_changes.history.settings import (
     ARGUMENTS,
     MAX_SETTINGS_BYTES,
     FileSettings,

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ....core.dag.cells import is_notebook
 from ....core.dag.code.syntax import ImportStatement, has_no_effect, lines_of
-from ....lab.history.own_calls import sort_cells
+from ....file_changes.history.own_calls import sort_cells
 from ..cells import CellStatement, PlainFile
 
 MIN_PARAGRAPHS = 3  #: with fewer, her blank lines tell nothing of the steps of her script

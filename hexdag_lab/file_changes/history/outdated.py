@@ -11,7 +11,7 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
 from ...core.dag.cells import Prompts, is_notebook, place
 from ...core.dag.code.syntax import assigned, attribute_chain, bound_by, string_of
-from ..pull.notebook_json import cells_of
+from ...lab.pull.notebook_json import cells_of
 from .code import FileCode, changed_modules, changed_settings, keys_by_cell, statement_keys
 from .own_calls import sort_cells
 

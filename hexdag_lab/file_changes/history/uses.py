@@ -10,7 +10,7 @@ from collections.abc import Hashable, Iterable, Iterator
 
 from ...core.machine.state import RunState
 from ...core.studies.plan_parts import HoldoutUses
-from ..source_check import plan_of
+from ...lab.source_check import plan_of
 from .code import statement_keys
 from .log import HistoryLog
 from .old_runs import state_of

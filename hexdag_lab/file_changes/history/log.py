@@ -23,9 +23,9 @@ from ...core.evidence.file_history import (
     HistoryEvent,
     StoredCode,
 )
+from ...lab.connection.connection import Connection
 from ...ports import Row
 from ...runtime.journal.file_journal import HistoryEntry, HistoryHead, append_rows, read_index, read_rows, write_index
-from ..connection.connection import Connection
 from .code import FileCode
 from .locating import entry_at, entry_of, free_id
 from .old_runs import OldVersion, old_versions

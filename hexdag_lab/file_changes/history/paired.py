@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from ...core.base.errors import Refused
 from ...core.dag.cells import is_notebook
-from ..pull.cells import SourceCell
-from ..pull.changed_cells import FileEdit, cells_that_run, paired_edit, read_cells, read_document
-from ..pull.documents import document_of
-from ..pull.pairs import paired_with
+from ...lab.pull.cells import SourceCell
+from ...lab.pull.changed_cells import FileEdit, cells_that_run, paired_edit, read_cells, read_document
+from ...lab.pull.documents import document_of
+from ...lab.pull.pairs import paired_with
 from .code import statement_keys
 from .settings import text_of
 
@@ -97,7 +97,7 @@ def _script_cells(text: str) -> Iterator[str | None]:
 
 def edits_of_pair(of_file: Sequence[FileEdit], path: Path) -> tuple[list[FileEdit], list[str]]:
     """Return the edits of a restore for both halves of a pair, and name each half that stays old. Raises `Refused`."""
-    from ..pull.pull import with_pair  # libcst is slow to load
+    from ...lab.pull.pull import with_pair  # libcst is slow to load
 
     present = present_cells(path) if path.exists() else PresentCells({})
     if present.source is None:

@@ -10,11 +10,11 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.cli.main import main
-from hexdag_lab.lab.histories import file_histories, history_lab, open_history, store_of_history
-from hexdag_lab.lab.history.code import FileCode
-from hexdag_lab.lab.history.reading import read_code
+from hexdag_lab.file_changes.histories import file_histories, history_lab, open_history, store_of_history
+from hexdag_lab.file_changes.history.code import FileCode
+from hexdag_lab.file_changes.history.reading import read_code
 from hexdag_lab.lab.lab import DEFAULT_STORE
-from tests.lab.history.files import check_of, record, write
+from tests.file_changes.history.files import check_of, record, write
 from tests.plain_files.samples import notebook_text
 
 JOB = "".join(f"step_{number}()\n" for number in range(5)) + "fit(depth=1)\n"

@@ -13,7 +13,7 @@ from ...core.dag.cells import CELLS
 from ...core.dag.regions import changed_regions
 from ...core.evidence.file_history import VersionOrigin
 from ...core.machine.state import RunState, Version
-from ..pull.commit_subject import authors_of
+from ...lab.pull.commit_subject import authors_of
 from .code import FileCode, changed_settings, code_lines, is_prose
 from .log import HistoryLog
 from .old_runs import state_of
@@ -61,7 +61,7 @@ def credit_for(log: HistoryLog, old: FileCode, new: FileCode) -> Credit:
 
 
 def _versions_to_pull(state: RunState) -> Sequence[Version]:
-    from ..pull.pull import versions_to_pull  # libcst is slow to load
+    from ...lab.pull.pull import versions_to_pull  # libcst is slow to load
 
     return versions_to_pull(state)
 

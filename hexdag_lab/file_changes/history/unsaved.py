@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...core.base.errors import Refused
-from ..kernel import current_shell
-from ..pull.changed_cells import read_document
+from ...lab.kernel import current_shell
+from ...lab.pull.changed_cells import read_document
 from .code import keys_by_cell
 from .version import FileVersion
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from ...core.dag.cells import Prompts
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of, tree_bytes
-from ..source_check import begins_with
+from ...lab.source_check import begins_with
 from .own_calls import sort_cells
 from .settings import UNKNOWN, FileSettings, changed_between, read_by_only_one
 

@@ -4,8 +4,8 @@ import json
 
 from hexdag_lab.core.evidence.evidence import Evidence
 from hexdag_lab.core.evidence.file_check import BaseComparison, FileCheck, MainScore
-from hexdag_lab.lab.histories import open_history
-from hexdag_lab.lab.history.reading import read_code
+from hexdag_lab.file_changes.histories import open_history
+from hexdag_lab.file_changes.history.reading import read_code
 from tests.plain_files.samples import notebook_text
 
 

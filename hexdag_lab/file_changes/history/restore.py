@@ -17,8 +17,8 @@ from ...core.base.safe_text import safe_line
 from ...core.base.wording import listed
 from ...core.dag.cells import is_notebook
 from ...core.evidence.file_history import FileBytesSaved
-from ..pull.changed_cells import FileEdit
-from ..pull.interrupted import recover
+from ...lab.pull.changed_cells import FileEdit
+from ...lab.pull.interrupted import recover
 from .code import FileCode, changed_settings
 from .edits import edits_to
 from .log import HistoryLog
@@ -80,7 +80,7 @@ def _spell(verb: str, number: int, command: Sequence[str]) -> str:
 
 def restore(log: HistoryLog, version: FileVersion, *, by: str | None, open_cells: Sequence[str] | None) -> Restored:
     """Write the code of a version, as a new one: see `FileHistory.restore`."""
-    from ..pull.pull import write_edits  # libcst is slow to load
+    from ...lab.pull.pull import write_edits  # libcst is slow to load
 
     path = log.path
     notes = recover(path.parent)

@@ -13,7 +13,7 @@ from ...core.base.errors import HexdagError
 from ...core.dag.cells import Prompts, statements_of
 from ...core.dag.code.own_code import THIS, is_library_file, package_of
 from ...core.dag.code.syntax import attribute_chain, string_of
-from ..pull.changed_cells import read_cells
+from ...lab.pull.changed_cells import read_cells
 from .code import FileCode
 from .paired import present_cells
 

@@ -14,8 +14,8 @@ from ...core.dag.cells import is_notebook
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
 from ...core.studies.plan_parts import WholeFile
-from ..pull.changed_cells import read_cells
-from ..pull.notebook_json import cells_of
+from ...lab.pull.changed_cells import read_cells
+from ...lab.pull.notebook_json import cells_of
 from .kinds import ALL_KINDS, mentions
 from .stale import lines_about_models
 

@@ -10,8 +10,8 @@ from contextlib import nullcontext
 from ...core.base.errors import HexdagError
 from ...core.evidence.file_history import ColumnAnswered
 from ...core.machine.state import RunState
-from ..connection.connection import Connection
-from ..source_check import plan_of, present_path
+from ...lab.connection.connection import Connection
+from ...lab.source_check import plan_of, present_path
 from .log import HistoryLog
 
 _log = logging.getLogger(__name__)

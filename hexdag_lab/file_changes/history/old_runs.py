@@ -20,10 +20,10 @@ from ...core.evidence.file_history import FileVersionScored, RecordedScore, Vers
 from ...core.machine.state import RunState, Version
 from ...core.studies.file_plan import FilePlan
 from ...core.studies.terms import is_study, parent_of
-from ..connection.connection import Connection
-from ..pull.region_merge import script_versions
-from ..run_index import run_rows
-from ..source_check import has_same_code, plan_of, present_path
+from ...lab.connection.connection import Connection
+from ...lab.pull.region_merge import script_versions
+from ...lab.run_index import run_rows
+from ...lab.source_check import has_same_code, plan_of, present_path
 from .code import FileCode, is_same_version
 from .proposals import approved_change, score_of_plan
 from .reading import read_code

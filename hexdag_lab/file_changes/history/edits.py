@@ -15,10 +15,10 @@ from ...core.base.secrets import HIDDEN, is_same_but_for_masks
 from ...core.dag.cells import is_notebook
 from ...core.dag.code.secrets import masked_code
 from ...core.dag.code.syntax import lines_of
-from ..pull.cells import SourceCell
-from ..pull.changed_cells import FileEdit, cells_that_run, encode_script, read_document
-from ..pull.documents import Document, document_of
-from ..pull.notebook_json import with_cells, without_outputs
+from ...lab.pull.cells import SourceCell
+from ...lab.pull.changed_cells import FileEdit, cells_that_run, encode_script, read_document
+from ...lab.pull.documents import Document, document_of
+from ...lab.pull.notebook_json import with_cells, without_outputs
 from .code import FileCode, code_lines, is_same_version, statement_keys
 from .diffs import head_like
 from .old_runs import BELOW

@@ -9,8 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from ...core.base.errors import HexdagError
+from ...lab.pull.changed_cells import read_cells
 from ...runtime.journal.file_journal import HistoryEntry, present_path
-from ..pull.changed_cells import read_cells
 from .code import FileCode, statement_keys
 
 MIN_SHARED = 0.6  #: of their statements, for a new file to be one that is gone; git takes half of the bytes

@@ -26,8 +26,8 @@ from ...core.evidence.file_history import (
 )
 from ...core.evidence.finding import first_mistake
 from ...core.studies.plan_parts import HoldoutUses
-from ..kernel import in_kernel, public_names
-from ..tracebacks import short_refusals
+from ...lab.kernel import in_kernel, public_names
+from ...lab.tracebacks import short_refusals
 from .code import FileCode
 from .log import HistoryLog
 from .recording import record_code, record_score

@@ -9,8 +9,8 @@ import pytest
 from hexdag_lab.core.dag.tidying import Tidying
 from hexdag_lab.core.evidence.finding import findings_in
 from hexdag_lab.core.studies.plan_parts import CodeContext
-from hexdag_lab.lab.tidying.tidy import tidy
-from hexdag_lab.lab.tidying.whole_file import read_whole_file
+from hexdag_lab.file_changes.tidying.tidy import tidy
+from hexdag_lab.file_changes.tidying.whole_file import read_whole_file
 
 #: `«old→new»` is what tidying changes, and `‹old→new›` what the agent does.
 TIDIED, EDITED = re.compile(r"«(.*?)→(.*?)»", re.DOTALL), re.compile(r"‹(.*?)→(.*?)›", re.DOTALL)

@@ -12,17 +12,17 @@ from pathlib import Path
 from typing import Self
 
 from ..core.dag.cells import is_notebook
+from ..lab.connection import registry
+from ..lab.connection.blob_users import sqlite_path
+from ..lab.connection.connection import Connection
+from ..lab.connection.paths import address_of, key_of
+from ..lab.lab import DEFAULT_STORE, Lab, connection_of
 from ..ports import Store
 from ..runtime.journal.file_journal import present_path, read_index
 from ..runtime.stores import checked_store
-from .connection import registry
-from .connection.blob_users import sqlite_path
-from .connection.connection import Connection
-from .connection.paths import address_of, key_of
 from .history.history import FileHistory
 from .history.log import HistoryLog
 from .history.old_runs import studied_files
-from .lab import DEFAULT_STORE, Lab, connection_of
 
 MAX_FOLDERS_UP = 4  #: from a file, in which its lab is looked for
 _DEFAULT_FILE = DEFAULT_STORE.removeprefix("sqlite:///")

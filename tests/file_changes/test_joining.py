@@ -5,9 +5,9 @@ from types import SimpleNamespace
 import pytest
 
 from hexdag_lab.core.studies.plan_parts import CodeContext, WholeFile
+from hexdag_lab.file_changes.tidying.tidy import loses_member
 from hexdag_lab.lab.pull.region_merge import merge_blocks
-from hexdag_lab.lab.tidying.tidy import loses_member
-from tests.lab.test_tidying import FOREST, change_of, listed, tidied
+from tests.file_changes.test_tidying import FOREST, change_of, listed, tidied
 
 HERS = f"«{FOREST}→RandomForestClassifier()»"
 SVM = "svm = SVC()\nsvm_acc = svm.score(T)"

@@ -13,11 +13,11 @@ from ...core.dag.cells import ANSWERS, CELLS, NEW_CALLS, cells_in, files_in, has
 from ...core.evidence.file_history import AnswersRecorded, RecordedScore
 from ...core.machine.state import RunState
 from ...core.studies.prompt_literals import is_code
-from ..connection.connection import Connection
-from ..pull import pull as files
-from ..pull.changed_cells import cells_that_run
-from ..pull.documents import document_of
-from ..source_check import changed_sources, plan_of
+from ...lab.connection.connection import Connection
+from ...lab.pull import pull as files
+from ...lab.pull.changed_cells import cells_that_run
+from ...lab.pull.documents import document_of
+from ...lab.source_check import changed_sources, plan_of
 from .authors import versions_missing_in
 from .code import FileCode, is_same_version
 from .log import HistoryLog

@@ -12,8 +12,8 @@ from ...core.evidence.file_history import RecordedScore
 from ...core.evidence.finding import first_mistake
 from ...core.machine.state import RunState, Version
 from ...core.studies.file_plan import FilePlan
-from ..pull.commit_subject import authors_of, title_of_versions
-from ..source_check import plan_of
+from ...lab.pull.commit_subject import authors_of, title_of_versions
+from ...lab.source_check import plan_of
 
 
 class ApprovedChange(NamedTuple):

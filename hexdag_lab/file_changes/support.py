@@ -1,0 +1,36 @@
+"""Gives the lab what the run of a file needs, through `core/base/file_hook.py`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ..core.machine.state import RunState
+from ..core.studies.plan_parts import HoldoutUses
+from ..lab.connection.connection import Connection
+from ..lab.file_support import FileSupport
+from .history.answers import answers_for, log_of, remember, remember_approval
+from .history.old_runs import text_of_run
+from .history.uses import find_uses_beside
+from .tidying.tidy import tidy
+
+if TYPE_CHECKING:
+    from ..lab.pull.pull import Pulled
+
+
+def present_uses(connection: Connection, run: RunState, known: HoldoutUses) -> HoldoutUses:
+    """Return the uses of a study's test rows, with those that its file has had since the `known` ones."""
+    log = log_of(connection, run)
+    if log is None:
+        return known
+    return find_uses_beside(log, run.run, known)
+
+
+def pull_and_record(connection: Connection, run: RunState, target: Path) -> Pulled:
+    """Write a run's changes into its file, as a version in that file's history."""
+    from .history.pulls import pull  # libcst is slow to load
+
+    return pull(connection, run, target, check=False)
+
+
+SUPPORT = FileSupport(answers_for, remember, remember_approval, present_uses, text_of_run, pull_and_record, tidy)

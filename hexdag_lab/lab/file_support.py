@@ -1,0 +1,48 @@
+"""What the run of a notebook or script needs from `file_changes`, which stands above the lab."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
+
+from ..core.base import file_hook
+from ..core.dag.regions import RegionTexts
+from ..core.dag.tidying import Tidying
+from ..core.machine.state import RunState
+from ..core.studies.file_plan import FilePlan
+from ..core.studies.plan_parts import HoldoutUses
+from .connection.connection import Connection
+
+if TYPE_CHECKING:
+    from .pull.pull import Pulled  # libcst is slow to load
+
+
+class _Tidy(Protocol):
+    def __call__(
+        self,
+        plan: FilePlan,
+        old: RegionTexts,
+        parent: RegionTexts,
+        new: RegionTexts,
+        earlier: Tidying,
+        *,
+        is_built_in: bool,
+    ) -> Tidying: ...
+
+
+class FileSupport(NamedTuple):
+    """The functions of these names in `file_changes`."""
+
+    answers_for: Callable[[Connection, RunState], dict[str, bool]]
+    remember: Callable[[Connection, RunState, Iterable[str], bool, str], None]
+    remember_approval: Callable[[Connection, RunState, str, str], None]
+    present_uses: Callable[[Connection, RunState, HoldoutUses], HoldoutUses]
+    text_of_run: Callable[[RunState, int], str]
+    pull_and_record: Callable[[Connection, RunState, Path], Pulled]
+    tidy: _Tidy
+
+
+def file_support() -> FileSupport:
+    """Return the support for files. The first call imports it, so the run of a graph should make none."""
+    return cast(FileSupport, file_hook.load())
