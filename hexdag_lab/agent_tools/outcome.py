@@ -42,11 +42,13 @@ class OutcomeText(NamedTuple):
 
 def outcome_of(state: RunState, proposal: Proposal, viewer: str | None = None) -> OutcomeText:
     """The result of a proposal so far, with the ballots that `viewer` may see."""
-    ballots = [ballot for ballot in proposal.seen_by(viewer or proposal.by, state.policy) if ballot.present]
+    ballots = [
+        ballot for ballot in proposal.seen_by(viewer or proposal.by, state.policy_for(proposal)) if ballot.present
+    ]
     ballots = [ballot for ballot in ballots if ballot.choice is not Choice.SEALED]
     votes = [_vote(ballot) for ballot in ballots]
     if not proposal.terminal:
-        needs = ", ".join(proposal.tally(state.policy, state.at).needs) or "nobody in particular"
+        needs = ", ".join(proposal.tally(state.policy_for(proposal), state.at).needs) or "nobody in particular"
         text = f"{proposal.id} is {proposal.state}: it waits for {needs}"
         if misfit := isinstance(conflict := proposal.changeset.rebase(state.dag), Conflict):
             text += f", but does not fit version {state.version} any more: {conflict}"

@@ -204,7 +204,7 @@ def needed(state: RunState, proposal: Proposal) -> str:
     """The people that a proposal waits for; empty if it also waits for others, such as an agent."""
     if proposal.state is not ProposalState.OPEN or any(ask.proposal == proposal.id for ask in unasked(state)):
         return ""
-    needs = proposal.tally(state.policy, state.at).needs
+    needs = proposal.tally(state.policy_for(proposal), state.at).needs
     humans = {name for name, seat in state.seats.items() if seat.human and seat.votes is None}
     return needed_for(state, proposal).words() if set(needs) <= humans else ""
 
@@ -218,4 +218,7 @@ def to_answer(state: RunState, question: Question) -> str:
 
 def undecided(state: RunState, proposal: Proposal, now: float) -> bool:
     """Whether a proposal is open to votes, and no deadline has passed since that decides it."""
-    return proposal.state is ProposalState.OPEN and proposal.tally(state.policy, now).opinion.verdict is Verdict.PENDING
+    return (
+        proposal.state is ProposalState.OPEN
+        and proposal.tally(state.policy_for(proposal), now).opinion.verdict is Verdict.PENDING
+    )

@@ -209,7 +209,9 @@ def _proposals(state: RunState) -> Iterator[str]:
         if proposal.state is ProposalState.APPLIED and any(not check.ok for check in proposal.checks):
             yield f"{proposal.id} was applied against its checks"
         if proposal.state is ProposalState.APPLIED and proposal.electorate is not None:
-            opinion = opinion_of(state.policy, proposal.cast(), proposal.electorate, proposal.decided_at or 0.0)
+            opinion = opinion_of(
+                state.policy_for(proposal), proposal.cast(), proposal.electorate, proposal.decided_at or 0.0
+            )
             if opinion.verdict not in (Verdict.YES, Verdict.NONE):
                 yield f"{proposal.id} was applied, but its ballots say {opinion.verdict}"
         if proposal.terminal and (proposal.decided_at is None or not proposal.decided_by):

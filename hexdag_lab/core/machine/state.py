@@ -24,7 +24,7 @@ from ..runs.region import Reach
 from ..runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from ..runs.value import Kept
 from ..votes.agent import Seat
-from ..votes.policies.people import deadline_of, opinion_of
+from ..votes.policies.people import HumanApproval, deadline_of, opinion_of
 from ..votes.policies.presets import solo as _solo
 from ..votes.policy import Electorate, Policy, Verdict
 from ..votes.trust import Trust
@@ -243,6 +243,10 @@ class RunState(NamedTuple):
 
         return [self.dag.nodes[name] for name, rec in self.nodes.items() if name in self.dag and not is_there(rec)]
 
+    def policy_for(self, proposal: Proposal) -> Policy:
+        """The policy that decides a proposal. The run's own never decides a tool call."""
+        return self.policy if proposal.call is None else HumanApproval()
+
     def open_proposals(self) -> Iterator[Proposal]:
         """Proposals that are not decided, the most urgent first."""
         found = [self.proposals[id_] for id_ in self.open]
@@ -294,11 +298,12 @@ class RunState(NamedTuple):
 
     def _deadline(self, proposal: Proposal, electorate: Electorate) -> list[float]:
         """The next deadline of an open proposal; a deadline that has passed counts until it is handled."""
-        first = deadline_of(self.policy, electorate)
+        policy = self.policy_for(proposal)
+        first = deadline_of(policy, electorate)
         if first is not None and first <= self.at:
-            opinion = opinion_of(self.policy, proposal.cast(), electorate, self.at)
+            opinion = opinion_of(policy, proposal.cast(), electorate, self.at)
             if opinion.verdict is Verdict.PENDING:
-                first = deadline_of(self.policy, electorate, self.at)
+                first = deadline_of(policy, electorate, self.at)
         return [] if first is None else [first]
 
     def spent(self) -> Fraction:

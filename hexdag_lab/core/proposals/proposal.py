@@ -29,6 +29,7 @@ from ..votes.policies.people import opinion_of
 from ..votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
 from ..votes.signed import Proof
 from .steer import End, Steer
+from .tool_call import ProposedCall
 
 AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
 MANY_NODES = 10  #: with this many nodes or more, a title gives their number
@@ -292,6 +293,7 @@ class Proposal:
     voided       the voter of each ballot that no longer counts, because the proposal needed a new vote
     portable     of a node's change: the digest by which a study knows it again; empty up to release 0.5
     in_dollars   whether the cost in `raises` is money, because no node of the run declared a cost
+    call         a call of a tool, instead of a change of the graph
     """
 
     id: str
@@ -339,6 +341,7 @@ class Proposal:
     voided: tuple[str, ...] = ()
     portable: bytes = b""
     in_dollars: bool = False
+    call: ProposedCall | None = None
 
     @property
     def increase(self) -> str:
@@ -357,7 +360,7 @@ class Proposal:
         """The name to show. It differs from `by` for a fix, a node without an agent, and people's work in a study."""
         if self.by == EXECUTOR and self.fix is not None:
             return "check"
-        if self.by == EXECUTOR and self.node:
+        if self.node and (self.by == EXECUTOR or self.call is not None):
             return self.node
         if self.by != THE_STUDY or self.evidence is None or not self.evidence.steps:
             return self.by
@@ -382,7 +385,7 @@ class Proposal:
     @property
     def changes_graph(self) -> bool:
         """Whether it becomes a version of the graph once it is applied."""
-        return self.raises is None and self.steers is None
+        return self.raises is None and self.steers is None and self.call is None
 
     @property
     def opens(self) -> StudyTerms | None:
@@ -396,7 +399,9 @@ class Proposal:
 
     @property
     def kind(self) -> str:
-        """Its kind: see `kind_of`, or "budget", "move", "cancel" or "study"."""
+        """Its kind: see `kind_of`, or "budget", "move", "cancel", "study" or "tool_call"."""
+        if self.call is not None:
+            return "tool_call"
         if self.opens is not None or self.extends is not None:
             return "study"
         if self.steers is not None:
@@ -406,6 +411,8 @@ class Proposal:
     @property
     def summary(self) -> str:
         """One line: "+3 nodes, +1 edge", "the budget raised by 3.00", "train moves to w1"."""
+        if self.call is not None:
+            return str(self.call)
         if self.steers is not None:
             return str(self.steers)
         if self.fix is not None:
@@ -425,6 +432,8 @@ class Proposal:
     @property
     def action(self) -> str:
         """A title with a verb and names: "add fit_10 … fit_15"."""
+        if self.call is not None:
+            return f"call {self.call}"
         if not self.changes_graph:
             return str(self.steers) if self.raises is None else f"raise the budget by {self.increase}"
         if self.fix is not None:

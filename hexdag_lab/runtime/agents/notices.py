@@ -80,7 +80,7 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
         electorate = proposal.electorate
         if proposal.state is not ProposalState.OPEN or electorate is None:
             continue
-        due = deadline_of(state.policy, electorate, now)
+        due = deadline_of(state.policy_for(proposal), electorate, now)
         for seat in needed(state, proposal, electorate, now):
             yield _notice(NoticeKind.NEEDED, state, proposal, seat, now, due)
             if due is not None and now >= remind_at(seat, electorate.opened_at, due):
@@ -107,7 +107,7 @@ def _study_notices(state: RunState, study: StudyState, since: float) -> Iterator
 
 def needed(state: RunState, proposal: Proposal, electorate: Electorate, now: float) -> list[Seat]:
     """The people whose ballots could still decide it; none while a function that could also decide is being called."""
-    wanted = set(proposal.tally(state.policy, now).needs)
+    wanted = set(proposal.tally(state.policy_for(proposal), now).needs)
     seats = [seat for seat in electorate.seats if seat.id in wanted]
     return [seat for seat in seats if seat.human] if all(seat.votes is None for seat in seats) else []
 
@@ -138,7 +138,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
         "effect": None if proposal.effect is None else str(proposal.effect),
         "new_code": list(new_code(state, proposal)[:MOST_NAMES]),
         "set_by_hand": [*set_by_hand(proposal.changeset), *sorted(proposal.changeset.inputs)][:MOST_NAMES],
-        "tally": proposal.tally(state.policy, now, seat.id).text,
+        "tally": proposal.tally(state.policy_for(proposal), now, seat.id).text,
         "opened_at": opened,
         "deadline": due,
         "otherwise": seat.otherwise and seat.otherwise.value,

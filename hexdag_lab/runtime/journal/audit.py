@@ -160,7 +160,7 @@ def _file_changes(state: RunState) -> Iterator[FileChange]:
 def _change_of(state: RunState, proposal: Proposal) -> str:
     if proposal.fix is not None or (proposal.evidence is not None and proposal.evidence.is_of_file):
         return title_of(state, proposal)
-    return proposal.summary if proposal.kind == "study" else proposal.changeset.summary
+    return proposal.summary if proposal.kind in ("study", "tool_call") else proposal.changeset.summary
 
 
 def _with_study(report: AuditReport, study: AuditReport, disagreements: tuple[AuditFinding, ...]) -> AuditReport:
@@ -406,7 +406,7 @@ class _Audit:
             p.at, p.id, sent, p.by, p.reason, priority, p.apply_from, p.raises, p.in_reply_to, proof=p.proof,
             steers=p.steers, notebook=p.notebook or "", node=p.node or "", fix=p.fix,
         )  # fmt: skip
-        asks = p.by == ASKER and p.raises is not None and p.proof is None
+        asks = p.by == ASKER and p.kind in ("budget", "tool_call") and p.proof is None
         if p.evidence is not None:
             proof = self._by_study(seq, p, p.evidence.study)
         else:
@@ -515,9 +515,10 @@ class _Audit:
     def _default(self, event: ev.BallotCast) -> str:
         """The proof of a ballot that a deadline has cast: the deadline has passed, and the voter had chosen this
         default."""
-        b, electorate = event.ballot, self.state.proposals[event.proposal].electorate
+        proposal = self.state.proposals[event.proposal]
+        b, electorate = event.ballot, proposal.electorate
         seat = next((seat for seat in electorate.seats if seat.id == b.voter), None) if electorate else None
-        due = deadline_of(self.state.policy, electorate) if electorate else None
+        due = deadline_of(self.state.policy_for(proposal), electorate) if electorate else None
         if seat is not None and seat.otherwise == b.choice and due is not None and b.at >= due:
             return "default of its voter"
         self.wrong(event.seq, f"the ballot of {b.voter}: the deadline had not passed, or the voter had no such default")
@@ -547,11 +548,11 @@ class _Audit:
 
     def _approved(self, event: ev.ProposalApproved) -> None:
         proposal = self.state.proposals[event.proposal]
-        if missing := sorted({own.name for own in own_parts(self.state.policy) if own.loaded is None}):
+        if missing := sorted({own.name for own in own_parts(self.state.policy_for(proposal)) if own.loaded is None}):
             note = f"the policy has custom code ({', '.join(missing)}), so its decisions were not checked"
             self.notes += [] if note in self.notes else [note]
             return
-        verdict = proposal.tally(self.state.policy, event.at).opinion.verdict
+        verdict = proposal.tally(self.state.policy_for(proposal), event.at).opinion.verdict
         if verdict not in (Verdict.YES, Verdict.NONE):
             self.wrong(event.seq, f"{proposal.id} was approved, although its ballots say {verdict.value}")
 

@@ -48,6 +48,7 @@ from ...worker.results.preview import NONE, Preview, preview_of
 from .call_list import CallList
 from .item_list import ItemList, ItemReader
 from .settings import defaults_of, flat, input_shown, inputs_of
+from .step_list import RecordedStep, proposed_step
 
 Read = Callable[[str, int, Kept], Any]
 """`read(node, fence, kept)`: the value of a result."""
@@ -204,7 +205,8 @@ class ProposalView:
 
     @property
     def kind(self) -> str:
-        """add_node, add_subgraph, replace_node, remove, rewire, composite, results, budget, move, cancel or study."""
+        """add_node, add_subgraph, replace_node, remove, rewire, composite, results, budget, move, cancel, study or
+        tool_call."""
         return self._proposal.kind
 
     @property
@@ -216,6 +218,12 @@ class ProposalView:
     def raises(self) -> Budget | None:
         """The increase of the budget that it asks for, instead of a change of the graph."""
         return self._proposal.raises
+
+    @property
+    def step(self) -> RecordedStep | None:
+        """The call of a tool that it asks for: node, item, name, arguments. None unless its kind is "tool_call"."""
+        call = self._proposal.call
+        return None if call is None else proposed_step(call)
 
     @property
     def evidence(self) -> Evidence | None:
@@ -329,13 +337,13 @@ class ProposalView:
     @property
     def tally(self) -> Tally:
         """The state of the vote: the voters, their weights, and what is still needed."""
-        return self._proposal.tally(self._state.policy, self._state.at, self._viewer)
+        return self._proposal.tally(self._state.policy_for(self._proposal), self._state.at, self._viewer)
 
     @property
     def deadline(self) -> float | None:
         """When it is decided automatically, in unix seconds."""
         electorate = self._proposal.electorate
-        return None if electorate is None else deadline_of(self._state.policy, electorate)
+        return None if electorate is None else deadline_of(self._state.policy_for(self._proposal), electorate)
 
     @property
     def at(self) -> float:
@@ -352,7 +360,7 @@ class ProposalView:
     @property
     def feedback(self) -> tuple[tuple[str, str], ...]:
         """The voter and the reason of each request for changes."""
-        seen = self._proposal.seen_by(self._viewer, self._state.policy)
+        seen = self._proposal.seen_by(self._viewer, self._state.policy_for(self._proposal))
         return tuple((b.voter, b.reason) for b in seen if b.choice == "request_changes")
 
     @property
@@ -665,7 +673,7 @@ def why_no_text(view: RunView, entry: CallEntry) -> str:
 
 def _may_be_sealed(state: RunState, entry: CallEntry, viewer: str) -> bool:
     """The answer of a voting model is its ballot."""
-    return any(p.at <= entry.at and p.sealed_to(viewer, state.policy) for p in state.open_proposals())
+    return any(p.at <= entry.at and p.sealed_to(viewer, state.policy_for(p)) for p in state.open_proposals())
 
 
 def why_private(view: RunView, entry: CallEntry) -> str:

@@ -52,7 +52,7 @@ PASSED = {
 
 def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> Card:
     """A proposal with everything that voters need to decide. Sealed ballots are shown as `viewer` may see them."""
-    tally = proposal.tally(state.policy, now, viewer)
+    tally = proposal.tally(state.policy_for(proposal), now, viewer)
     effect, reviewed = proposal.effect, review(state, proposal)
     deadline, settles = _deadline(state, proposal)
     estimated = effect is not None and (proposal.evidence is None or effect.cost > 0)  # a study has done the work
@@ -76,7 +76,7 @@ def card(state: RunState, proposal: Proposal, now: float, viewer: str = "") -> C
         "estimate": _estimate(state, proposal) if estimated else "",
         "outlook": _outlook(effect) if effect and estimated else "",
         "checks": _checks(proposal),
-        "votes": (*advice, *(vote_text(ballot, proposal, state.policy) for ballot in tally.ballots)),
+        "votes": (*advice, *(vote_text(ballot, proposal, state.policy_for(proposal)) for ballot in tally.ballots)),
         "tally": _tally(state, proposal, tally.opinion, viewer),
         "standing": (*standing(state, proposal, viewer), *_rivals(state, proposal)),
         "thread": _thread(state, proposal, viewer),
@@ -104,7 +104,7 @@ def _checks(proposal: Proposal) -> list[CheckData]:
 def _tally(state: RunState, proposal: Proposal, opinion: Opinion, viewer: str) -> str:
     """The state of a vote, with only those voters whose yes it waits for."""
     who = needed_for(state, proposal, viewer).words()
-    if not who or proposal.sealed_to(viewer, state.policy):
+    if not who or proposal.sealed_to(viewer, state.policy_for(proposal)):
         return opinion.text or MEANING[proposal.state]
     return ", ".join(filter(None, (progress_of(opinion), f"needs {who}")))
 
@@ -285,7 +285,7 @@ _SAME = "the same change, no further work lost"
 def waits_for_person(state: RunState, proposal: Proposal) -> bool:
     """Whether an open proposal needs the ballot of a person, rather than of an agent's function."""
     people = {name for name, seat in state.seats.items() if seat.human and seat.votes is None}
-    return not proposal.terminal and bool(people & set(proposal.tally(state.policy, state.at).needs))
+    return not proposal.terminal and bool(people & set(proposal.tally(state.policy_for(proposal), state.at).needs))
 
 
 def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[str, ...]:
@@ -503,10 +503,10 @@ def _deadline(state: RunState, proposal: Proposal) -> tuple[float | None, str]:
     electorate = proposal.electorate
     if electorate is None or proposal.state is not ProposalState.OPEN:
         return None, ""
-    at = deadline_of(state.policy, electorate)
+    at = deadline_of(state.policy_for(proposal), electorate)
     if at is None:
         return None, ""
-    verdict = opinion_of(state.policy, proposal.cast(), electorate, at).verdict
+    verdict = opinion_of(state.policy_for(proposal), proposal.cast(), electorate, at).verdict
     outcomes = {Verdict.YES: "approved automatically", Verdict.NO: "refused automatically"}
     return at, outcomes.get(verdict, "")
 
@@ -519,7 +519,9 @@ def whole(state: RunState, proposal: Proposal, viewer: str = "", *, mark: str = 
     texts = [(one.by, one.text, 0) for one in earlier[:-MOST_REMARKS]]
     texts += [(one.by, one.text, LONGEST_REASON) for one in earlier[-MOST_REMARKS:]]
     texts += [(proposal.proposer, proposal.reason, LONGEST_REASON)]
-    texts += [(ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy)]
+    texts += [
+        (ballot.voter, ballot.reason, LONGEST_VOTE) for ballot in proposal.seen_by(viewer, state.policy_for(proposal))
+    ]
     texts += [(adviser_name(advice), advice.reason, LONGEST_REASON) for advice in proposal.advice]
     cut = [f"{by}: {text}" for by, text, most in texts if len(text) > most]
     return "\n".join(mark + wording.plain(line) for text in cut for line in text.splitlines())

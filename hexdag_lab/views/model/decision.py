@@ -41,7 +41,7 @@ def decision(
     The API and `run.report` have these cards too, so the texts of changed rows come only `with_texts`."""
     shown = card_model.card(state, proposal, now, viewer)
     risk, share = tally.risk(state, proposal), tally.share(state, proposal, viewer)
-    votes, needed = proposal.tally(state.policy, now, viewer), needed_for(state, proposal, viewer)
+    votes, needed = proposal.tally(state.policy_for(proposal), now, viewer), needed_for(state, proposal, viewer)
     evidence, open_ = evidence_now(state, proposal), not proposal.terminal
     terms = study_terms_in(state, proposal)
     study = None if evidence is None else terms_of(state, evidence.study)
@@ -67,7 +67,7 @@ def decision(
         "routine": tally.is_routine(state, proposal) and is_narrow,
         "renewable": False,
         "added": added(proposal) if is_editable else None,
-        "ballots": [card_model.ballot_data(ballot, proposal, state.policy) for ballot in votes.ballots],
+        "ballots": [card_model.ballot_data(ballot, proposal, state.policy_for(proposal)) for ballot in votes.ballots],
         "advice": card_model.advice_data(proposal),
         "progress": progress_of(votes.opinion) if needed.names else shown["tally"],
         "waits": f"Waits for {needed.words(viewer)}" if needed.names else "",
@@ -102,7 +102,7 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
 
     It shows the votes that it had got, and what its renewal would do to the run as it is now."""
     old = state.proposals[renewal.renews]
-    ballots = [ballot for ballot in old.seen_by(viewer, state.policy) if ballot.present]
+    ballots = [ballot for ballot in old.seen_by(viewer, state.policy_for(old)) if ballot.present]
     card = decision(state, replace(renewal, state=ProposalState.OPEN), renewal.at, viewer)
     return card | {
         "id": old.id,
@@ -110,7 +110,7 @@ def expired(state: RunState, renewal: Proposal, viewer: str = "") -> dict[str, A
         "state": ProposalState.EXPIRED.value,
         "why": wording.clean(old.why, 300),
         "decided_at": old.decided_at,
-        "ballots": [card_model.ballot_data(ballot, old, state.policy) for ballot in ballots],
+        "ballots": [card_model.ballot_data(ballot, old, state.policy_for(old)) for ballot in ballots],
         "progress": "Votes from before it expired do not count again." if ballots else card["progress"],
         "deadline": None,
         "needs_you": False,

@@ -92,5 +92,7 @@ def unapplied(state: RunState) -> tuple[UnappliedRow, ...]:
 
 def _votes(proposal: Proposal, state: RunState) -> str:
     """Who voted how, without abstentions and absences."""
-    ballots = [b for b in proposal.seen_by("", state.policy) if b.choice not in (Choice.ABSTAIN, Choice.ABSENT)]
+    ballots = [
+        b for b in proposal.seen_by("", state.policy_for(proposal)) if b.choice not in (Choice.ABSTAIN, Choice.ABSENT)
+    ]
     return ", ".join(f"{clean(b.voter, 40)} {b.choice.value.replace('_', ' ')}" for b in ballots)

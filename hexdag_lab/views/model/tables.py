@@ -72,7 +72,7 @@ def _agent(state: RunState, seat: Seat, standing: Standing | None) -> _Row:
 def _ballots(state: RunState, seat: Seat) -> str | TableCell:
     """An agent's ballots by choice. It also says what became of the votes for which an agent was asked in vain."""
     proposals = list(state.proposals.values())
-    ballots = Counter(b.choice for p in proposals for b in p.seen_by("", state.policy) if b.voter == seat.id)
+    ballots = Counter(b.choice for p in proposals for b in p.seen_by("", state.policy_for(p)) if b.voter == seat.id)
     parts = [f"{count} {choice.value.replace('_', ' ')}" for choice, count in sorted(ballots.items())]
     if voided := sum(p.voided.count(seat.id) for p in proposals):
         parts.append(f"{voided} void after a new vote")

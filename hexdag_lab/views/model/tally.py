@@ -30,9 +30,9 @@ class Share(NamedTuple):
 def share(state: RunState, proposal: Proposal, viewer: str = "") -> Share | None:
     """The shares of a vote by weight; None if the policy has no weights, or the ballots are sealed to the viewer."""
     electorate = proposal.electorate
-    if electorate is None or proposal.sealed_to(viewer, state.policy):
+    if electorate is None or proposal.sealed_to(viewer, state.policy_for(proposal)):
         return None
-    for leaf in leaves(state.policy):
+    for leaf in leaves(state.policy_for(proposal)):
         if isinstance(leaf, Supermajority):
             c = count(proposal.cast(), electorate, leaf.voters)
             whole = c.all if leaf.base == "all" else c.yes + c.no + c.out_weight
@@ -115,7 +115,7 @@ def is_routine(state: RunState, proposal: Proposal) -> bool:
 
 def is_opposed(state: RunState, proposal: Proposal, viewer: str) -> bool:
     """Whether `viewer` can see a rejection of a proposal, or a request for changes."""
-    ballots = proposal.seen_by(viewer, state.policy)
+    ballots = proposal.seen_by(viewer, state.policy_for(proposal))
     return any(ballot.choice in (Choice.REJECT, Choice.REQUEST_CHANGES) for ballot in ballots)
 
 

@@ -64,8 +64,8 @@ def print_verdict(console: Console, state: RunState, proposal: Proposal, viewer:
 
 
 def _vote_texts(state: RunState, proposal: Proposal, viewer: str) -> Iterator[Text]:
-    for ballot in proposal.seen_by(viewer, state.policy):
-        text = shortened(card_model.vote_text(ballot, proposal, state.policy), MAX_ADVICE_LENGTH)
+    for ballot in proposal.seen_by(viewer, state.policy_for(proposal)):
+        text = shortened(card_model.vote_text(ballot, proposal, state.policy_for(proposal)), MAX_ADVICE_LENGTH)
         yield Text(text, "green" if ballot.choice is Choice.APPROVE else "yellow")
 
 

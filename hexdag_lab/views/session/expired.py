@@ -25,7 +25,9 @@ class Renewals:
     def of_run(self, state: RunState) -> list[Proposal]:
         """The renewals in one run, the latest first."""
         now = time.time()
-        overdue = sum(p.tally(state.policy, now).opinion.expired for p in state.open_proposals())  # without a leader
+        overdue = sum(
+            p.tally(state.policy_for(p), now).opinion.expired for p in state.open_proposals()
+        )  # without a leader
         moment, known = (state.seq, overdue), self._found.get(state.run)
         if known is None or known[0] != moment:
             known = self._found[state.run] = moment, renewable(state, now)

@@ -71,6 +71,6 @@ def votes_on(state: RunState, proposal: Proposal, viewer: str | None) -> Iterato
         yield adviser_name(advice), f"{said}: {advice.reason}" if advice.reason else said
     for reviewer in proposal.awaited_reviewers.values():
         yield reviewer.name, "is still reviewing"
-    for ballot in proposal.seen_by(viewer, state.policy):
+    for ballot in proposal.seen_by(viewer, state.policy_for(proposal)):
         choice = describe_choice(ballot.choice.value)
         yield ballot.voter, f"{choice}: {ballot.reason}" if ballot.reason else choice

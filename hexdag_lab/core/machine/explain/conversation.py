@@ -51,7 +51,11 @@ class Rival(NamedTuple):
 
 def requests_in(state: RunState, proposal: Proposal, viewer: str | None = None) -> tuple[Remark, ...]:
     """Return the requests for changes to a proposal that `viewer` may read, the oldest first. None reads all."""
-    asked = [ballot for ballot in proposal.seen_by(viewer, state.policy) if ballot.choice is Choice.REQUEST_CHANGES]
+    asked = [
+        ballot
+        for ballot in proposal.seen_by(viewer, state.policy_for(proposal))
+        if ballot.choice is Choice.REQUEST_CHANGES
+    ]
     asked.sort(key=lambda ballot: ballot.at)
     return tuple(Remark("request", proposal.id, b.voter, b.reason, b.at, b.nodes) for b in asked)
 

@@ -62,16 +62,18 @@ def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
     electorate = proposal.electorate
     if proposal.terminal or electorate is None:
         return Needed()
-    missing = proposal.tally(state.policy, state.at, viewer).needs
-    if not 1 < len(missing) <= MOST_TRIED or proposal.sealed_to(viewer, state.policy):  # it would reveal the ballots
+    missing = proposal.tally(state.policy_for(proposal), state.at, viewer).needs
+    if not 1 < len(missing) <= MOST_TRIED or proposal.sealed_to(
+        viewer, state.policy_for(proposal)
+    ):  # it would reveal the ballots
         return Needed(some=missing)
-    is_by_weight = any(isinstance(leaf, Supermajority) or leaf.learns() for leaf in leaves(state.policy))
+    is_by_weight = any(isinstance(leaf, Supermajority) or leaf.learns() for leaf in leaves(state.policy_for(proposal)))
     if is_by_weight and not (state.owner in missing and _is_owner_weightless(state, proposal)):  # every weight counts
         return Needed(some=missing)
 
     def passes(voters: Iterable[str]) -> bool:
         ballots = proposal.cast() | {name: Ballot(Choice.APPROVE, voter=name, at=state.at) for name in voters}
-        return opinion_of(state.policy, ballots, electorate, state.at).verdict is Verdict.YES
+        return opinion_of(state.policy_for(proposal), ballots, electorate, state.at).verdict is Verdict.YES
 
     if not passes(missing):
         return Needed(some=missing)
@@ -91,7 +93,7 @@ def rejected_by(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[
     """Return the voters whose rejection has left a proposal open, as far as `viewer` may know."""
     if proposal.state is not ProposalState.OPEN:
         return ()
-    ballots = proposal.seen_by(viewer, state.policy)
+    ballots = proposal.seen_by(viewer, state.policy_for(proposal))
     return tuple(ballot.voter for ballot in ballots if ballot.choice is Choice.REJECT)
 
 
@@ -109,7 +111,7 @@ def describe_wait(state: RunState, proposal: Proposal, viewer: str = "") -> str:
 def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
     """Say that the owner has no weight in a vote by weight, and how she gets some; empty if she has."""
     is_weightless = _is_owner_weightless(state, proposal)
-    is_by_weight = any(isinstance(leaf, Supermajority) for leaf in leaves(state.policy))
+    is_by_weight = any(isinstance(leaf, Supermajority) for leaf in leaves(state.policy_for(proposal)))
     # Agents may reject it before she has seen it, so a rejected one says so too.
     if not (is_weightless and is_by_weight) or proposal.state not in (ProposalState.OPEN, ProposalState.REJECTED):
         return ""

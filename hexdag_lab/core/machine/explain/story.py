@@ -84,9 +84,9 @@ def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
     if not isinstance(event, ev.BallotCast):
         return event
     proposal = state.proposals.get(event.proposal)
-    if proposal is None or not proposal.sealed_to(viewer, state.policy):
+    if proposal is None or not proposal.sealed_to(viewer, state.policy_for(proposal)):
         return event
-    return replace(event, ballot=proposal.shown_to(viewer, event.ballot, state.policy))
+    return replace(event, ballot=proposal.shown_to(viewer, event.ballot, state.policy_for(proposal)))
 
 
 def _about_lost_call(event: ev.ModelCalled) -> str:

@@ -105,7 +105,7 @@ def _undecided(state: RunState, id_: str) -> str:
     proposal = state.proposals.get(id_)
     if proposal is None or proposal.electorate is None:
         return f"waits for proposal {id_}"
-    tally = proposal.tally(state.policy, state.at)
+    tally = proposal.tally(state.policy_for(proposal), state.at)
     unnamed = [name for name in tally.needs if name not in tally.text]  # mostly the text has them
     parts = [tally.text, f"needs {' or '.join(unnamed)}" if unnamed else ""]
     said = ", ".join(part for part in parts if part)

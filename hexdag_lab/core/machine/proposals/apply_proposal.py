@@ -93,6 +93,8 @@ def deciders(proposal: Proposal) -> str:
 def apply(step: Step, id_: str, by: str) -> None:
     """Apply an approved proposal if its effect is still the one that was approved."""
     proposal = step.state.proposals[id_]
+    if proposal.call is not None:
+        return end(step, ev.ProposalApplied, id_, proposal.why, by)
     if proposal.raises is not None:
         return _raise_budget(step, proposal, by)
     if proposal.steers is not None:

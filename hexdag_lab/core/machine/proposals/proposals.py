@@ -442,7 +442,7 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
     for ballot in _silent(step, proposal, electorate, at):
         step.emit(ev.BallotCast, proposal=id_, ballot=ballot)
     proposal = step.state.proposals[id_]
-    opinion = opinion_of(step.state.policy, proposal.cast(), electorate, at)
+    opinion = opinion_of(step.state.policy_for(proposal), proposal.cast(), electorate, at)
     if opinion.verdict in (Verdict.YES, Verdict.NONE):  # no rule of a policy that binds is no objection
         waits, by = waits_of(step.state, proposal), voters(proposal)
         step.emit(ev.ProposalApproved, proposal=id_, why=opinion.text, by=by, waits=waits)
@@ -460,7 +460,7 @@ def _settle_late(step: Step, id_: str, at: float) -> None:
     proposal = step.state.proposals.get(id_)
     if proposal is None or proposal.electorate is None:
         return
-    due = deadline_of(step.state.policy, proposal.electorate)
+    due = deadline_of(step.state.policy_for(proposal), proposal.electorate)
     if due is not None and due <= at:
         settle(step, id_)
 
@@ -469,7 +469,7 @@ def _silent(step: Step, proposal: Proposal, electorate: Electorate, at: float) -
     """The default ballots of agents that have not voted when a deadline passes.
 
     They count before the deadline itself, which decides everything that is still pending."""
-    due = deadline_of(step.state.policy, electorate)
+    due = deadline_of(step.state.policy_for(proposal), electorate)
     if due is None or at < due:
         return []
     cast = proposal.cast()

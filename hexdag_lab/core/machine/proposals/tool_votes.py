@@ -1,0 +1,50 @@
+"""Puts a call of a tool to the vote. It may run once its proposal is APPLIED; any other end is a no."""
+
+from __future__ import annotations
+
+from ...dag.changeset import Changeset
+from ...proposals.proposal import Proposal
+from ...proposals.tool_call import ProposedCall
+from ...votes.ballot import Choice
+from ..step import Step
+from .apply_proposal import MOVED
+from .proposals import open_vote
+
+
+def open_tool_vote(step: Step, call: ProposedCall) -> str:
+    """Open the vote on a call, and return the id of its proposal."""
+    state = step.state
+    number = len(state.proposals) + 1
+    while (id_ := f"{state.run}/t{number}") in state.proposals:
+        number += 1
+    proposal = Proposal(
+        id=id_,
+        by=MOVED,
+        changeset=Changeset(state.dag.digest),
+        base=state.version,
+        at=step.at,
+        checked=state.version,
+        notebook="",
+        node=call.node,
+        call=call,
+    )
+    open_vote(step, proposal)
+    return id_
+
+
+def approvers(proposal: Proposal) -> tuple[str, ...]:
+    """Return the voters who have said yes."""
+    return tuple(ballot.voter for ballot in proposal.ballots if ballot.choice is Choice.APPROVE)
+
+
+def rejection_text(proposal: Proposal) -> str:
+    """Return what the model is told instead of the tool's result, with the voters' reasons."""
+    reasons = []
+    for ballot in proposal.ballots:
+        if ballot.present and ballot.choice in _OBJECTIONS:
+            objection = f"{ballot.voter} {_OBJECTIONS[ballot.choice]}"
+            reasons.append(f"{objection}: {ballot.reason}" if ballot.reason else objection)
+    return f"This call was rejected, and did not run. {'; '.join(reasons) or proposal.why}"
+
+
+_OBJECTIONS = {Choice.REJECT: "said no", Choice.REQUEST_CHANGES: "asks for changes"}
