@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import csv
 import json
 import textwrap
 from collections.abc import Iterable
@@ -11,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from ...core.base.safe_text import quoted, safe_line
+from ...core.base.spreadsheet import write_csv
 from ...core.base.wording import counted, dollars
 from ...core.studies.terms import is_study, parent_of
 from ...lab import Lab
@@ -143,13 +143,18 @@ def _export(calls: CallList, numbers: list[int], path: Path) -> None:
     if path.exists():
         raise ValueError(f"{path} exists already; delete it, or choose another name")
     records = (_record(number, calls[number]) for number in numbers)
+    escaped = 0
     # A prompt may have half of a character, which becomes the escape that JSON has for it.
     with path.open("x", encoding="utf-8", errors="backslashreplace", newline="") as file:
         if path.suffix == ".csv":
-            csv.writer(file).writerows(_csv_rows(records))
+            escaped = write_csv(file, _csv_rows(records))
         else:
             file.writelines(f"{_as_json(record)}\n" for record in records)
     print(f"wrote {counted(len(numbers), 'call')} to {path}, with prompts and answers")
+    if path.suffix == ".csv":
+        print('in Python, open it with encoding="utf-8-sig"')
+    if escaped:
+        print(f"put ' before {counted(escaped, 'text')} that a spreadsheet would run; a .jsonl file has exact texts")
 
 
 def _record(number: int, call: ModelCall) -> dict[str, Any]:
