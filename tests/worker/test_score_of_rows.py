@@ -158,3 +158,19 @@ def test_a_stored_score_keeps_its_marks_but_no_text() -> None:
 def test_bad_marks_are_refused_with_the_fix(arguments: Any, keywords: Any, message: str) -> None:
     with pytest.raises(hx.SchemaError, match=message):
         hx.score(*arguments, **keywords)
+
+
+@pytest.mark.parametrize("given", [1, 0, "first", (0, 1), {"a": 1}, slice(2)])
+def test_a_row_that_is_no_column_of_inputs_is_only_the_keyword_of_the_metric(given: Any) -> None:
+    def named_score(labels: Any, answers: Any, row: Any = None) -> float:
+        return float(row == given)
+
+    def wrapped_score(labels: Any, answers: Any, **keywords: Any) -> float:
+        return float(keywords == {"row": given})
+
+    assert hx.score(named_score, LABELS, ANSWERS, row=given) == 1
+    assert hx.score(wrapped_score, LABELS, ANSWERS, row=given) == 1
+
+
+def test_the_inputs_do_not_reach_a_metric_that_hands_its_keywords_on() -> None:
+    assert hx.score(lambda *_, **keywords: len(keywords), LABELS, ANSWERS, row=TEXTS, best="max") == 0

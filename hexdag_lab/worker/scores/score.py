@@ -28,7 +28,7 @@ from ...core.runs.result_metrics import as_number
 from .limits import ScoreLimits, limits_of_metric, limits_of_values
 from .row_hashes import mixed
 from .row_marks import RowMarks, is_mean_of
-from .score_rows import MARKS_CALL, ScoredRows, as_column, checked_marks, one_mark
+from .score_rows import MARKS_CALL, ScoredRows, as_column, checked_marks, is_column_beside, one_mark
 
 Metric = Callable[..., Any]
 
@@ -233,7 +233,7 @@ def score(
         predictions: The classes, probabilities or values that were predicted for the same rows, in the same order.
             If the labels are texts, None stands for an answer that could not be parsed, and is wrong.
         row: The input of each row, such as its text. Two scores are then paired whatever the order of their rows.
-            Rows with the same input count as one.
+            Rows with the same input count as one. A metric that has a keyword `row` gets it, whatever it is.
         groups: The group of each row, if rows are not independent: its patient, or its week in a time series.
         best: "max" or "min". By default "max" for a metric named `…_score`, and "min" for `…_loss` and `…_error`.
             For marks it is "max".
@@ -256,17 +256,23 @@ def score(
         return _score_of_marks(metric, row, groups, _direction(MEAN, "max" if best is None else best), keywords)
     if predictions is _NOT_GIVEN:
         raise SchemaError(f"hx.score takes a metric with labels and predictions, as in {_CALL}, or one column of marks")
-    if row is not None and _takes_row(metric):
-        keywords["row"] = row
-    return _score(metric, labels, predictions, groups, best, keywords, inputs=row)
+    inputs = as_column(row)
+    if row is not None:  # up to release 0.5, it was a keyword of the metric like any other
+        parameters = _parameters_of(metric)
+        is_named = any(parameter.name == "row" for parameter in parameters)
+        takes_any = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters)
+        if (is_named or takes_any) and not is_column_beside(inputs, labels):
+            inputs = None
+        if is_named or inputs is None:
+            keywords["row"] = row
+    return _score(metric, labels, predictions, groups, best, keywords, inputs=inputs)
 
 
-def _takes_row(metric: Any) -> bool:
-    """Up to release 0.5, `row=` was a keyword of the metric like any other."""
+def _parameters_of(metric: Any) -> list[inspect.Parameter]:
     try:
-        return "row" in inspect.signature(metric).parameters
+        return list(inspect.signature(metric).parameters.values())
     except (TypeError, ValueError):
-        return False
+        return []
 
 
 def _score_of_marks(given: Any, row: Any, groups: Any, best: Direction, keywords: dict[str, Any]) -> Score | float:
@@ -314,7 +320,7 @@ def _score(
     direction = _direction(name, best)
     if isinstance(metric, partial):  # its keywords may have a value for each row, too
         keywords = metric.keywords | keywords
-    rows = ScoredRows(labels, predictions, groups, keywords, as_column(inputs))
+    rows = ScoredRows(labels, predictions, groups, keywords, inputs)
     value = _value_of_all(metric, name, rows)
     details = _details(metric, name, direction, rows, value, max_parts)
     with _quiet(), _without_validation():

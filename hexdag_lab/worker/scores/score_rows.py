@@ -231,6 +231,14 @@ def as_column(value: Any) -> Any:
     return list(value) if isinstance(value, Iterator | ValuesView | KeysView) else value
 
 
+def is_column_beside(value: Any, labels: Any) -> bool:
+    """Return whether a value has an entry for each label."""
+    try:
+        return _length(_container(value, _INPUTS)) == _length(_container(labels, "labels"))
+    except SchemaError:
+        return False
+
+
 def rows_digest(columns: Mapping[str, Hashes]) -> str:
     """Return the `Score.digest` of the hashes of "labels", and of "groups" and weights if there are any."""
     digest = sha256()
