@@ -205,7 +205,8 @@ def test_a_base_runs_once_and_again_only_for_new_data(tmp_path, lab, started):
     started.clear()
     third = hx.check(edit(tmp_path, {"['a', 'b']": "['a']"}), lab=lab)
     assert (third.evidence.verdict, third.evidence.holdout_uses, started) == ("worse", 3, [])
-    assert (third.result.comparison.folds, third.evidence.confidence) == (None, 0.95)  # a loss needs no folds
+    of_loss = third.to_dict()["comparison"]
+    assert (len(of_loss["folds"]), len(of_loss["folds_interval"]), third.evidence.confidence) == (2, 2, 0.95)
 
     write_visits(tmp_path, rows=500)
     started.clear()

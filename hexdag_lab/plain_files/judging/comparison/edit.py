@@ -9,14 +9,12 @@ from ....core.evidence.file_check import BaseComparison
 from ....core.evidence.finding import Finding
 from ....core.evidence.keep_rule import KeepReason
 from ....core.evidence.verdict_rule import SAME_PREDICTIONS
-from ....core.runs.metrics import Direction
 from ...rows.scorers import Scorer
 from ..first_stage import PlannedFile
 from ..version_runs.disturbed_runs import ScorePlaces
 from ..version_runs.process import DEPENDS_ON_LABELS, rows_of_folds
 from ..version_runs.scored_run import PredictedRows, ScoredRun, Stage
 from .evaluation import ENDS_WITH_3, has_edited_only_seeds, is_same_metric, is_same_random_model
-from .intervals import PairedPredictions
 from .mistakes import explain_loss, explain_mistake, fails_newly
 from .pairing import pair_test_rows
 from .probed_edit import EXPOSED_BY, MeasuredEdit, not_seen_gone, probe_edit
@@ -103,7 +101,7 @@ class EditComparison:
         paired = self._pair.paired_predictions()
         self._require_passed_probes(paired.scorer, self._pair.pair_test_rows(), self._first.places)
         self._require_saved_score()
-        judgement = self._judge_with_folds(paired)
+        judgement = self._pair.apply_rule(paired._replace(folds=self._pair_folds()))
         comparison = self._pair.result_of(judgement, paired)
         if comparison.evidence.verdict == "unchecked":
             return comparison
@@ -207,18 +205,6 @@ class EditComparison:
                 raise Unchecked(str(finding))
 
     # -- the folds
-
-    def _judge_with_folds(self, paired: PairedPredictions) -> EditVerdict:
-        """A clear loss is "worse" whatever the folds say, so it does not wait for them."""
-        if self._planned is not None and self._has_lost(paired.scorer.best):
-            judgement = self._pair.apply_rule(paired._replace(awaits_folds=True))
-            if judgement.verdict == "worse":
-                return judgement
-        return self._pair.apply_rule(paired._replace(folds=self._pair_folds()))
-
-    def _has_lost(self, best: Direction) -> bool:
-        before, after = (scored.metric.value or 0.0 for scored in self._pair.sides())
-        return after < before if best == "max" else after > before
 
     def _pair_folds(self) -> tuple[PredictedRows, PredictedRows] | None:
         if self._planned is None or not self._pair.may_pair_folds:

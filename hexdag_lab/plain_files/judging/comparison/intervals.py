@@ -36,7 +36,6 @@ class PairedPredictions(NamedTuple):
     versions: int
     only_seeds: bool
     too_short: str = ""
-    awaits_folds: bool = False
     looks_at_total: int = 0
 
 
@@ -57,7 +56,6 @@ def judge_predictions(paired: PairedPredictions) -> EditVerdict:
         versions=paired.versions,
         only_seeds=paired.only_seeds,
         too_short=paired.too_short,
-        awaits_folds=paired.awaits_folds,
     )
 
 

@@ -63,7 +63,6 @@ def judge(
     versions: int = FIRST_USES,
     only_seeds: bool = False,
     too_short: str = "",
-    awaits_folds: bool = False,
 ) -> EditVerdict:
     """Return whether a file is better than its base.
 
@@ -74,7 +73,6 @@ def judge(
         versions: The uses of these test rows, including these two.
         only_seeds: Whether the two differ in nothing but seeds.
         too_short: Why the test period cannot establish a gain, if it cannot.
-        awaits_folds: Whether it has folds that are not scored yet. Only "worse" is final then.
     """
     on_folds = None if folds is None else measure_pair(*folds, CONFIDENCE, best)
     change_on_folds = None if on_folds is None else on_folds.change
@@ -97,8 +95,6 @@ def judge(
     if confidence == CONFIDENCE:
         return figures._replace(verdict=verdict, why=why)
     at_first_use = measure_pair(*test, CONFIDENCE, best)
-    if awaits_folds:  # with them, the interval has this level
-        figures = figures._replace(confidence=CONFIDENCE, test=_difference(at_first_use))
     first_verdict = rule_on(change._replace(test=at_first_use.change, uses=FIRST_USES)).verdict
     if verdict == "unclear" and first_verdict != "unclear":
         why = _explain_further_use(first_verdict, versions)
