@@ -80,7 +80,7 @@ MISTAKES = {
     "typed values in another order": (
         RAW,
         "model.predict([[52000, 30, 80]])",
-        "`area` is 52,000, which suits `income`",
+        "`area` is 52,000, which looks like a value of `income`",
     ),
     "the last step of a pipeline": (PIPELINE, f"model[-1].predict({ROW})", "skip the StandardScaler, because"),
     "that above the scaler": (SCALED, "model.predict(scaler.transform([[80, 52000, 30]]))", "another order"),

@@ -22,7 +22,7 @@ Reader = Literal["python", "terminal", "agent"]
 
 MARKS: dict[FindingState, str] = {"failed": "✕", "warned": "⚠", "not_run": "–", "passed": "✓"}  #: the worst first
 USED_AS_TRAINED = "used_as_trained"  #: the check of predictions that no score gets
-OTHER_TEST_ROWS = "That changes the test rows, so `check` ends with 3, once."
+OTHER_TEST_ROWS = "That changes the test rows, so `check` ends with 3 until your next edit."
 _FLAGS = {"allow_columns": "--allow-column", "hide_columns": "--hide-column"}
 
 

@@ -150,7 +150,7 @@ def basis_of(evidence: EvidenceFigures) -> Iterator[str]:
     if evidence.interval is not None and evidence.control is not None:
         yield _units(evidence)
         if evidence.repeats == 1 and calls_model:
-            yield "The verdict rests on one pass of each side."
+            yield "The model was asked about each row once before the change, and once after it."
         elif evidence.repeats == 1:
             yield "Measured with one seed, so the verdict is about this one fit."
     if evidence.interval is not None and evidence.repeats > 1:

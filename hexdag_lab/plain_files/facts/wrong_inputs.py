@@ -366,7 +366,7 @@ class _InputComparison:
         worst = max(places, key=lambda position: distance[position])
         text = (
             f"have their values in another order: {self._spell(worst)} is {spell_number(self._typical[worst])}, "
-            f"which suits {self._spell(places[columns[places.index(worst)]])}"
+            f"which looks like a value of {self._spell(places[columns[places.index(worst)]])}"
         )
         order = quote_columns(self._named(range(training.width)), most=2 * MAX_NAMED_COLUMNS)
         advice = f"keep the order of the training rows: {order}".removesuffix(": ")

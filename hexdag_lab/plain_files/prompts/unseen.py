@@ -60,7 +60,7 @@ def explain_unseen_calls(name: str, code: str, seen_calls: int) -> Refused | Non
         return None
     if seen_calls:
         text = f"{name} has made only {counted(seen_calls, 'call')} of a model"
-        return Refused(text, rule=RULE, fix=f"ask for at least {MIN_ROWS} rows, in a call for each")
+        return Refused(text, rule=RULE, fix=f"score at least {MIN_ROWS} rows, and send a separate request for each")
     for cause in _CAUSES:
         if all(re.search(pattern, code) for pattern in cause.patterns):
             return Refused(f"{name} {cause.text}", rule=RULE, fix=cause.fix)

@@ -52,7 +52,7 @@ _ANSWERS_IF_DEARER: dict[KeepReason, str] = {
     "gain": "Keep it, if an unproven gain is worth the price",
     "same": "It scores the same, but costs more",
     "worse": "Take it back: it is worse, and costs more",
-    "few_rows": "Take it back: it costs more, and changes too few rows",
+    "few_rows": "Take it back: it costs more, and too few rows score differently to show a gain",
     "no_gain": "Take it back: it costs more, without a clear gain",
 }
 

@@ -170,7 +170,7 @@ def control_finding(study: StudyState) -> str:
         run, sandbox = rounded_pair(terms.baseline.mean, control.scores[-1], None)
         return (
             f"the model's answers vary, but the code does not. Unchanged, it scored {run} and {sandbox}. "
-            "The interval allows for that with one pass of each side."
+            "The interval allows for that, so the old and the new code each run only once."
         )
     text = "the unchanged code gives the run's results again in an experiment."
     if control.denied:

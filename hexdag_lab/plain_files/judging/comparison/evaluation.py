@@ -14,7 +14,7 @@ from ..version_runs.scored_run import MetricFacts, PredictedRows, ScoredRun
 from .changed_line import Aspect
 from .pairing import pair_test_rows
 
-ENDS_WITH_3 = "If you meant to change the evaluation, go on from here; the command ends with 3, once."
+ENDS_WITH_3 = "If you meant to change the evaluation, go on from here; the command ends with 3 until your next edit."
 
 
 class OtherEvaluation(NamedTuple):
