@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from .core.votes.agent import Caps
     from .core.votes.ballot import Ballot
     from .core.votes.policies.delegate import Delegate
+    from .core.votes.policies.earned_trust import EarnedTrust
     from .core.votes.policies.log_odds import LogOdds
     from .core.votes.policies.people import HumanApproval, OwnerDecides, Owners, Veto
     from .core.votes.policies.weights import Majority, Quorum, Supermajority, Unanimous
@@ -79,7 +80,8 @@ __version__ = "0.6.0"
 
 __all__ = [
     "Agent", "AlreadyDecided", "Ballot", "Budget", "Caps", "Catalog", "Changeset", "CommandAgent", "Conflict",
-    "CycleError", "Dag", "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "Endpoint", "Evidence",
+    "CycleError", "Dag", "DagError", "Deadline", "Delegate", "Diff", "DuplicateNode", "EarnedTrust",
+    "Endpoint", "Evidence",
     "Experiment", "FeatureFinder", "Finding", "FrozenNode", "HexdagError", "HumanAgent", "HumanApproval",
     "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds", "Majority", "Models",
     "NoRetry", "Node", "NodeSpec",
@@ -116,6 +118,7 @@ _NAMES = {
     ".core.votes.ballot": "Ballot",
     ".core.runs.budget": "Budget",
     ".core.votes.policies.delegate": "Delegate",
+    ".core.votes.policies.earned_trust": "EarnedTrust",
     ".core.votes.policies.log_odds": "LogOdds",
     ".core.votes.policies.people": "HumanApproval OwnerDecides Owners Veto",
     ".core.votes.policy": "Deadline Policy",

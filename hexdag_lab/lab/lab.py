@@ -17,7 +17,7 @@ from weakref import WeakValueDictionary
 from ..agents import Agent, HumanAgent, hosts, name_of
 from ..core.base import screens
 from ..core.base.encoding import composed
-from ..core.base.errors import HexdagError, LabInUse, Refused
+from ..core.base.errors import AlreadyDecided, HexdagError, LabInUse, Refused
 from ..core.base.frozen import FrozenDict
 from ..core.dag.catalog import Catalog
 from ..core.dag.code.identity.function_code import defaults_in
@@ -26,6 +26,7 @@ from ..core.dag.code_change import with_current_code
 from ..core.dag.dag import Dag
 from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
+from ..core.machine.proposals.tool_voters import is_left_to_agents
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import run_of
 from ..core.runs.budget import Budget
@@ -36,7 +37,8 @@ from ..core.runs.worker import Worker
 from ..core.studies.terms import is_study, parent_of
 from ..core.votes.agent import EXECUTOR, Caps, RoleName, Seat
 from ..core.votes.ballot import ChoiceLike
-from ..core.votes.policies.presets import Preset, policy_of
+from ..core.votes.credit import ToolCredit
+from ..core.votes.policies.presets import Preset, policy_of, tool_policy_of
 from ..core.votes.policy import Policy
 from ..core.votes.trust import Standing
 from ..ports import Blobs, Durability, Pool, Store
@@ -76,7 +78,7 @@ from .notifiers import Notifiers
 from .proposal import BallotOptions, ProposalHandle, Voted
 from .question import QuestionHandle
 from .run import Run
-from .run_index import GOING_ON, RunRow, checked_id, run_ids, run_rows
+from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_rows
 from .study.experimenters import keep_experimenting
 from .study.study import Study
 from .tools import disk
@@ -102,6 +104,7 @@ class StartOptions(TypedDict, total=False):
     inputs: Mapping[str, Any] | None
     schedule: Schedule
     policy: Policy | Preset | None
+    tool_policy: Policy | Preset | None
     budget: Budget | Amount | None
 
 
@@ -119,6 +122,8 @@ class Lab:
         blobs: An fsspec URL for large results. Defaults to the location in the store, or a folder beside it.
             Passing a different location moves the lab's blobs there.
         policy: Whose votes decide in the runs that this lab starts. Defaults to "solo".
+        tool_policy: Whose votes decide the calls of tools that need approval. By default one person does, or under
+            "solo" the owner, with no deadline.
         catalog: The operations that agents can build nodes from.
         workers: The number of the lab's own workers.
         threads: The threads of each of these workers.
@@ -145,6 +150,7 @@ class Lab:
     """
 
     policy: Policy  #: whose votes decide in the runs that start from now on
+    tool_policy: Policy | None  #: whose votes decide the calls of tools in these runs; None for one person
     _connection: Connection
     _given: dict[str, Any]  # the arguments that it was opened with
 
@@ -155,6 +161,7 @@ class Lab:
         *,
         blobs: str | PathLike[str] | Blobs | None = None,
         policy: Policy | Preset | None = None,
+        tool_policy: Policy | Preset | None = None,
         catalog: Catalog | None = None,
         workers: int | None = None,
         threads: int = 1,
@@ -186,6 +193,7 @@ class Lab:
             if hasattr(self, "_connection"):  # the lab of this store is open: only settings for later runs can change
                 registry.warn_of_ignored(given, {**self._given, "owner": self.owner.id}, type(self).__init__)
                 self.policy = policy_of(policy) if policy is not None else self.policy
+                self.tool_policy = tool_policy_of(tool_policy) or self.tool_policy
                 self.catalog = catalog or self.catalog
                 self._use_models(models)
                 if leader:
@@ -201,6 +209,7 @@ class Lab:
             if regions is not None:
                 checked_regions(regions, region, pool)
             self.policy = policy_of("solo" if policy is None else policy)
+            self.tool_policy = tool_policy_of(tool_policy)
             self._given, self._store_key = given, key_of(store)
             self._drafts: dict[str, SharedDraft] = {}
             self._notifiers = Notifiers(self._watched)
@@ -251,6 +260,7 @@ class Lab:
         schedule: Schedule = "ready",
         *,
         policy: Policy | Preset | None = None,
+        tool_policy: Policy | Preset | None = None,
         budget: Budget | Amount | None = None,
     ) -> Run:
         """Start a run, and return while it works in the background.
@@ -263,6 +273,7 @@ class Lab:
             run_id: The run's name. Defaults to the next free "run-N".
             schedule: "ready" starts a node when its inputs are ready. "waves" waits for the whole wave before it.
             policy: Whose votes decide. Defaults to the lab's policy.
+            tool_policy: Whose votes decide the calls of tools that need approval. Defaults to the lab's.
             budget: Limits of time, money and nodes; a number limits money. At a limit, the run pauses and asks.
 
         Returns:
@@ -289,6 +300,7 @@ class Lab:
             inputs=self._kept(given),
             schedule=schedule,
             policy=policy,
+            tool_policy=tool_policy,
             budget=budget,
         )
         if now is not dag:
@@ -302,8 +314,8 @@ class Lab:
 
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
-            **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session; `schedule`, `policy` and
-                `budget` only apply to a new run.
+            **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session; `schedule`, `policy`,
+                `tool_policy` and `budget` only apply to a new run.
 
         Raises:
             Refused: Outside of a notebook.
@@ -346,10 +358,12 @@ class Lab:
         inputs: FrozenDict[Kept],
         schedule: Schedule = "ready",
         policy: Policy | Preset | None = None,
+        tool_policy: Policy | Preset | None = None,
         budget: Budget | Amount | None = None,
     ) -> str:
         shipping = self._connection.shipping
         self._connection.must_be_led("start a run")
+        for_tools = tool_policy_of(self.tool_policy if tool_policy is None else tool_policy)
         return runs.start(
             self._connection,
             shipping.dag(dag),
@@ -358,6 +372,7 @@ class Lab:
             inputs=inputs,
             schedule=schedule,
             policy=shipping.policy(self.policy if policy is None else policy_of(policy)),
+            tool_policy=None if for_tools is None else shipping.policy(for_tools),
             budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
         )
 
@@ -568,12 +583,24 @@ class Lab:
         """
         return runs.standings(self._connection, agents)
 
+    def tool_trust(self) -> list[ToolCredit]:
+        """Return what agents have earned under `EarnedTrust`, over all runs of the store.
+
+        Returns:
+            An entry for each tool, by name. If its credit has started again, the earlier entries follow the latest.
+        """
+        connection = self._connection
+        connection.check_open()
+        found = connection.run(credits_of(connection.store))
+        return sorted(found.values(), key=lambda credit: (credit.tool, -credit.at))
+
     # -- deciding
 
     def inbox(self) -> list[ProposalHandle | QuestionHandle]:
         """Return the open proposals and questions of all runs, the most urgent first.
 
-        Runs without a leader are included. Those that a deadline has decided are left out.
+        Runs without a leader are included. Those that a deadline has decided are left out, and so are calls of tools
+        while agents vote on them who have earned the trust to decide.
         """
         found, now = list[ProposalHandle | QuestionHandle](), time.time()
         for row in self.runs():
@@ -583,7 +610,8 @@ class Lab:
                     state = run.state
                     if any(p.evidence is not None for p in state.open_proposals()):
                         check_files(self._connection, run.id)  # a changed file outdates the evidence
-                    found += [run.proposal(p.id) for p in state.open_proposals() if undecided(state, p, now)]
+                    waiting = [p for p in state.open_proposals() if undecided(state, p, now)]
+                    found += [run.proposal(p.id) for p in waiting if not is_left_to_agents(state, p)]
                     found += [run.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
         return InboxList(sorted(found, key=lambda p: (-p.priority, p.at)))
 
@@ -623,6 +651,46 @@ class Lab:
             >>> lab.vote("run-1/p2", "dana", "approve")
         """
         return self.proposal(proposal).vote(by, choice, reason, via, **about)
+
+    def approve_calls(
+        self,
+        calls: Iterable[ProposalHandle | str],
+        *,
+        by: Agent | str | None = None,
+        reason: str = "",
+        via: str = "notebook",
+    ) -> list[ProposalHandle]:
+        """Approve several calls of tools at once. Agents earn no trust from this.
+
+        Args:
+            calls: Proposals of the kind "tool_call", or their ids.
+            by: The voter. Defaults to the lab's owner.
+            reason: The voter's reason.
+            via: Where the ballots were cast, for the audit.
+
+        Returns:
+            The proposals that have got the ballot. Those that were decided in the meantime are left out.
+
+        Raises:
+            Refused: If one is no call of a tool. Then none is approved.
+            NotAllowed: If `by` has no vote.
+
+        Example:
+            >>> lab.approve_calls(p for p in lab.inbox() if p.kind == "tool_call" and p.step.name == "refund")
+        """
+        if isinstance(calls, str | ProposalHandle):
+            calls = [calls]
+        proposals = [self.proposal(call) if isinstance(call, str) else call for call in calls]
+        for proposal in proposals:
+            if getattr(proposal, "kind", None) != "tool_call":
+                fix = 'pass only those with kind == "tool_call"'
+                raise Refused(f"{proposal!r} is no call of a tool", rule="no-tool-call", fix=fix)
+        approved = []
+        for proposal in proposals:
+            with suppress(AlreadyDecided):
+                proposal.vote(by or self.owner, "approve", reason, via, in_bulk=True)
+                approved.append(proposal)
+        return approved
 
     def answer(self, question: str, by: Agent | str, value: Any, via: str = "notebook", seen: int = 0) -> Voted | None:
         """Answer a question by its id. `QuestionHandle.answer` describes the other arguments and the errors.

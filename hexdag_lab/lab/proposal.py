@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, TypedDict, Unpack
 
 from ..agents import Agent, name_of
 from ..core.base import screens
-from ..core.base.errors import Refused
+from ..core.base.errors import HexdagError, NotAllowed, Refused
 from ..core.base.safe_text import safe_line
 from ..core.dag.changeset import Changeset
 from ..core.dag.node import NodeRef
@@ -26,12 +26,14 @@ from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now, prompts_of
 from ..core.proposals.proposal import Proposal, ProposalState, Request
 from ..core.proposals.steer import Steer
+from ..core.proposals.tool_call import only_by_its_node
 from ..core.runs.budget import Budget
 from ..core.votes.ballot import Choice, ChoiceLike, ceiling, choice_of, which_counts
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.receipts import receipt
 from ..runtime.publish.results_shown import Receipt
 from ..runtime.publish.run_view import ProposalView, RunView
+from ..worker.context import context as node_context
 from .connection.connection import Connection, Waits
 from .file_check import checked_state
 from .file_support import file_support
@@ -63,6 +65,7 @@ class BallotOptions(TypedDict, total=False):
     seen: str
     most_lost: float | None
     most_cost: float | None
+    in_bulk: bool
 
 
 class ProposalOptions(TypedDict, total=False):
@@ -234,6 +237,7 @@ class ProposalHandle(ProposalView):
         seen: str = "",
         most_lost: float | None = None,
         most_cost: float | None = None,
+        in_bulk: bool = False,
     ) -> Voted | None:
         """Cast a ballot. While the vote is open, the last ballot of each voter counts.
 
@@ -246,6 +250,7 @@ class ProposalHandle(ProposalView):
             seen: The `effect_digest` that the voter saw. If the effect has changed since, the ballot is refused.
             most_lost: For an approval, the maximum seconds of work that applying the change may discard.
             most_cost: For an approval, the maximum cost of the change. Above either limit, the voter is asked again.
+            in_bulk: Whether the voter decides many proposals at once. Such a yes earns agents no trust.
 
         Returns:
             None, or a remark: that this ballot replaces an earlier one, that it is saved until the lab has a leader,
@@ -260,7 +265,7 @@ class ProposalHandle(ProposalView):
             >>> p.vote("dana", "approve", "cheap enough")
         """
         message = self._ballot(
-            by, choice, reason, via, nodes=nodes, seen=seen, most_lost=most_lost, most_cost=most_cost
+            by, choice, reason, via, nodes=nodes, seen=seen, most_lost=most_lost, most_cost=most_cost, in_bulk=in_bulk
         )
         old = self._proposal.cast().get(message.by)
         deciders = self._deciders_instead_of(message.by)
@@ -329,6 +334,8 @@ class ProposalHandle(ProposalView):
     ) -> ms.CastBallot:
         if unknown := sorted(about.keys() - BallotOptions.__annotations__.keys()):
             raise TypeError(f"a ballot has no option {unknown[0]!r}; it has {', '.join(BallotOptions.__annotations__)}")
+        if self._proposal.call is not None:
+            _refuse_in_node(self._id)
         said = choice_of(choice)
         return ms.CastBallot(
             at=time.time(),
@@ -341,6 +348,7 @@ class ProposalHandle(ProposalView):
             seen=about.get("seen", ""),
             most_lost=ceiling(about.get("most_lost"), "most_lost", said),
             most_cost=ceiling(about.get("most_cost"), "most_cost", said),
+            in_bulk=bool(about.get("in_bulk")),
         )
 
     def judge(self, good: bool, by: Agent | str | None = None, reason: str = "") -> None:
@@ -373,6 +381,8 @@ class ProposalHandle(ProposalView):
             Refused: If this proposal is still open, or was applied.
         """
         old = self._proposal
+        if old.call is not None:
+            raise only_by_its_node(self._id, "proposed again")
         if not old.terminal:
             text = f"{self._id} is {old.state}: it is not decided yet"
             raise Refused(text, rule="undecided", fix="vote on it, or withdraw it first")
@@ -474,6 +484,16 @@ class ProposalHandle(ProposalView):
         return hash(self._id)
 
 
+def _refuse_in_node(proposal: str) -> None:
+    """A node that gets hold of the lab could sign in the name of any of its members."""
+    try:
+        node = node_context().node
+    except HexdagError:
+        return
+    text = f"the node {node} may not vote on {proposal}, which is a call of a tool"
+    raise NotAllowed(text, rule="own-proposal", fix="vote from outside the run, or add an agent and a tool_policy=")
+
+
 def submit(
     connection: Connection,
     run_id: str,
@@ -489,8 +509,9 @@ def submit(
     old = in_reply_to.id if isinstance(in_reply_to, ProposalHandle) else in_reply_to
     connection.surroundings.update(run_id)
     while True:
-        known = feed.state.proposals
-        with connection.proposal_ids.next(run_id, known, len(known)) as id_:
+        state = feed.state
+        known = state.proposals
+        with connection.proposal_ids.next(run_id, known, len(known) - state.tools.opened) as id_:
             message = ms.Propose(time.time(), id_, changeset, who, reason, in_reply_to=old, **options)
             accepted = _accepted(connection, run_id, message)
             feed.wait(lambda state: id_ in state.proposals, 30)  # ours, or that of a process that took the id

@@ -7,9 +7,11 @@ from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from ..core.base.errors import Refused
+from ..core.base.frozen import FrozenDict
 from ..core.base.serial import loads
 from ..core.machine.proposals.outcomes import lessons
 from ..core.studies.terms import is_study
+from ..core.votes.credit import ToolCredit, latest_credits
 from ..core.votes.trust import Lesson
 from ..ports import Store
 from ..runtime.journal import store_schema
@@ -79,6 +81,12 @@ async def lessons_of(store: Store, journal: Journal, here: Mapping[str, tuple[Le
         else:
             found += lessons((await journal.state(run))[0])
     return found
+
+
+async def credits_of(store: Store) -> FrozenDict[ToolCredit]:
+    """What agents have earned under `EarnedTrust` in all runs of a store."""
+    written = await values_of(store, [store_schema.tool_credits(run) for run in await run_ids(store)])
+    return latest_credits(entry for of_run in written if of_run is not None for entry in loads(of_run.data))
 
 
 async def free_id(store: Store) -> str:

@@ -22,6 +22,7 @@ from ..core.runs.run import NodeState, Outcome
 from ..core.runs.value import Kept
 from ..core.studies.terms import is_study, parent_of
 from ..core.votes.agent import Seat
+from ..core.votes.policies.tool_vote import ToolVote
 from ..core.votes.policy import Policy
 from ..core.votes.trust import Lesson, Standing, Trust, standing
 from ..runtime.follower import Remote
@@ -33,7 +34,7 @@ from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import check_files
 from .kernel import keep_app_globals
-from .run_index import GOING_ON, checked_id, free_id, lessons_of, summary_of
+from .run_index import GOING_ON, checked_id, credits_of, free_id, lessons_of, summary_of
 
 
 def start(
@@ -45,6 +46,7 @@ def start(
     schedule: str,
     policy: Policy,
     budget: Budget | None,
+    tool_policy: Policy | None = None,
     done: Mapping[str, Kept] | None = None,
     known: Mapping[str, Outcome] | None = None,
     defined_in: str = "",
@@ -65,7 +67,9 @@ def start(
     seat_guests(connection)
     with suppress(SchemaError):  # only invited assistants need it, and `invite` warns
         share_catalog(connection)
-    trust = Trust().after(_lessons(connection)) if policy.learns() else Trust()
+    tool_vote = ToolVote.of(tool_policy, policy)
+    trust = Trust().after(_lessons(connection)) if policy.learns() or tool_vote.learns() else Trust()
+    tool_credits = connection.run(credits_of(connection.store)) if tool_vote.earned_trust else FrozenDict()
     connection.client.desk.catalog = connection.catalog
     while True:
         id_ = run_id or connection.run(free_id(connection.store))
@@ -82,6 +86,8 @@ def start(
             budget=budget,
             done=results,
             trust=trust,
+            tool_policy=tool_policy,
+            tool_credits=tool_credits,
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
             fence=fence,
@@ -134,6 +140,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         inputs=state.inputs,
         schedule=state.schedule,
         policy=state.policy,
+        tool_policy=state.tool_policy,
         budget=state.budget,
         defined_in=state.defined_in,
         models=state.ledger.models,

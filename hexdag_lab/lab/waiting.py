@@ -18,9 +18,9 @@ from math import inf
 from typing import Any
 
 from ..core.base.errors import HexdagError, Refused, WouldBlock
-from ..core.machine.decide import unasked
 from ..core.machine.execution.holds import HeldNodes
 from ..core.machine.explain.needed import describe_wait, needed_for, rejected_by
+from ..core.machine.proposals.apply_proposal import missing_votes
 from ..core.machine.questions.questions import may_answer, unanswered
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal, ProposalState
@@ -202,7 +202,7 @@ def people_only(state: RunState) -> str:
 
 def needed(state: RunState, proposal: Proposal) -> str:
     """The people that a proposal waits for; empty if it also waits for others, such as an agent."""
-    if proposal.state is not ProposalState.OPEN or any(ask.proposal == proposal.id for ask in unasked(state)):
+    if proposal.state is not ProposalState.OPEN or missing_votes(proposal):
         return ""
     needs = proposal.tally(state.policy_for(proposal), state.at).needs
     humans = {name for name, seat in state.seats.items() if seat.human and seat.votes is None}

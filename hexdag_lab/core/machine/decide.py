@@ -21,6 +21,7 @@ from .budget import budget_requests
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, maps, run_control
 from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
+from .proposals.tool_voters import late_votes
 from .questions import questions
 from .questions.questions import unanswered
 from .reuse import reuse
@@ -83,6 +84,7 @@ def _wake_if_needed(step: Step) -> None:
     if step.state.left or step.state.open:
         step.emit(ev.RunWoken)
         step.effects[:0] = published(step.state)
+        step.effects += late_votes(step.state)  # the process that asked for them may have ended
     elif any(isinstance(event, ev.VersionCommitted) for event in step.events):  # without the node that had failed, say
         status = attempts.outcome(step.state)
         if status is not step.state.status:
@@ -110,7 +112,8 @@ def published(state: RunState) -> list[ef.Effect]:
 
 def unasked(state: RunState) -> list[ef.AskVote]:
     """The agents whose ballots are missing and who can be asked."""
-    return [ask for proposal in state.open_proposals() for ask in apply_proposal.missing_votes(proposal)]
+    missing = [ask for proposal in state.open_proposals() for ask in apply_proposal.missing_votes(proposal)]
+    return missing + late_votes(state)
 
 
 def _start(step: Step, m: ms.StartRun) -> None:
@@ -121,6 +124,7 @@ def _start(step: Step, m: ms.StartRun) -> None:
     step.emit(
         ev.RunStarted, run=m.run, dag=m.dag, inputs=m.inputs, policy=policy, seats=m.seats, owner=m.owner, by=m.by,
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
+        tool_policy=m.tool_policy, tool_credits=m.tool_credits,
         known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models,
     )  # fmt: skip
     step.act(ef.Publish(1, step.state.dag))
@@ -145,7 +149,7 @@ def _leave(step: Step, m: ms.Leave) -> None:
         why = f"{m.by} withdrew the invitation of {m.agent}"
         for id_ in [p.id for p in step.state.proposals.values() if p.by == m.agent and not p.terminal]:
             apply_proposal.end(step, ev.ProposalWithdrawn, id_, why, m.by)
-        for id_ in [p.id for p in step.state.open_proposals()]:
+        for id_ in [p.id for p in step.state.open_proposals()] + [ask.proposal for ask in late_votes(step.state)]:
             proposals.voter_absent(step, ms.VoterAbsent(at=m.at, proposal=id_, agent=m.agent, why=why))
         step.emit(ev.SeatLeft, agent=m.agent, by=m.by)
         opening.tell_studies(step, m)

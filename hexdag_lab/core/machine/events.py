@@ -29,6 +29,7 @@ from ..runs.worker import WorkerState
 from ..votes.advice import Advice
 from ..votes.agent import Seat
 from ..votes.ballot import Ballot
+from ..votes.credit import ToolCredit
 from ..votes.policy import Policy
 from ..votes.signed import Proof
 from ..votes.trust import Trust
@@ -92,6 +93,8 @@ class RunStarted(Event):
     fence: int = 0
     defined_in: str = ""
     models: Models = DEFAULT_MODELS
+    tool_policy: Policy | None = None
+    tool_credits: FrozenDict[ToolCredit] = FrozenDict()
 
 
 @record
@@ -776,6 +779,15 @@ class VoterAdded(Event):
 
 
 @record
+class CallReferred(Event):
+    """A person decides the call of a tool, although agents that were trusted have approved it."""
+
+    proposal: str
+    why: str
+    is_spot_check: bool = False
+
+
+@record
 class RequestAnswered(Event):
     """A study has reopened for the requests for changes to its proposal, cannot do so, or has found no revision."""
 
@@ -873,7 +885,8 @@ AnyEvent = (
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | HoldBegan | HoldAnswered | HoldEnded
-    | VoterAdded | RequestAnswered | EvaluationPlaced
+    | VoterAdded
+    | CallReferred | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these

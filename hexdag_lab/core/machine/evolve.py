@@ -16,6 +16,7 @@ from ..runs.question import Question
 from ..runs.rank import ranked
 from ..runs.reuse import UNUSED
 from ..runs.run import SETTLED, NodeRecord, NodeState, RunStatus, Trial, Tried
+from ..votes.policies.tool_vote import ToolVote
 from . import events as ev
 from .budget.item_costs import expected_cost
 from .budget.limits import charge, clocked
@@ -41,6 +42,7 @@ from .model_calls.ledger import CallLedger
 from .proposals.evolve_agents import AGENTS, seated
 from .proposals.evolve_proposals import PROPOSALS, signature_used
 from .proposals.evolve_versions import version_committed
+from .proposals.tool_ledger import ToolLedger, accounts_of
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
 from .studies.evolve_studies import STUDIES
@@ -64,9 +66,21 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     works = changed.outstanding > 0 and changed.status is RunStatus.RUNNING
     if works is (changed.since is None):  # a budget's time does not count while people think
         changed = clocked(changed, event.at, event.at if works else None)
-    hookable = state.hookable if type(event) in _UNHOOKED else event.seq
+    hookable = event.seq if is_hooked(changed, event) else state.hookable
     measured = event.at if type(event) in _MEASURING else state.measured
     return changed._replace(seq=event.seq, at=event.at, hookable=hookable, measured=measured)
+
+
+def is_hooked(state: RunState, event: ev.AnyEvent) -> bool:
+    """Whether agents' `on_event` gets an event. It gets no votes on tools, which have customers' data."""
+    if type(event) in _UNHOOKED:
+        return False
+    if not state.tools.opened:
+        return True
+    proposal = event.proposal
+    if isinstance(proposal, str):
+        proposal = state.proposals.get(proposal)
+    return proposal is None or proposal.call is None
 
 
 def replayed(events: Iterable[ev.AnyEvent], state: RunState | None = None) -> RunState:
@@ -85,6 +99,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
     state = RunState(
         run=e.run, owner=e.owner, policy=e.policy, schedule=e.schedule, budget=budget_of(e.budget), inputs=e.inputs,
         dag=dag, trust=e.trust, ranks=ranked(dag), operations=e.operations,
+        tools=ToolLedger(ToolVote.of(e.tool_policy, e.policy), accounts=accounts_of(e.tool_credits)),
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
         defined_in=e.defined_in, ledger=CallLedger(e.models),

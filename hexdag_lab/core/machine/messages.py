@@ -36,6 +36,7 @@ from ..studies.plan_parts import HoldoutUses
 from ..studies.terms import RevisionRequest, StudyExtension, StudyTerms
 from ..votes.agent import Seat
 from ..votes.ballot import Choice
+from ..votes.credit import ToolCredit
 from ..votes.policy import Policy
 from ..votes.signed import Proof
 from ..votes.trust import Trust
@@ -78,6 +79,8 @@ class StartRun(_Sent):
     fence: int = 0
     defined_in: str = ""
     models: Models = DEFAULT_MODELS
+    tool_policy: Policy | None = None
+    tool_credits: FrozenDict[ToolCredit] = FrozenDict()
 
 
 @record
@@ -147,7 +150,7 @@ class CastBallot(_Sent):
 
     nodes   which ones a request for changes is about
     seen    the effect digest (hex) that the voter looked at; if it is another one by now, the ballot is refused
-    most_lost, most_cost   as in `Ballot`
+    most_lost, most_cost, in_bulk   as in `Ballot`
     renews  an expired proposal; `proposal` is the id of its renewal, which this ballot opens if nobody has yet
     """
 
@@ -162,6 +165,7 @@ class CastBallot(_Sent):
     most_lost: float | None = None
     most_cost: float | None = None
     renews: str = ""
+    in_bulk: bool = False
 
 
 @record

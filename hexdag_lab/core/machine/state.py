@@ -24,11 +24,12 @@ from ..runs.region import Reach
 from ..runs.run import RESTING, SETTLED, Claim, NodeRecord, NodeState, RunStatus, Trial
 from ..runs.value import Kept
 from ..votes.agent import Seat
-from ..votes.policies.people import HumanApproval, deadline_of, opinion_of
+from ..votes.policies.people import deadline_of, opinion_of
 from ..votes.policies.presets import solo as _solo
 from ..votes.policy import Electorate, Policy, Verdict
 from ..votes.trust import Trust
 from .model_calls.ledger import CallLedger
+from .proposals.tool_ledger import ToolLedger
 from .studies.state import StudyState
 
 
@@ -132,6 +133,8 @@ class RunState(NamedTuple):
     short        the part of the budget whose lack has paused it
     measured     unix seconds of the last event that told something new of how long nodes take, or how often they fail
     trust        what earlier runs had taught about voters when this one started
+    tools        its votes on calls of tools
+    numbered     the beginning of ids that end in a number, as those of nodes do -> the number and id of each proposal
     hooks        agent -> seq up to which its `on_event` has returned;  hookable  seq of the last event it is called for
     holds        the agents that nodes wait for, the oldest hold first
     operations   what the lab's catalogue had when the run started
@@ -192,6 +195,8 @@ class RunState(NamedTuple):
     hookable: int = 0
     counters: FrozenDict[int] = FrozenDict()
     trust: Trust = Trust()
+    tools: ToolLedger = ToolLedger()
+    numbered: Overlay[tuple[tuple[int, str], ...]] = Overlay({})
     operations: FrozenDict[Listed] = FrozenDict()
     calls: FrozenDict[Usage] = FrozenDict()
     failing: FrozenDict[int] = FrozenDict()
@@ -243,9 +248,19 @@ class RunState(NamedTuple):
 
         return [self.dag.nodes[name] for name, rec in self.nodes.items() if name in self.dag and not is_there(rec)]
 
+    @property
+    def tool_policy(self) -> Policy:
+        """The `tool_policy` that it was started with, or the default."""
+        return self.tools.vote.policy
+
+    @property
+    def open_changes(self) -> int:
+        """The number of open proposals without calls of tools, which count towards no limit."""
+        return sum(self.proposals[id_].call is None for id_ in self.open)
+
     def policy_for(self, proposal: Proposal) -> Policy:
         """The policy that decides a proposal. The run's own never decides a tool call."""
-        return self.policy if proposal.call is None else HumanApproval()
+        return self.policy if proposal.call is None else self.tools.vote
 
     def open_proposals(self) -> Iterator[Proposal]:
         """Proposals that are not decided, the most urgent first."""

@@ -461,6 +461,13 @@ class Proposal:
         """Whether its state is final."""
         return self.state in TERMINAL
 
+    @property
+    def ballots_of_people(self) -> tuple[Ballot, ...]:
+        """The yes or no of each person who has cast one."""
+        people = {seat.id for seat in self.electorate.seats if seat.human} if self.electorate else set()
+        answers = (ballot for ballot in self.ballots if ballot.present and ballot.choice is not Choice.ABSTAIN)
+        return tuple(ballot for ballot in answers if ballot.voter in people)
+
     def cast(self) -> Ballots:
         """The ballots by voter."""
         return {ballot.voter: ballot for ballot in self.ballots}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..base.codec import record
+from ..base.errors import Refused
 from ..runs.steps import call_text
 
 
@@ -37,3 +38,10 @@ class ProposedCall:
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)
+
+
+def only_by_its_node(proposal: str, what: str) -> Refused:
+    """Return the refusal to treat a call like a change. `what` cannot be done with it: "renewed"."""
+    text = f"{proposal} is a call of a tool, which only its node can make, so it cannot be {what}"
+    fix = "approve or reject it while it is open; afterwards, run.rerun(node) lets the node ask again"
+    return Refused(text, rule="tool-call", fix=fix)

@@ -1,6 +1,6 @@
 """Voters, ballots, policies and earned trust."""
 
 # Import all policies to register them with the codec.
-from .policies import custom, delegate, log_odds, people, presets, weights
+from .policies import custom, delegate, earned_trust, log_odds, people, presets, weights
 
-__all__ = ["custom", "delegate", "log_odds", "people", "presets", "weights"]
+__all__ = ["custom", "delegate", "earned_trust", "log_odds", "people", "presets", "weights"]

@@ -89,6 +89,7 @@ class Seat:
     only_if_named  that function costs money, so a study does not include the agent by default
     no_foreign_code  that function is this package's, and sends only code of its own making: a built-in agent
     holds         the events after which the nodes below their node wait for it, as patterns: "NodeSucceeded:fit_*"
+    votes_by      identifies the models and the goal of its `vote` function, or its source, in any process
     """
 
     id: str
@@ -114,6 +115,7 @@ class Seat:
     only_if_named: bool = False
     no_foreign_code: bool = False
     holds: tuple[str, ...] = ()
+    votes_by: str = field(default="", repr=False)
 
     @property
     def limits(self) -> Caps:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import field
 from enum import StrEnum
 from fractions import Fraction
 from math import inf
@@ -31,6 +32,7 @@ ChoiceLike = Literal["approve", "reject", "abstain", "request_changes"] | Choice
 """What a voter may give as a choice."""
 BY_DEFAULT = "default"  #: value of `Ballot.via` if it was cast at the deadline, for a seat with `otherwise`
 CHOICES = (Choice.APPROVE, Choice.REJECT, Choice.ABSTAIN, Choice.REQUEST_CHANGES)
+OBJECTIONS = (Choice.REJECT, Choice.REQUEST_CHANGES)
 
 
 @record
@@ -48,6 +50,7 @@ class Ballot:
         most_lost: For an approval, the maximum seconds of work that the change may discard.
         most_cost: For an approval, the change's maximum cost. Both limits default to what the voter was shown, with
             some margin.
+        in_bulk: Whether it was cast on many proposals at once. Such a yes earns agents no trust.
 
     Example:
         >>> hx.Agent("critic", vote=lambda context: hx.Ballot("approve", "cheap"))
@@ -62,6 +65,7 @@ class Ballot:
     proof: Proof | None = None
     most_lost: float | None = None
     most_cost: float | None = None
+    in_bulk: bool = field(default=False, repr=False)
 
     if TYPE_CHECKING:  # arguments may have wider types than the fields
 
@@ -76,6 +80,7 @@ class Ballot:
             proof: Proof | None = ...,
             most_lost: float | None = ...,
             most_cost: float | None = ...,
+            in_bulk: bool = ...,
         ) -> None: ...
 
     @property

@@ -13,7 +13,7 @@ constructed, a policy never raises.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from fractions import Fraction
 from math import inf
@@ -98,6 +98,9 @@ class Electorate:
         authors: The people who have written a part of it in a study, and whose vote is therefore not that one.
         fixes_file: Whether it is the fix of a file. That needs a person's vote too, and has no deadline.
         raises_cost: Whether it adds money to the budget. If no voter can answer, the lab's owner decides that.
+        needs_person: Why agents may not decide this call of a tool, whatever the policy; empty if they may.
+        credit_key: Under `EarnedTrust`, identifies the credit of these agents for this tool.
+        is_trusted: Whether that credit was enough for their yes to decide.
     """
 
     seats: tuple[Seat, ...]
@@ -114,6 +117,9 @@ class Electorate:
     authors: tuple[str, ...] = ()
     fixes_file: bool = False
     raises_cost: bool = False
+    needs_person: str = ""
+    credit_key: str = ""
+    is_trusted: bool = False
 
 
 Ballots = dict[str, Ballot]
@@ -287,3 +293,14 @@ class Deadline(Policy):
     def deadline(self, electorate: Electorate, after: float = -inf) -> float | None:
         at = electorate.opened_at + self.seconds
         return at if at > after else None
+
+
+def rules_in(policy: Policy) -> Iterator[Policy]:
+    """Return the simple policies inside a combined or wrapped one."""
+    if isinstance(policy, WrappingPolicy):
+        yield from rules_in(policy.policy)
+    elif isinstance(policy, _Combined):
+        for part in policy.parts:
+            yield from rules_in(part)
+    else:
+        yield policy

@@ -38,15 +38,20 @@ SAME_MODEL, SAME_FAMILY, STRANGERS = 600, 300, 100  #: expected correlation of e
 _EXACT = Context(prec=40)
 
 
-@lru_cache(maxsize=4096)
 def milli_log(ratio: Fraction) -> int:
-    """The natural logarithm of a positive fraction in thousandths, rounded to the nearest.
+    """The natural logarithm of a positive fraction in thousandths."""
+    return scaled_log(ratio, 1000)
+
+
+@lru_cache(maxsize=4096)
+def scaled_log(ratio: Fraction, scale: int) -> int:
+    """The natural logarithm of a positive fraction times `scale`, rounded to the nearest.
 
     Uses `decimal`, whose logarithms are correctly rounded on every platform. Those of `math.log` are not."""
     if ratio < 1:
-        return -milli_log(1 / ratio)
+        return -scaled_log(1 / ratio, scale)
     log = _EXACT.ln(_EXACT.divide(_EXACT.create_decimal(ratio.numerator), _EXACT.create_decimal(ratio.denominator)))
-    return int(_EXACT.to_integral_value(_EXACT.multiply(log, _EXACT.create_decimal(1000))))
+    return int(_EXACT.to_integral_value(_EXACT.multiply(log, _EXACT.create_decimal(scale))))
 
 
 @record

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Callable
+from functools import partial
+from tokenize import TokenError
 from typing import Any
 
 from ...agents import Agent, HumanAgent
+from ...core.base.canon import hash_of
 from ...core.base.errors import SchemaError
 from ...core.votes.agent import EXECUTOR, Role, Seat, weight_of
 from ...core.votes.ballot import Choice
@@ -52,9 +56,25 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         experiments=stored_function(agent.experiment, agent.id, shipping),
         only_if_named=getattr(agent.experiment, "only_if_named", False) is True,
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
-        holds=agent.held_events,
+        holds=agent.held_events, votes_by=_votes_by(agent.vote),
         desk=desk if agent.vote or agent.on_event or agent.answer or agent.experiment else "", **_silence(agent),
     )  # fmt: skip
+
+
+def _votes_by(vote: Callable[..., Any] | None) -> str:
+    """Identify how an agent votes. Its pickle would not do, because that changes with all that it remembers."""
+    if vote is None:
+        return ""
+    if isinstance(vote, partial):
+        return _votes_by(vote.func)
+    basis = getattr(vote, "votes_by", None)
+    if not isinstance(basis, str):
+        definition = vote if inspect.isroutine(vote) else type(vote)
+        try:
+            basis = inspect.getsource(definition)
+        except (OSError, TypeError, SyntaxError, TokenError):  # it has no file, or that was edited since
+            basis = getattr(definition, "__qualname__", "")
+    return hash_of(basis)[:8].hex()
 
 
 def _silence(agent: Agent) -> dict[str, Any]:

@@ -39,6 +39,8 @@ def pending_approvals(connection: Connection, state: RunState) -> list[str]:
         is_open = ballot.proposal in state.open or (ballot.renews and ballot.proposal not in state.proposals)
         if ballot.choice is not Choice.APPROVE or not is_open:
             continue
+        if ballot.proposal in state.open and state.proposals[ballot.proposal].call is not None:
+            continue  # it changes no file
         approval = f"the approval of {ballot.proposal} by {ballot.by}"
         if time.time() - ballot.at > LIFETIME:
             sentences.append(f"{approval} has expired, because no process led the run; vote again")

@@ -25,13 +25,14 @@ from ...core.base.limits import long_reason
 from ...core.dag.catalog import Catalog
 from ...core.dag.changeset import Changeset
 from ...core.machine import messages as ms
-from ...core.machine.events import UNHOOKED, AnyEvent, RunFinished, SeatTaken
+from ...core.machine.events import AnyEvent, RunFinished, SeatTaken
+from ...core.machine.evolve import is_hooked
 from ...core.machine.explain.story import seen_by
 from ...core.machine.messages import Message
 from ...core.machine.proposals.advice import reviewer_seats
-from ...core.machine.proposals.proposals import REST
+from ...core.machine.proposals.proposals import REST, takes_ballot
 from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal, ProposalState, Request
+from ...core.proposals.proposal import Proposal, Request
 from ...core.runs.agent_calls import Call
 from ...core.runs.model_calls import CallIntent
 from ...core.runs.value import Kept
@@ -190,7 +191,7 @@ class AgentRunner:
         if own.vote is None:
             return self._absent(run, proposal, agent, NOT_HERE)
         try:
-            context = self.context(run, agent, view, view.proposals[proposal])
+            context = self.context(run, agent, view, ProposalView(view.state.proposals[proposal], view.state, agent))
             answer = await self._call(own.vote, own.seconds or VOTE_SECONDS, context)
             said = _cast(answer if isinstance(answer, Ballot) else Ballot(answer), proposal, agent)
         except Exception as error:  # an agent's own code: its error makes it absent
@@ -256,7 +257,8 @@ class AgentRunner:
         if not agents:
             return
         events = list(events)
-        shown = [event for event in events if not isinstance(event, UNHOOKED)]
+        state = self._door.view(run).state
+        shown = [event for event in events if is_hooked(state, event)]
         late = {e.seat.id: _Earlier(e.seq) for e in events if isinstance(e, SeatTaken) and e.past}
         for agent, seen in agents.items():
             news: list[AnyEvent | _Earlier] = [event for event in shown if event.seq > seen]
@@ -299,8 +301,10 @@ class AgentRunner:
     async def _show_past(self, run: str, agent: str, own: Functions, upto: int) -> _Seen:
         """Show an agent the events before it joined: one by one, or as one list if its function takes that."""
 
+        state = self._door.view(run).state
+
         def read() -> list[AnyEvent]:
-            return [event for event in self._door.events(run)[:upto] if not isinstance(event, UNHOOKED)]
+            return [event for event in self._door.events(run)[:upto] if is_hooked(state, event)]
 
         past = await _once_there(lambda: asyncio.to_thread(read))
         if getattr(own.on_event, "takes_past", False):
@@ -386,7 +390,7 @@ NOT_HERE = "the process that added it has ended, and its function could not be s
 
 def _has_voted(state: RunState, proposal: str, agent: str) -> bool:
     asked = state.proposals.get(proposal)
-    if asked is None or asked.state is not ProposalState.OPEN or agent in asked.cast():
+    if asked is None or not takes_ballot(state, asked, agent) or agent in asked.cast():
         return True
     return agent not in state.seats and agent not in asked.awaited_reviewers
 

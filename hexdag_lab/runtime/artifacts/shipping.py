@@ -8,6 +8,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
+from itertools import chain
 from typing import Any
 
 from ...blobs import FileBlobs
@@ -261,9 +262,9 @@ class Shipping:
         """Store the code of custom classes in a policy. Raises `SchemaError` if one cannot be pickled."""
         return named(policy, lambda own: self._put(pack_value(own, f"the policy {type(own).__name__}")))
 
-    def know(self, policy: Policy) -> None:
-        """Load the custom classes of a run's policy. If one cannot be loaded, the tallies of votes say so."""
-        for own in own_parts(policy):
+    def know(self, *policies: Policy | None) -> None:
+        """Load the custom classes of a run's policies. If one cannot be loaded, the tallies of votes say so."""
+        for own in chain.from_iterable(map(own_parts, filter(None, policies))):
             if own.loaded is None:
                 with suppress(HexdagError):
                     own.load(unpack(self.code(own.code), own.code.partition(".")[0]))

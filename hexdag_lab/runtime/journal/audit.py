@@ -38,7 +38,7 @@ from ...core.machine.studies.fits import first_fits, fits_of
 from ...core.machine.studies.opening import extended_terms, opened, openings
 from ...core.machine.studies.requests import requests_of_people, room_to_answer
 from ...core.machine.studies.scope import overstep
-from ...core.proposals.proposal import Proposal
+from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.studies.terms import RevisionRequest, StudyExtension, is_study, parent_of
 from ...core.votes.agent import Seat
 from ...core.votes.ballot import BY_DEFAULT, Ballot, Choice
@@ -356,17 +356,13 @@ class _Audit:
         return None
 
     def _look(self, event: ev.AnyEvent) -> None:
-        if isinstance(event, ev.ProposalMade) and (event.proposal.opens or event.proposal.evidence):
-            self.made[event.proposal.id] = event.seq, event.proposal
         match event:
             case ev.RunStarted():
                 self._seats(event.seq, event.seats)
             case ev.SeatTaken():
                 self._seats(event.seq, [event.seat])
-            case ev.ProposalMade() if event.proposal.renews:
-                self._renewal(event.seq, event.proposal)
             case ev.ProposalMade():
-                self._proposal(event.seq, event.proposal)
+                self._made(event.seq, event.proposal)
             case ev.BallotCast():
                 self._ballot(event)
             case ev.AdviceGiven() if event.ballot is not None:
@@ -385,6 +381,8 @@ class _Audit:
                 self.granted.append(room_to_answer(study_of(self.state), event.at))
             case ev.ProposalApproved():
                 self._approved(event)
+            case ev.ProposalApplied():
+                self._applied(event)
             case ev.VersionCommitted():
                 self._version(event)
 
@@ -394,6 +392,14 @@ class _Audit:
             self.keyed = self.keyed or (seq if seat.key else 0)
             if old is not None and old.key != seat.key:
                 self.notes.append(f"row {seq}: {seat.id} has another key from here on, {seat.key[:16] or 'none'}")
+
+    def _made(self, seq: int, p: Proposal) -> None:
+        if p.opens or p.evidence:
+            self.made[p.id] = seq, p
+        if p.renews:
+            self._renewal(seq, p)
+        else:
+            self._proposal(seq, p)
 
     def _proposal(self, seq: int, p: Proposal) -> None:
         sent = p.sent or p.changeset
@@ -495,7 +501,7 @@ class _Audit:
             proof = self._default(event)
         else:
             m = ms.CastBallot(b.at, event.proposal, b.voter, b.choice, b.reason, b.via, b.nodes, proof=b.proof)
-            m = replace(m, most_lost=b.most_lost, most_cost=b.most_cost)
+            m = replace(m, most_lost=b.most_lost, most_cost=b.most_cost, in_bulk=b.in_bulk)
             proof = self._signature(event.seq, m, b.at)
         self.votes.append(_vote(event.proposal, b.voter, prefix + b.choice.value, b.at, b.via, proof, b.proof))
 
@@ -555,6 +561,11 @@ class _Audit:
         verdict = proposal.tally(self.state.policy_for(proposal), event.at).opinion.verdict
         if verdict not in (Verdict.YES, Verdict.NONE):
             self.wrong(event.seq, f"{proposal.id} was approved, although its ballots say {verdict.value}")
+
+    def _applied(self, event: ev.ProposalApplied) -> None:
+        proposal = self.state.proposals[event.proposal]
+        if proposal.call is not None and proposal.state is not ProposalState.APPROVED:
+            self.wrong(event.seq, f"the call of {proposal.id} was let through without an approval")
 
     def _version(self, event: ev.VersionCommitted) -> None:
         proposal = self.state.proposals[event.proposal]

@@ -114,6 +114,11 @@ def lessons(run: str) -> str:
     return f"lessons/{run}"
 
 
+def tool_credits(run: str) -> str:
+    """The key of the credits for tools that have changed in a run."""
+    return f"credits/{run}"
+
+
 def cached(key: str) -> str:
     """The key of a cached result, by its action key."""
     return f"cache/{key}"
@@ -151,7 +156,7 @@ def notices(run: str) -> str:
 
 def keys_of(run: str) -> list[str]:
     """All keys that belong to one run."""
-    return [key(run) for key in (summary, archive, lessons, follower, log, surroundings, names, notices)]
+    return [key(run) for key in (summary, archive, lessons, tool_credits, follower, log, surroundings, names, notices)]
 
 
 def reply_key(command: str) -> str:

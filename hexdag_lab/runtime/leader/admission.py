@@ -44,7 +44,7 @@ def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, 
         checked(replace(move, grace=0.0) if move.grace == inf else move)  # it may wait for a safe point forever
     match message:
         case ms.StartRun():
-            shipping.know(message.policy)
+            shipping.know(message.policy, message.tool_policy)
         case ms.Succeeded() | ms.ResultKept() if state.study is None:  # those of a study stay in quarantine
             sealed = shipping.seal(message.result)
             return message if sealed is message.result else replace(message, result=sealed)

@@ -19,6 +19,7 @@ from ...core.machine.messages import Message
 from ...core.machine.proposals.outcomes import lessons
 from ...core.machine.state import RunState
 from ...core.machine.step import Sign, unsigned
+from ...core.votes.credit import ToolCredit
 from ...worker.failures import message_of
 from ..artifacts import cache
 from ..journal import hash_chain, store_schema
@@ -104,6 +105,8 @@ class Batch:
         for run, events in self.events.items():
             if any(isinstance(event, ENDS) for event in events) and self.states[run].resting:
                 puts[store_schema.lessons(run)] = _lessons(self.states[run])
+            if (changed := _credits(self.states[run])) and changed != _credits(self._before.get(run) or RunState()):
+                puts[store_schema.tool_credits(run)] = _latest_that_fit(changed)
         puts |= self.found
         if self.started:
             append[store_schema.RUNS] = [run.encode() for run in self.started]
@@ -115,7 +118,19 @@ class Batch:
 
 def _lessons(state: RunState) -> bytes:
     """The latest outcomes of a run, as many as there is room for."""
-    kept = lessons(state)[-MOST_LESSONS:]
+    return _latest_that_fit(lessons(state)[-MOST_LESSONS:])
+
+
+def _credits(state: RunState) -> tuple[tuple[str, ToolCredit], ...]:
+    """The credits that a run has changed, by their keys, the latest last."""
+    changed = []
+    for key, account in state.tools.accounts.items():
+        if account.counted.at >= state.versions[0].at:
+            changed.append((key, account.final if state.resting else account.current))
+    return tuple(sorted(changed, key=lambda entry: entry[1].at))
+
+
+def _latest_that_fit(kept: tuple[object, ...]) -> bytes:
     while len(text := dumps(kept)) > MOST_BYTES:
         kept = kept[(len(kept) + 1) // 2 :]
     return text

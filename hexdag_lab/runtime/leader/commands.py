@@ -80,7 +80,7 @@ class Consumer:
     async def _read(self, row: Row) -> None:
         command = store_schema.unpack_command(row.data, self._shipping.key)
         if isinstance(command.message, ms.StartRun):  # its policy may be of a custom class, whose code is a blob
-            await asyncio.to_thread(self._shipping.know, command.message.policy)
+            await asyncio.to_thread(self._shipping.know, command.message.policy, command.message.tool_policy)
         self._hear(command, row.seq)
 
     def _hear(self, command: store_schema.Command, seq: int) -> None:

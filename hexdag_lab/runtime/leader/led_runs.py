@@ -252,7 +252,7 @@ class RunLoader:
         self._runs.forget_damaged(run)
         try:
             state, past = await self._journal.state(run)
-            await asyncio.to_thread(self._shipping.know, state.policy)
+            await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
             return state, past
         except Damaged as damaged:
             self._runs.feed(run).begin(damaged.state, Past(damaged.events))

@@ -83,7 +83,9 @@ class _Decision:
     async def _decide(self, item: Item) -> None:
         if item.run not in self._loaded:
             self._loaded[item.run], _ = await self._journal.state(item.run)
-            await asyncio.to_thread(self._shipping.know, self._loaded[item.run].policy)
+            await asyncio.to_thread(
+                self._shipping.know, self._loaded[item.run].policy, self._loaded[item.run].tool_policy
+            )
         message = item.message
         if isinstance(message, ms.Message):
             message = admit(message, item, self._batch.state(item.run), self._shipping, self._keys)

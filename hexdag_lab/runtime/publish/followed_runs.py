@@ -199,7 +199,7 @@ class FollowedRuns:
             except Damaged as damaged:
                 feed.begin(damaged.state, Past(damaged.events))
                 raise
-        await asyncio.to_thread(self._shipping.know, state.policy)
+        await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
         feed.show_log(await kept_log(self._store, run))
         feed.begin(state, past)
         _set(active, state.started and not state.resting)
@@ -208,7 +208,7 @@ class FollowedRuns:
             async for row in news:
                 state, events = folded(run, state, [row])
                 if state.seq == 1:
-                    await asyncio.to_thread(self._shipping.know, state.policy)
+                    await asyncio.to_thread(self._shipping.know, state.policy, state.tool_policy)
                 if state.resting:
                     feed.show_log(await kept_log(self._store, run))
                 feed.publish(state, events)

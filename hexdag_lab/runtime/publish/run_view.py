@@ -32,6 +32,7 @@ from ...core.machine.explain.why import why
 from ...core.machine.model_calls.ledger import CallEntry
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
+from ...core.machine.proposals.tool_voters import visible_to
 from ...core.machine.state import RunState, Version
 from ...core.machine.studies.opening import evidence_now
 from ...core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
@@ -42,6 +43,7 @@ from ...core.runs.value import DATA_CODECS, Kept
 from ...core.studies.terms import StudyTerms
 from ...core.votes.advice import Advice
 from ...core.votes.agent import Seat
+from ...core.votes.credit import ToolCredit
 from ...core.votes.policies.people import deadline_of
 from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
@@ -143,7 +145,7 @@ class ProposalView:
     """
 
     def __init__(self, proposal: Proposal, state: RunState, viewer: str | None = None) -> None:
-        self._moment, self._viewer = (proposal, state), viewer
+        self._moment, self._viewer = (visible_to(state, proposal, viewer), state), viewer
 
     @property
     def _proposal(self) -> Proposal:
@@ -224,6 +226,11 @@ class ProposalView:
         """The call of a tool that it asks for: node, item, name, arguments. None unless its kind is "tool_call"."""
         call = self._proposal.call
         return None if call is None else proposed_step(call)
+
+    @property
+    def tool_trust(self) -> ToolCredit | None:
+        """Under `EarnedTrust`, how the agents stand with its tool now: "reviewer: 61 of 73 approvals confirmed"."""
+        return self._state.tools.credit_for(self._proposal)
 
     @property
     def evidence(self) -> Evidence | None:

@@ -6,8 +6,7 @@ and changes nothing. Submissions that relied on a failed attempt are taken back 
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from hashlib import sha256
 from typing import Any, NamedTuple
 
@@ -16,7 +15,7 @@ from ...base.speedups import last_answer
 from ...dag.dag import Entry
 from ...dag.keys import item_key, reusable
 from ...dag.node import NodeSpec
-from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.proposal import ProposalState
 from ...runs.attempt import Input, Task, content_of
 from ...runs.items import Each
 from ...runs.model_calls import DEFAULT_MODELS, CallSettings
@@ -44,7 +43,6 @@ from .readiness import current_wave
 
 NOTHING = Kept("json", 4, sha256(b"null").hexdigest(), b"null")  #: None, which clean-up gets where there is no result
 _RESULT = ("fence", "seconds", "result", "worker", "preview", "files", "output")  #: in the order of `RunState.held`
-_NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 
 
 def dispatch(step: Step, m: ms.Dispatch) -> None:
@@ -248,19 +246,9 @@ def _has_cells(versions: tuple[Version, ...]) -> bool:
     return any(version.from_cells for version in versions)
 
 
-@last_answer
-def _numbered(proposals: Mapping[str, Proposal]) -> dict[str, list[tuple[int, Proposal]]]:
-    """The proposals whose id ends in a number, by the rest of the id."""
-    found: dict[str, list[tuple[int, Proposal]]] = {}
-    for id_, proposal in proposals.items():
-        if numbered := _NUMBERED.fullmatch(id_):
-            found.setdefault(numbered[1], []).append((int(numbered[2]), proposal))
-    return found
-
-
 def _proposals(state: RunState, name: str) -> tuple[tuple[int, bytes], ...]:
     """The number and content of each proposal that a node has made without a key."""
-    own = _numbered(state.proposals).get(f"{state.run}/{name}", ())
+    own = [(number, state.proposals[id_]) for number, id_ in state.numbered.get(f"{state.run}/{name}", ())]
     return tuple(sorted((number, content_of(proposal.sent or proposal.changeset)) for number, proposal in own))
 
 

@@ -14,6 +14,7 @@ from ...base.wording import listed
 from ...proposals.proposal import Proposal, ProposalState
 from ...votes.ballot import Ballot, Choice
 from ...votes.policies.people import opinion_of
+from ...votes.policies.tool_vote import ToolVote
 from ...votes.policies.weights import Supermajority
 from ...votes.policy import Policy, Verdict
 from ..state import RunState
@@ -62,18 +63,17 @@ def needed_for(state: RunState, proposal: Proposal, viewer: str = "") -> Needed:
     electorate = proposal.electorate
     if proposal.terminal or electorate is None:
         return Needed()
-    missing = proposal.tally(state.policy_for(proposal), state.at, viewer).needs
-    if not 1 < len(missing) <= MOST_TRIED or proposal.sealed_to(
-        viewer, state.policy_for(proposal)
-    ):  # it would reveal the ballots
+    policy = state.policy_for(proposal)
+    missing = proposal.tally(policy, state.at, viewer).needs
+    if not 1 < len(missing) <= MOST_TRIED or proposal.sealed_to(viewer, policy):  # it would reveal the ballots
         return Needed(some=missing)
-    is_by_weight = any(isinstance(leaf, Supermajority) or leaf.learns() for leaf in leaves(state.policy_for(proposal)))
+    is_by_weight = any(isinstance(leaf, Supermajority) or leaf.learns() for leaf in leaves(policy))
     if is_by_weight and not (state.owner in missing and _is_owner_weightless(state, proposal)):  # every weight counts
         return Needed(some=missing)
 
     def passes(voters: Iterable[str]) -> bool:
         ballots = proposal.cast() | {name: Ballot(Choice.APPROVE, voter=name, at=state.at) for name in voters}
-        return opinion_of(state.policy_for(proposal), ballots, electorate, state.at).verdict is Verdict.YES
+        return opinion_of(policy, ballots, electorate, state.at).verdict is Verdict.YES
 
     if not passes(missing):
         return Needed(some=missing)
@@ -124,6 +124,8 @@ def describe_weightless_owner(state: RunState, proposal: Proposal) -> str:
 
 def leaves(policy: Policy) -> Iterator[Policy]:
     """The simple policies that a combined policy consists of."""
+    if isinstance(policy, ToolVote):
+        policy = policy.policy
     parts = getattr(policy, "parts", None)
     if parts is None:
         yield policy

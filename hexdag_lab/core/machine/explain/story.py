@@ -17,6 +17,7 @@ from ...runs.items import ItemReport
 from ...runs.model_calls import dollars
 from ...runs.region import clock
 from .. import events as ev
+from ..proposals.tool_voters import visible_to
 from ..state import RunState
 
 SHORT = 8  #: hexadecimal digits of a code hash in a sentence
@@ -81,9 +82,13 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
 
 def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
     """An event as a viewer may see it now: of a ballot that is sealed to them, only that it was cast."""
+    if isinstance(event, ev.ProposalMade) and event.proposal.call is not None:
+        return replace(event, proposal=visible_to(state, event.proposal, viewer))
     if not isinstance(event, ev.BallotCast):
         return event
     proposal = state.proposals.get(event.proposal)
+    if proposal is not None and visible_to(state, proposal, viewer) is not proposal:
+        return replace(event, ballot=event.ballot.sealed)
     if proposal is None or not proposal.sealed_to(viewer, state.policy_for(proposal)):
         return event
     return replace(event, ballot=proposal.shown_to(viewer, event.ballot, state.policy_for(proposal)))
@@ -331,6 +336,8 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return f"{event.advice.by} advises on {event.proposal}: {event.advice.choice.value.replace('_', ' ')}"
         case ev.VoterAdded():
             return f"{event.seat.id} joins the vote on {event.proposal}"
+        case ev.CallReferred():
+            return f"{event.proposal} goes to a person: {event.why}"
         case ev.RequestAnswered():
             return f"{event.proposal}: {event.answer}"
         case ev.ProposalJudged():

@@ -15,10 +15,13 @@ from ...votes.trust import Earned
 from ..state import RunState
 from ..studies.opening import extended_terms, study_terms_in
 from .outcomes import trust_now
+from .tool_voters import electorate_of_call
 
 
 def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
     """All seats except observers and the proposer, with their earned trust if the policy uses it."""
+    if proposal.call is not None:
+        return electorate_of_call(state, proposal, proposal.call)
     authors = {proposal.by, *agents_of_study(state, proposal)}
     seats = tuple(
         seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name not in authors

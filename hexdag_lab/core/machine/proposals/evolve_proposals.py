@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import replace as _replace
 from typing import Any
@@ -14,10 +15,17 @@ from .. import events as ev
 from ..state import RunState
 from .evolve_agents import voted
 
+_NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
+
 
 def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
     proposal = e.proposal
     state = signature_used(state, proposal.by, proposal.proof)
+    if proposal.call is not None:
+        state = state._replace(tools=state.tools.with_call(proposal))
+    elif numbered := _NUMBERED.fullmatch(proposal.id):
+        own = (*state.numbered.get(numbered[1], ()), (int(numbered[2]), proposal.id))
+        state = state._replace(numbered=state.numbered.set(numbered[1], own))
     return state._replace(
         proposals=state.proposals.set(proposal.id, proposal), open=tuple(sorted((*state.open, proposal.id)))
     )
@@ -44,6 +52,7 @@ def moved(to: ProposalState) -> Callable[[RunState, Any], RunState]:
         state = _with_proposal(state, e.proposal, **changes)
         if to in TERMINAL:
             state = state._replace(open=tuple(id_ for id_ in state.open if id_ != e.proposal))
+            state = _with_credit(state, e.proposal, e.at)
         return state
 
     return move
@@ -70,7 +79,20 @@ def ballot_cast(state: RunState, e: ev.BallotCast) -> RunState:
     others = [ballot for ballot in old.ballots if ballot.voter != e.ballot.voter]
     ballots: tuple[Ballot, ...] = tuple(sorted((*others, e.ballot), key=lambda ballot: ballot.voter))
     answer = "" if e.ballot.choice is Choice.REQUEST_CHANGES else old.answer
-    return _with_proposal(state, e.proposal, ballots=ballots, answer=answer)
+    state = _with_proposal(state, e.proposal, ballots=ballots, answer=answer)
+    return _with_credit(state, e.proposal, e.at)
+
+
+def _with_credit(state: RunState, id_: str, at: float) -> RunState:
+    if not state.tools.accounts:
+        return state
+    return state._replace(tools=state.tools.with_votes(state.proposals[id_], at))
+
+
+def call_referred(state: RunState, e: ev.CallReferred) -> RunState:
+    electorate = state.proposals[e.proposal].electorate
+    assert electorate is not None
+    return _with_proposal(state, e.proposal, electorate=_replace(electorate, is_trusted=False, needs_person=e.why))
 
 
 def advice_given(state: RunState, e: ev.AdviceGiven) -> RunState:
@@ -100,6 +122,8 @@ def signature_used(state: RunState, who: str, proof: Proof | None) -> RunState:
 
 
 def judged(state: RunState, e: ev.ProposalJudged) -> RunState:
+    if not e.judged.good:
+        state = state._replace(tools=state.tools.with_mistake(state.proposals[e.proposal], e.at))
     return _with_proposal(state, e.proposal, judged=e.judged)
 
 
@@ -127,6 +151,7 @@ PROPOSALS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.BallotCast: ballot_cast,
     ev.AdviceGiven: advice_given,
     ev.VoterAdded: voter_added,
+    ev.CallReferred: call_referred,
     ev.RequestAnswered: request_answered,
     ev.ProposalJudged: judged,
 }

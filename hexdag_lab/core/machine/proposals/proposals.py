@@ -13,6 +13,7 @@ from ...base.limits import large_graph, long_reason, many_open
 from ...dag.conflict import Conflict
 from ...proposals.proposal import Proposal, ProposalState
 from ...proposals.steer import End, Move
+from ...proposals.tool_call import only_by_its_node
 from ...runs.budget import Budget
 from ...studies.terms import StudyExtension, StudyTerms
 from ...votes.agent import Role, Seat
@@ -50,6 +51,7 @@ from .electorate import electorate_of, may_join
 from .holding import note_answer
 from .other_results import forged
 from .renewal import renewal, renewal_id, with_renewal
+from .tool_voters import callers_of, refer_if_needed
 
 REST = "the run rests"  #: the `cause` of proposals that an agent makes in answer to the end of a run
 HIGHEST_PRIORITY = {Role.ORCHESTRATOR: 100, Role.EXECUTOR: 10}
@@ -160,7 +162,7 @@ def _is_idle(state: RunState) -> bool:
 def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
     """Why this cannot be a proposal at all; None if it can."""
     size = len(state.dag) + len(m.changeset.added) - len(m.changeset.removed)
-    if (beyond := long_reason(m.reason) or many_open(len(state.open)) or large_graph(size)) is not None:
+    if (beyond := long_reason(m.reason) or many_open(state.open_changes) or large_graph(size)) is not None:
         return beyond
     if (m.changeset.results or m.changeset.inputs) and (text := forged(state, m.changeset, m.by)):
         return NotAllowed(text, rule="result", fix="run.set_result(node, value) as a person, or run.revert(to=…)")
@@ -171,6 +173,8 @@ def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
         old = state.proposals.get(m.in_reply_to)
         if old is None:
             return _unknown(m.in_reply_to)
+        if old.call is not None:
+            return only_by_its_node(old.id, "replaced")
         if old.by != m.by:
             text = f"{old.id} is a proposal of {old.by}, so {m.by} cannot replace it"
             return NotAllowed(text, rule="not-yours", fix="propose without in_reply_to")
@@ -215,8 +219,8 @@ def _no_raise(limits: Budget, raises: Budget, alone: bool) -> Refused | None:
 def _depth(state: RunState, m: ms.Propose) -> int:
     """How many proposals led to this one, itself included. What led to a rest is the last proposal before it."""
     causes = [m.in_reply_to, m.cause]
-    if m.cause == REST and state.proposals:
-        causes.append(max(state.proposals.values(), key=lambda p: p.decided_at or p.at).id)
+    if m.cause == REST and (changes := [p for p in state.proposals.values() if p.call is None]):
+        causes.append(max(changes, key=lambda p: p.decided_at or p.at).id)
     causes += [v.proposal for v in state.versions if v.proposal and _added(state.proposals[v.proposal], m.cause)][-1:]
     return 1 + max(state.proposals[c].depth if c in state.proposals else 0 for c in causes)
 
@@ -300,17 +304,8 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
     old = proposal.cast().get(m.by)
     if old is not None and old.choice == m.choice and (m.choice, proposal.state) in _AS_VOTED:
         return step.reply(True)  # a button and then a cell say the same
-    if proposal.state is not ProposalState.OPEN:
-        when = f"{proposal.state} by {deciders(proposal)}" if proposal.decided_by else proposal.state
-        why, check = why_and_check(proposal)
-        text = f"proposal {proposal.id} is {when}: {why}"
-        expired = proposal.state is ProposalState.EXPIRED
-        fix = "propose it again" + ", or renew it: p.renew(…), hexdag-lab vote --renew" * expired
-        if proposal.state is ProposalState.SUPERSEDED and proposal.other:
-            fix = f"vote on {proposal.other}"
-        if check is not None:
-            fix = f"{check.fix}; {fix}"
-        return step.reply(AlreadyDecided(text, rule="decided", fix=fix))
+    if not takes_ballot(step.state, proposal, m.by):
+        return step.reply(_already_decided(proposal))
     if (refused := _invalid(step.state, m, step.at)) is not None:
         return step.reply(refused)
     said = (m.choice, m.reason, m.nodes, m.most_lost, m.most_cost)
@@ -320,9 +315,46 @@ def cast_ballot(step: Step, m: ms.CastBallot) -> None:
     return None
 
 
+def takes_ballot(state: RunState, proposal: Proposal, voter: str) -> bool:
+    """Whether a vote is open, or is that on a call whose reviewers earn trust even if a person was quicker."""
+    return proposal.state is ProposalState.OPEN or voter in state.tools.awaited_reviewers(proposal)
+
+
+def _already_decided(proposal: Proposal) -> AlreadyDecided:
+    when = f"{proposal.state} by {deciders(proposal)}" if proposal.decided_by else proposal.state
+    why, check = why_and_check(proposal)
+    text = f"proposal {proposal.id} is {when}: {why}"
+    expired = proposal.state is ProposalState.EXPIRED
+    fix = "propose it again" + ", or renew it: p.renew(…), hexdag-lab vote --renew" * expired
+    if proposal.state is ProposalState.SUPERSEDED and proposal.other:
+        fix = f"vote on {proposal.other}"
+    if check is not None:
+        fix = f"{check.fix}; {fix}"
+    if proposal.call is not None:
+        fix = _SEE_INBOX
+    return AlreadyDecided(text, rule="decided", fix=fix)
+
+
+def _barred_from_call(state: RunState, proposal: Proposal, m: ms.CastBallot) -> NotAllowed | None:
+    """Why an agent's ballot on the call of a tool may not count; None if it may."""
+    call, electorate = proposal.call, proposal.electorate
+    if call is None or electorate is None or state.seats[m.by].human:
+        return None
+    fix = "leave the decision to a person"
+    if m.by in callers_of(state, call):
+        return NotAllowed(f"{m.by} acts for {call.node}, so may not vote on its call", rule="own-proposal", fix=fix)
+    if call.needs_person or not state.tools.vote.asks_agents:
+        return NotAllowed(f"only a person may decide {proposal.id}, not {m.by}", rule="person", fix=fix)
+    if electorate.credit_key and m.by in proposal.cast():  # else it could take back a yes that is being checked
+        return NotAllowed(f"{m.by} has answered on {proposal.id}, and cannot change that", rule="voted", fix=fix)
+    return None
+
+
 def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
     """Why a ballot on an open proposal may not count; None if it may."""
     proposal = state.proposals[m.proposal]
+    if (barred := _barred_from_call(state, proposal, m)) is not None:
+        return barred
     is_heard = may_join(proposal, state.seats[m.by]) or may_advise(state, proposal, m.by)
     outsider = None if is_heard else _not_in(proposal, m.by)
     refused = long_reason(m.reason) or outsider or _looked_at_another(proposal, m.seen)
@@ -330,7 +362,7 @@ def _invalid(state: RunState, m: ms.CastBallot, at: float) -> Refused | None:
 
 
 def _count(step: Step, m: ms.CastBallot) -> None:
-    ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost)
+    ballot = Ballot(m.choice, m.reason, m.by, step.at, m.via, m.nodes, m.proof, m.most_lost, m.most_cost, m.in_bulk)
     proposal = step.state.proposals[m.proposal]
     if may_advise(step.state, proposal, m.by):
         record_advice(step, proposal, ballot)
@@ -344,11 +376,12 @@ def _count(step: Step, m: ms.CastBallot) -> None:
 
 
 def add_reviewer(step: Step, seat: Seat) -> None:
-    """Make a new person a voter on fixes and on the proposals of studies, which can wait for days.
+    """Make a new person a voter on calls of tools, on fixes and on the proposals of studies, which can wait for days.
 
     Other votes do not wait for her: she joins one only by casting a ballot."""
     for proposal in step.state.open_proposals():
-        if (proposal.evidence or proposal.fix) and proposal.state is ProposalState.OPEN and may_join(proposal, seat):
+        can_wait = proposal.evidence or proposal.fix or proposal.call
+        if can_wait and proposal.state is ProposalState.OPEN and may_join(proposal, seat):
             step.emit(ev.VoterAdded, proposal=proposal.id, seat=seat)
 
 
@@ -385,6 +418,7 @@ _AS_VOTED = {
     (Choice.APPROVE, ProposalState.APPROVED), (Choice.APPROVE, ProposalState.APPLIED),
     (Choice.REJECT, ProposalState.REJECTED),
 }  # fmt: skip
+_SEE_INBOX = "see lab.inbox() for the calls that still wait"
 _ONLY_THE_DEADLINE = NotAllowed(
     f"a ballot via {BY_DEFAULT!r} is cast by the deadline only",
     rule="by-default",
@@ -419,7 +453,7 @@ def voter_absent(step: Step, m: ms.VoterAbsent) -> None:
     proposal = step.state.proposals.get(m.proposal)
     if (
         proposal is None
-        or proposal.state is not ProposalState.OPEN
+        or not takes_ballot(step.state, proposal, m.agent)
         or m.agent in proposal.cast()
         or _not_in(proposal, m.agent)
     ):
@@ -435,6 +469,7 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
     `at`: when a ballot was cast, which may arrive late. Others may have been cast in time as well, so the deadline
     waits for the next tick."""
     at = step.at if at is None else min(at, step.at)
+    refer_if_needed(step, step.state.proposals[id_])
     proposal = step.state.proposals[id_]
     if proposal.state is not ProposalState.OPEN or proposal.electorate is None:
         return
@@ -489,9 +524,8 @@ def withdraw(step: Step, m: ms.Withdraw) -> None:
     if m.by not in (proposal.by, step.state.owner):
         return step.reply(NotAllowed(f"{m.by} did not make {proposal.id}", rule="not-yours", fix="vote against it"))
     if proposal.terminal:
-        return step.reply(
-            AlreadyDecided(f"proposal {proposal.id} is {proposal.state}", rule="decided", fix="propose it again")
-        )
+        fix = "propose it again" if proposal.call is None else _SEE_INBOX
+        return step.reply(AlreadyDecided(f"proposal {proposal.id} is {proposal.state}", rule="decided", fix=fix))
     if refused := long_reason(m.reason):
         return step.reply(refused)
     end(step, ev.ProposalWithdrawn, m.proposal, m.reason or f"withdrawn by {m.by}", m.by)

@@ -12,6 +12,7 @@ from ...base.errors import Refused
 from ...base.limits import many_open
 from ...dag.conflict import Conflict
 from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.tool_call import only_by_its_node
 from ...votes.agent import Role
 from ..execution.pruning import needs_pruned
 from ..state import RunState
@@ -35,6 +36,8 @@ def has_expired(state: RunState, proposal: Proposal, now: float) -> bool:
 def renewal(state: RunState, id_: str, now: float) -> Proposal | Refused:
     """Return a new proposal for an expired one, or a refusal if its change no longer fits the run."""
     old = state.proposals.get(id_)
+    if old is not None and old.call is not None:
+        return only_by_its_node(id_, "renewed")
     if old is None or old.electorate is None or not has_expired(state, old, now):
         text = f"{id_} is {'unknown' if old is None else old.state}, and only an expired proposal can be renewed"
         return Refused(text, rule="not-expired", fix="vote on it while it is open, or propose it again")
@@ -45,12 +48,13 @@ def renewal(state: RunState, id_: str, now: float) -> Proposal | Refused:
     seat = state.seats.get(old.by)
     wakes = old.electorate.wakes or (state.resting and seat is not None and not seat.human)
     electorate = replace(electorate_of(state, new), wakes=wakes)
-    return many_open(len(state.open)) or replace(new, electorate=electorate)
+    return many_open(state.open_changes) or replace(new, electorate=electorate)
 
 
 def renewable(state: RunState, now: float) -> list[Proposal]:
     """The renewals of all expired proposals of a run that still fit, the latest first."""
-    expired = sorted((p for p in state.proposals.values() if has_expired(state, p, now)), key=lambda p: -p.at)
+    changes = (p for p in state.proposals.values() if p.call is None)
+    expired = sorted((p for p in changes if has_expired(state, p, now)), key=lambda p: -p.at)
     return [new for old in expired if isinstance(new := renewal(state, old.id, now), Proposal)]
 
 
@@ -65,7 +69,7 @@ def is_copy(state: RunState, new: Proposal) -> bool:
     if old is None or old.state is not ProposalState.EXPIRED or new.id != renewal_id(old.id):
         return False
     change = old.changeset.rebase(state.dag) if old.changes_graph else old.changeset
-    asked = [(p.by, p.reason, p.apply_from, p.raises, p.steers, p.notebook, p.node) for p in (old, new)]
+    asked = [(p.by, p.reason, p.apply_from, p.raises, p.steers, p.call, p.notebook, p.node) for p in (old, new)]
     return asked[0] == asked[1] and not isinstance(change, Conflict) and change.digest == new.changeset.digest
 
 

@@ -79,6 +79,7 @@ def claims(state: RunState, m: Signable) -> Claims:
     said |= {"nodes": " ".join(m.nodes)} if m.nodes else {}
     said |= {"most_lost": repr(m.most_lost)} if m.most_lost is not None else {}
     said |= {"most_cost": repr(m.most_cost)} if m.most_cost is not None else {}
+    said |= {"in_bulk": "yes"} if m.in_bulk else {}
     return {"type": BALLOT, **who, "proposal": m.proposal, "digest": digest, **said}
 
 

@@ -14,7 +14,7 @@ from .proposals import open_vote
 def open_tool_vote(step: Step, call: ProposedCall) -> str:
     """Open the vote on a call, and return the id of its proposal."""
     state = step.state
-    number = len(state.proposals) + 1
+    number = state.tools.opened + 1
     while (id_ := f"{state.run}/t{number}") in state.proposals:
         number += 1
     proposal = Proposal(
@@ -33,15 +33,19 @@ def open_tool_vote(step: Step, call: ProposedCall) -> str:
 
 
 def approvers(proposal: Proposal) -> tuple[str, ...]:
-    """Return the voters who have said yes."""
-    return tuple(ballot.voter for ballot in proposal.ballots if ballot.choice is Choice.APPROVE)
+    """Return the voters who have said yes. Under `EarnedTrust`, agents only advise on what a person decides."""
+    ballots = proposal.ballots
+    if proposal.electorate is not None and proposal.electorate.credit_key:
+        ballots = proposal.ballots_of_people or ballots
+    return tuple(ballot.voter for ballot in ballots if ballot.choice is Choice.APPROVE)
 
 
 def rejection_text(proposal: Proposal) -> str:
     """Return what the model is told instead of the tool's result, with the voters' reasons."""
     reasons = []
     for ballot in proposal.ballots:
-        if ballot.present and ballot.choice in _OBJECTIONS:
+        is_late = proposal.decided_at is not None and ballot.at > proposal.decided_at
+        if ballot.present and not is_late and ballot.choice in _OBJECTIONS:
             objection = f"{ballot.voter} {_OBJECTIONS[ballot.choice]}"
             reasons.append(f"{objection}: {ballot.reason}" if ballot.reason else objection)
     return f"This call was rejected, and did not run. {'; '.join(reasons) or proposal.why}"

@@ -14,6 +14,7 @@ from typing import Any
 from ...base.errors import AlreadyDecided, NotAllowed, Refused
 from ...dag.conflict import Conflict
 from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.tool_call import only_by_its_node
 from ...runs.budget import Budget
 from ...runs.reuse import Made
 from ...runs.run import SETTLED, Failure, NodeState, Trial, Tried
@@ -69,6 +70,8 @@ def _barred(state: RunState, proposal: Proposal, m: ms.TryOut, at: float) -> Ref
     if seat is None or not seat.human:
         text = f"only a person who is a member of this run may try {proposal.id} out, not {m.by}"
         return NotAllowed(text, rule="person", fix="ask a person who may vote on it")
+    if proposal.call is not None:
+        return only_by_its_node(proposal.id, "tried out")
     if proposal.state is not ProposalState.OPEN or proposal.electorate is None or not proposal.changes_graph:
         text = f"{proposal.id} is {proposal.state}, and only an open proposal that changes the graph can be tried out"
         return AlreadyDecided(text, rule="decided", fix="propose it again")

@@ -64,7 +64,7 @@ class OwnerDecides(Policy):
         owner = electorate.owner
         if electorate.proposer == owner:
             return Opinion(Verdict.YES, f"{owner} is the owner")
-        return _one_of(ballots, tuple(s.id for s in electorate.seats if s.id == owner))
+        return first_answer(ballots, tuple(s.id for s in electorate.seats if s.id == owner))
 
 
 @record
@@ -96,7 +96,7 @@ class HumanApproval(Policy):
             return Opinion(Verdict.YES, "only adds nodes")
         if not costly and not self.unless_additive:
             return Opinion(Verdict.NONE, "")
-        return _one_of(ballots, tuple(s.id for s in electorate.seats if s.human and s.id != electorate.proposer))
+        return first_answer(ballots, tuple(s.id for s in electorate.seats if s.human and s.id != electorate.proposer))
 
 
 @record
@@ -115,9 +115,9 @@ class PersonForRisk(WrappingPolicy):
             return opinion
         authors = (electorate.proposer, *electorate.authors)
         people = tuple(s.id for s in electorate.seats if s.human and s.id not in authors)
-        if electorate.owner in people and _needs_owner(self.policy):  # nobody else's yes would do, so no other no does
+        if electorate.owner in people and needs_owner(self.policy):  # nobody else's yes would do, so no other no does
             people = (electorate.owner,)
-        person = _one_of(ballots, people)
+        person = first_answer(ballots, people)
         why = "this run has finished; the change would restart it"
         if electorate.risky:
             why = f"{', '.join(electorate.risky)}: high risk"
@@ -181,10 +181,10 @@ def _can_wait(electorate: Electorate) -> bool:
     return electorate.measured or electorate.fixes_file
 
 
-def _needs_owner(policy: Policy) -> bool:
+def needs_owner(policy: Policy) -> bool:
     """Whether nothing passes without the approval of the lab's owner."""
     if isinstance(policy, Both):
-        return any(map(_needs_owner, policy.parts))
+        return any(map(needs_owner, policy.parts))
     return isinstance(policy, OwnerDecides)
 
 
@@ -195,7 +195,7 @@ def _deadlines(policy: Policy) -> list[Deadline]:
     return [found for part in getattr(policy, "parts", ()) for found in _deadlines(part)]
 
 
-def _one_of(ballots: Ballots, people: tuple[str, ...]) -> Opinion:
+def first_answer(ballots: Ballots, people: tuple[str, ...]) -> Opinion:
     if not people:
         return Opinion(Verdict.NO, "needs the vote of a person, but no person may vote on it")
     answers = [(b.at, name) for name in people if (b := ballots.get(name)) and b.choice in _ANSWERS]
@@ -281,7 +281,7 @@ def _owner_of(what: str, who: tuple[str, ...], ballots: Ballots, electorate: Ele
     here = tuple(seat.id for seat in electorate.seats if seat.id in who)
     if not here:
         return Opinion(Verdict.NO, f"it changes {what}, who is not a member of this run")
-    return _one_of(ballots, here)
+    return first_answer(ballots, here)
 
 
 def _items(of: object) -> Iterable[tuple[str, object]]:

@@ -6,7 +6,8 @@ from collections.abc import Callable, Mapping
 from fractions import Fraction
 from typing import Any, Literal
 
-from ..policy import Deadline, Policy
+from ..policy import Deadline, Policy, rules_in
+from .earned_trust import EarnedTrust
 from .people import OWNER, HumanApproval, OwnerDecides, Owners, Veto
 from .weights import Quorum, Supermajority
 
@@ -50,8 +51,20 @@ PRESETS: dict[str, Callable[[], Policy]] = {
 
 def policy_of(value: Policy | str) -> Policy:
     """The policy itself, or the preset with that name."""
+    policy = _policy_or_preset(value, "policy")
+    if any(isinstance(rule, EarnedTrust) for rule in rules_in(policy)):
+        raise ValueError("EarnedTrust decides calls of tools, not changes of the graph; pass it as tool_policy=")
+    return policy
+
+
+def tool_policy_of(value: Policy | str | None) -> Policy | None:
+    """The policy itself, or the preset with that name; None for the default."""
+    return None if value is None else _policy_or_preset(value, "tool_policy")
+
+
+def _policy_or_preset(value: object, argument: str) -> Policy:
     if isinstance(value, Policy):
         return value
-    if value in PRESETS:
+    if isinstance(value, str) and value in PRESETS:
         return PRESETS[value]()
-    raise ValueError(f"policy must be a policy or one of {', '.join(PRESETS)}, not {value!r}")
+    raise ValueError(f"{argument} must be a policy or one of {', '.join(PRESETS)}, not {value!r}")

@@ -1,0 +1,122 @@
+"""Who votes on the call of a tool, when a person has to, and what agents get to see of it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from fractions import Fraction
+
+from ...base.canon import hash_of
+from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.tool_call import ProposedCall
+from ...runs.value import Kept
+from ...votes.agent import EXECUTOR, Role, Seat
+from ...votes.policies.earned_trust import opinion_of_reviewers, reviewers_among
+from ...votes.policy import Electorate, Verdict
+from ...votes.trust import Earned
+from .. import effects as ef
+from .. import events as ev
+from ..state import RunState
+from ..step import Step
+from .signatures import origin
+
+
+def electorate_of_call(state: RunState, proposal: Proposal, call: ProposedCall) -> Electorate:
+    """Return the voters on a call. This takes no longer after thousands of others."""
+    seats = _voters(state, call)
+    key = _credit_key(state, call, seats)
+    account = state.tools.accounts.get(key)
+    return Electorate(
+        seats=seats,
+        proposer=proposal.by,
+        owner=state.owner,
+        opened_at=proposal.at,
+        additive=False,
+        touches=(call.node,),
+        earned=state.trust.earned(seats) if state.tools.vote.learns() else Earned(),
+        needs_person=call.needs_person,
+        credit_key=key,
+        is_trusted=account is not None and account.current.is_trusted,
+    )
+
+
+def _voters(state: RunState, call: ProposedCall) -> tuple[Seat, ...]:
+    members = [seat for seat in state.seats.values() if seat.role is not Role.OBSERVER]
+    if call.needs_person or not state.tools.vote.asks_agents:
+        return tuple(seat for seat in members if seat.human)
+    callers = callers_of(state, call)
+    return tuple(seat for seat in members if seat.human or seat.id not in callers)
+
+
+def callers_of(state: RunState, call: ProposedCall) -> tuple[str, ...]:
+    """Return the agents in whose name the node of a call can speak."""
+    entry = state.dag.entries.get(call.node)
+    if entry is None or entry.spec.agent is None:
+        return (EXECUTOR,)
+    return (EXECUTOR, entry.spec.agent)
+
+
+def _credit_key(state: RunState, call: ProposedCall, seats: tuple[Seat, ...]) -> str:
+    """Credit starts again if any of these changes."""
+    policy = state.tools.vote.earned_trust
+    reviewers = [(seat.id, str(seat.weight), seat.family, seat.votes_by) for seat in reviewers_among(seats)]
+    if policy is None or not reviewers:
+        return ""
+    return hash_of((call.name, call.code, reviewers, str(policy.risk)))[:16].hex()
+
+
+def refer_if_needed(step: Step, proposal: Proposal) -> None:
+    """Pass a call that trusted agents have approved on to a person: as a spot check, or if they are trusted no more."""
+    state, call, electorate = step.state, proposal.call, proposal.electorate
+    if call is None or electorate is None or not electorate.is_trusted or proposal.terminal:
+        return
+    if opinion_of_reviewers(proposal.cast(), electorate).verdict is not Verdict.YES:
+        return
+    policy = state.tools.vote.earned_trust
+    assert policy is not None
+    current = electorate_of_call(state, proposal, call)
+    if not current.is_trusted or current.credit_key != electorate.credit_key:
+        step.emit(ev.CallReferred, proposal=proposal.id, why="its reviewers are no longer trusted")
+    elif _secret_draw(step, proposal) < policy.spot_checks:
+        step.emit(ev.CallReferred, proposal=proposal.id, why="a spot check", is_spot_check=True)
+
+
+def _secret_draw(step: Step, proposal: Proposal) -> Fraction:
+    """Return a number from 0 to below 1 that no ballot can change, and that takes the lab's key to foresee."""
+    subject = hash_of(("spot check", origin(step.state), proposal.id)).hex()
+    signed = step.sign(Kept("pickle", 0, subject))  # other codecs get no signature
+    return Fraction(int.from_bytes(hash_of((subject, signed.mac))[:8]), 2**64)
+
+
+def late_votes(state: RunState) -> list[ef.AskVote]:
+    """Return the requests to the agents that have yet to vote on calls which a person has decided."""
+    waiting = (state.proposals[id_] for account in state.tools.accounts.values() for id_ in account.waiting)
+    decided = (proposal for proposal in waiting if proposal.terminal)
+    return [ef.AskVote(one.id, agent) for one in decided for agent in state.tools.awaited_reviewers(one)]
+
+
+def is_left_to_agents(state: RunState, proposal: Proposal) -> bool:
+    """Whether trusted agents are still voting on a call, so that no person needs to look at it yet."""
+    electorate = proposal.electorate
+    if electorate is None or not electorate.is_trusted:
+        return False
+    needs = proposal.tally(state.tools.vote, state.at).needs
+    return bool(needs) and not any(seat.human and seat.id in needs for seat in electorate.seats)
+
+
+def visible_to(state: RunState, proposal: Proposal, viewer: str | None) -> Proposal:
+    """Return a proposal as a member may see it.
+
+    A call has customers' data, which an agent gets only if it votes on it. And it earns trust only if it votes without
+    knowing what people have said."""
+    seat = state.seats.get(viewer or "")
+    if proposal.call is None or proposal.electorate is None or seat is None or seat.human:
+        return proposal
+    if all(voter.id != viewer for voter in proposal.electorate.seats):
+        call = replace(proposal.call, item=None, scope="", arguments="", done_before=())
+        ballots = tuple(replace(ballot, reason="", proof=None) for ballot in proposal.ballots)
+        return replace(proposal, call=call, ballots=ballots, judged=None)
+    if viewer not in state.tools.awaited_reviewers(proposal):
+        return proposal
+    return replace(
+        proposal, state=ProposalState.OPEN, why="", ballots=(), decided_at=None, decided_by="", approved=0, judged=None
+    )

@@ -1,0 +1,119 @@
+"""`ToolVote`: the rules that hold for the call of a tool under any `tool_policy`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from ..ballot import OBJECTIONS, Choice
+from ..policy import (
+    Ballots,
+    Deadline,
+    Electorate,
+    Opinion,
+    Policy,
+    Verdict,
+    WrappingPolicy,
+    progress_of,
+    rules_in,
+    waiting_for,
+)
+from .earned_trust import EarnedTrust
+from .people import HumanApproval, OwnerDecides, PersonForRisk, first_answer, needs_owner
+
+
+@dataclass(frozen=True, slots=True)
+class ToolVote(WrappingPolicy):
+    """Only a yes that was cast approves. What the policy cannot decide by ballots goes to a person."""
+
+    policy: Policy
+
+    @classmethod
+    def of(cls, tool_policy: Policy | None, run_policy: Policy) -> ToolVote:
+        """Without a `tool_policy` one person decides: the owner, if no change of the graph passes without them."""
+        if tool_policy is not None:
+            return cls(tool_policy)
+        if isinstance(run_policy, PersonForRisk):
+            run_policy = run_policy.policy
+        return cls(OwnerDecides() if needs_owner(run_policy) else HumanApproval())
+
+    @property
+    def asks_agents(self) -> bool:
+        """Whether the ballot of an agent can matter. If not, no agent gets the arguments."""
+        return not all(isinstance(rule, HumanApproval | OwnerDecides | Deadline) for rule in rules_in(self.policy))
+
+    @property
+    def earned_trust(self) -> EarnedTrust | None:
+        return next((rule for rule in rules_in(self.policy) if isinstance(rule, EarnedTrust)), None)
+
+    def evaluate(self, ballots: Ballots, electorate: Electorate, now: float) -> Opinion:
+        # Absent voters count as still to come, so only what they could not have changed is decided.
+        cast = {name: ballot for name, ballot in ballots.items() if ballot.choice is not Choice.ABSENT}
+        absent = sorted(ballots.keys() - cast.keys())
+        opinion = self._by_ballots(cast, absent, electorate, now)
+        if opinion.verdict is not Verdict.PENDING:
+            return opinion
+        deadline = self._by_deadline(cast, electorate, now)
+        if deadline is None:
+            return opinion
+        if deadline.verdict is Verdict.NO:
+            return deadline
+        return self._by_person(cast, electorate, "a deadline approves no call")
+
+    def _by_ballots(self, cast: Ballots, absent: list[str], electorate: Electorate, now: float) -> Opinion:
+        opinion = self._without_deadline(cast, electorate, now)
+        why = f"no vote from {', '.join(absent)}" if absent else electorate.needs_person
+        people = [seat.id for seat in electorate.seats if seat.human]
+        has_objection = any(ballot.choice in OBJECTIONS for ballot in cast.values())
+        match opinion.verdict:
+            case Verdict.YES if self._rests_on_approvals(cast, electorate, now):
+                return opinion
+            case Verdict.NO if has_objection or any(
+                cast[name].choice is Choice.ABSTAIN for name in cast.keys() & people
+            ):
+                return opinion
+            case Verdict.PENDING if not why:
+                return opinion
+            case Verdict.PENDING:
+                to_come = {seat.id for seat in electorate.seats}.difference(cast, absent)
+                needs = opinion.needs or people  # a user's own policy may not say whom it waits for
+                if voters := tuple(name for name in needs if name in to_come):
+                    return waiting_for(voters, ", ".join(filter(None, [why, progress_of(opinion)])))
+        return self._by_person(cast, electorate, why)
+
+    def _without_deadline(self, cast: Ballots, electorate: Electorate, now: float) -> Opinion:
+        cast = _recast(cast, Choice.REQUEST_CHANGES, Choice.REJECT)  # a call cannot be revised
+        opinion = self.policy.evaluate(cast, electorate, now)
+        if opinion.expired:
+            return self.policy.evaluate(cast, electorate, electorate.opened_at)
+        return opinion
+
+    def _rests_on_approvals(self, cast: Ballots, electorate: Electorate, now: float) -> bool:
+        """A policy also says yes if none of its rules objects, as for anything that declares no cost."""
+        without = _recast(cast, Choice.APPROVE, Choice.ABSTAIN)
+        return self._without_deadline(without, electorate, now).verdict is not Verdict.YES
+
+    def _by_deadline(self, cast: Ballots, electorate: Electorate, now: float) -> Opinion | None:
+        due = self.deadline(electorate)
+        if due is None or now < due:
+            return None
+        opinion = self.policy.evaluate(cast, electorate, now)
+        if opinion.verdict is Verdict.PENDING:
+            return None
+        # A call that has gone to a person is not pending for the policy, but its deadline holds.
+        deadlines = (rule for rule in rules_in(self.policy) if isinstance(rule, Deadline))
+        opinions = [opinion, *(rule.evaluate(cast, electorate, now) for rule in deadlines)]
+        return next((one for one in opinions if one.expired), None)
+
+    def _by_person(self, cast: Ballots, electorate: Electorate, why: str) -> Opinion:
+        people = tuple(seat.id for seat in electorate.seats if seat.human)
+        if needs_owner(self.policy) and electorate.owner in people:
+            people = (electorate.owner,)
+        against = tuple(name for name in people if name in cast and cast[name].choice in OBJECTIONS)
+        opinion = first_answer(cast, against or people)
+        if opinion.verdict is Verdict.PENDING:
+            return waiting_for(opinion.needs, why)
+        return opinion
+
+
+def _recast(ballots: Ballots, old: Choice, new: Choice) -> Ballots:
+    return ballots | {name: replace(ballot, choice=new) for name, ballot in ballots.items() if ballot.choice is old}
