@@ -342,7 +342,7 @@ def _on_compared_rows(evidence: Evidence, pair: PairedMeasure, passes: PairedPas
 
 
 def _failed_calls(passes: PairedPasses) -> Iterator[Finding]:
-    cause = "a 429, a 5xx or a lost connection"
+    cause = "a failure at the provider"
     if passes.left_out:
         yield remark("failed_calls", f"Both scores leave out {counted(len(passes.left_out), 'row')}, after {cause}")
     if passes.unknown_failures:

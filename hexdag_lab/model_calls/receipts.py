@@ -8,12 +8,12 @@ from ..core.base.field_types import encodable
 from ..core.base.secrets import masked_known
 from ..core.base.wording import shortened
 from ..core.runs.model_calls import FREE, CallIntent, CallReceipt, Models
-from .formats.format import ModelAnswer, TokenUsage
-from .prices import price_of
+from .failures import describe_error, has_provider_failed
+from .formats.format import ModelAnswer, TokenUsage, tier_in
+from .prices import price_of, price_of_answer, rates_shown
 from .recorder import CallEnd
 from .request import ModelRequest
 
-TOO_MANY_REQUESTS, SERVER_ERROR = 429, 500
 BYTES_IN_TOKEN = 4  #: in usual text
 MAX_NAME = 200  #: characters of a model's name in the journal
 
@@ -24,7 +24,12 @@ def name_for_journal(name: str, request: ModelRequest) -> str:
 
 def reservation_for(request: ModelRequest, models: Models) -> Fraction | None:
     """Return the most that a call is expected to cost; None if its price is unknown."""
-    return price_of(models, request.address, request.model, request.most_usage())
+    most = request.most_usage()
+    standard = price_of(models, request.address, request.model, most)
+    if standard is None or not (tier := tier_in(request.body)):
+        return standard
+    # A provider may serve the standard tier in place of a cheaper one.
+    return max(standard, price_of(models, request.address, request.model, most, tier) or FREE)
 
 
 def intent_for(id_: str, request: ModelRequest, models: Models) -> CallIntent:
@@ -41,12 +46,14 @@ def intent_for(id_: str, request: ModelRequest, models: Models) -> CallIntent:
 def receipt_for(id_: str, request: ModelRequest, end: CallEnd, models: Models, seconds: float) -> CallReceipt:
     """Return the figures of a call that was sent."""
     answer = ModelAnswer() if end.response is None else end.response.answer
-    error = _describe_error(end)
+    error = describe_error(end)
     usage = answer.usage if answer.is_complete or not error else None  # a broken stream has counted only a part
-    is_free = end.fault == "unreachable" or (end.response is not None and not end.response.is_ok)
     price: Fraction | None = FREE
-    if not is_free:
-        price = _price(models, request, answer, usage or _most_usage(request, answer, is_lost=bool(error)))
+    if may_be_billed(end):
+        billed = usage or _most_usage(request, answer, is_lost=bool(error) and not answer.error)
+        price = price_of_answer(models, request.address, request.model, answer, billed)
+    if usage is not None:
+        usage = TokenUsage(*map(sum, zip(usage, *(side for _, side in answer.side_usages), strict=True)))
     return CallReceipt(
         id=id_,
         model=name_for_journal(request.model or answer.model, request),
@@ -57,51 +64,35 @@ def receipt_for(id_: str, request: ModelRequest, end: CallEnd, models: Models, s
         input_tokens=None if usage is None else usage.input_tokens,
         output_tokens=None if usage is None else usage.output_tokens,
         price=price,
-        is_estimate=usage is None and bool(price),
+        is_estimate=usage is None and bool(price) and price != answer.stated_cost,
         seconds=seconds,
         error=error,
         is_cut=answer.is_cut,
-        is_transient=_is_transient(end),
+        is_transient=has_provider_failed(end),
+        rates=rates_shown(models, request.address, request.model, answer),
+        cached_tokens=0 if usage is None else usage.cache_read_tokens,
+        reasoning_tokens=answer.reasoning_tokens,
     )
 
 
-def _is_transient(end: CallEnd) -> bool:
-    if end.response is None or end.fault:
-        return True
-    return end.response.status == TOO_MANY_REQUESTS or end.response.status >= SERVER_ERROR
-
-
-def _price(models: Models, request: ModelRequest, answer: ModelAnswer, usage: TokenUsage) -> Fraction | None:
-    price = price_of(models, request.address, request.model, usage)
-    if price is None and answer.model:  # Azure is asked for a deployment, and answers with its model
-        return price_of(models, request.address, answer.model, usage)
-    return price
+def may_be_billed(end: CallEnd) -> bool:
+    """Whether the model may have worked on a request. A stream may have an error as its only event."""
+    if end.response is None:
+        return end.fault != "unreachable"
+    answer = end.response.answer
+    has_begun = answer.usage is not None or bool(answer.stated_cost or _written_bytes(answer))
+    return end.response.is_ok and (has_begun or not answer.error)
 
 
 def _most_usage(request: ModelRequest, answer: ModelAnswer, *, is_lost: bool) -> TokenUsage:
-    """An answer that has come whole has no more tokens than bytes."""
+    """An answer that the server itself has ended has no more tokens than bytes."""
     most = request.most_usage()
-    written = len("".join([answer.text, *map(str, answer.tools.values())]).encode(errors="replace"))
-    if is_lost or not written:
+    written = _written_bytes(answer)
+    if is_lost or not (written or answer.error):
         return most
-    return most._replace(output_tokens=min(most.output_tokens, written))
+    counted = 0 if answer.usage is None else answer.usage.output_tokens
+    return most._replace(output_tokens=max(counted, min(most.output_tokens, written)))
 
 
-def _describe_error(end: CallEnd) -> str:
-    """The server's own message may quote the prompt, so it stays out of the journal."""
-    cause = f" ({end.cause})" if end.cause else ""
-    response = end.response
-    if end.fault == "unreachable":
-        return f"the server is unreachable{cause}"
-    if response is None or end.fault:
-        return f"its answer was lost{cause}"
-    if not response.is_ok:
-        return f"HTTP {response.status}"
-    if response.answer.error:
-        return "the server has answered with an error"
-    if not response.is_readable:
-        return "the response is not JSON"
-    has_total = response.answer.usage is not None and not response.answer.is_counting
-    if response.is_stream and not response.answer.is_complete and not has_total:
-        return "its stream has ended early"
-    return ""
+def _written_bytes(answer: ModelAnswer) -> int:
+    return len("".join([answer.text, answer.thinking, *map(str, answer.tools.values())]).encode(errors="replace"))

@@ -12,6 +12,7 @@ from functools import cached_property
 from hashlib import sha256
 from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlsplit
 
+from ..core.base.secrets import is_named_secret
 from .formats import format_of
 from .formats.format import ApiFormat, Json, TokenUsage, as_object
 
@@ -22,6 +23,7 @@ OPTION_HEADERS = ("anthropic-", "openai-", "x-goog-user-project")
 MIN_SECRET_LENGTH = 8  #: a shorter key is a stand-in such as "none", and masking it would garble the text
 #: Gateways and proxies have headers and parameters of their own for keys.
 _NAME_OF_SECRET = re.compile("auth|key|password|secret|sig|token", re.IGNORECASE)
+_WORD = re.compile("[A-Za-z][a-z]{,11}|[A-Z]{,12}|token-abc123")  # the last is from vLLM's manual
 _GZIP = b"\x1f\x8b"
 MAX_UNPACKED_BYTES = 100_000_000  #: of a compressed request; no provider takes more
 ATTACHMENT_TOKENS = 5000  #: reserved for an image or a file
@@ -112,6 +114,11 @@ class ModelRequest:
     @cached_property
     def secrets(self) -> list[str]:
         """What must not be stored, even if the server repeats it."""
+        return [secret for secret in self.secrets_in_errors if not is_stand_in(secret)]
+
+    @cached_property
+    def secrets_in_errors(self) -> list[str]:
+        """Also what looks like a stand-in. It may be a weak key, and a mask does no harm to an error."""
         values = [value for name, value in (*self.headers.items(), *self._query) if _NAME_OF_SECRET.search(name)]
         secrets = [value.strip().rpartition(" ")[2] for value in values]  # without a scheme, such as "Bearer"
         secrets.append(unquote(self._parts.password or ""))
@@ -141,6 +148,11 @@ class ModelRequest:
         without_attachments, attachments = _ATTACHMENT.subn(b"", self.content)
         input_tokens = len(without_attachments) + attachments * ATTACHMENT_TOKENS
         return TokenUsage(input_tokens, self.format.token_limit(self.body))
+
+
+def is_stand_in(key: str) -> bool:
+    """Whether a key is a word such as "anything" or "not-needed", which a prompt or an answer may have by chance."""
+    return len(key) < MIN_SECRET_LENGTH or bool(_WORD.fullmatch(key)) or not is_named_secret("api_key", key)
 
 
 def schema_order(content: bytes) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from .formats.format import ApiFormat, Json, ModelAnswer, as_object, as_text, well_formed
+from .formats.format import ApiFormat, Json, ModelAnswer, as_object
 
 _STREAM_TYPES = ("text/event-stream", "application/x-ndjson")
 _OTHER_FIELDS = (b"event:", b"id:", b"retry:", b":")  # of an event, besides "data:"
@@ -20,6 +20,7 @@ class ResponseReader:
 
     Attributes:
         is_readable: Whether it had any JSON object.
+        hidden_event: The one with the usage, if the caller has not got it.
         bug: The class of an error in our own reading. The caller gets the response all the same.
     """
 
@@ -29,6 +30,7 @@ class ResponseReader:
         # Some servers stream under another content type, and their usage has to be hidden too.
         self.is_stream = self.is_ok and (hides_usage or content_type.lower().startswith(_STREAM_TYPES))
         self.is_readable = False
+        self.hidden_event: Json = {}
         self.bug = ""
         self._format = api_format
         self._hides_usage = hides_usage and self.is_stream
@@ -40,6 +42,10 @@ class ResponseReader:
     @property
     def is_ok(self) -> bool:
         return 200 <= self.status < 300
+
+    @property
+    def has_error(self) -> bool:
+        return not self.is_ok or bool(self.answer.error)
 
     @property
     def has_ended(self) -> bool:
@@ -104,6 +110,8 @@ class ResponseReader:
             self._stray_lines.append(data)
         self._read(event)
         self._is_hiding = self._hides_usage and self._format.is_only_usage(event)
+        if self._is_hiding:
+            self.hidden_event = event
         return not self._is_hiding
 
     def _read(self, event: Json) -> None:
@@ -111,9 +119,7 @@ class ResponseReader:
             return
         self.is_readable = True
         try:
-            if error := event.get("error"):
-                message = as_text(error) or as_text(as_object(error).get("message")) or json.dumps(error)
-                self.answer.error = well_formed(message)
+            self.answer.note_error(event.get("error"))
             if self.is_ok:
                 self._format.read(event, self.answer)
         except Exception as bug:

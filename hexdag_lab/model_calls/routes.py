@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from hashlib import sha256
 
 from ..core.base.frozen import FrozenDict
@@ -26,7 +26,13 @@ def route_of(request: ModelRequest) -> ModelRoute:
         key_digest=digest_of(request, "key", key) if key else "",
         address_variables=FrozenDict(addresses),
         options=tuple(digest for _, digest in options_of(request)),
+        api_version=name_for_journal(dict(request.parameters).get("api-version", ""), request),
     )
+
+
+def is_key_of(route: ModelRoute, key: str, routes: Iterable[ModelRoute]) -> bool:
+    """Whether a route has this key. The prompt writer's has the digest of the one among `routes` that it copies."""
+    return any(digest_at(each.address, "key", key) == route.key_digest for each in routes)
 
 
 def options_of(request: ModelRequest) -> Iterator[tuple[str, str]]:

@@ -25,13 +25,14 @@ class CallTexts(NamedTuple):
 
     @classmethod
     def of(cls, request: ModelRequest, response: ResponseReader | None) -> CallTexts:
-        def mask(content: bytes) -> str:
-            return masked_known(content.decode(errors="replace"), request.secrets)
+        def mask(content: bytes, secrets: Sequence[str] = request.secrets) -> str:
+            return masked_known(content.decode(errors="replace"), secrets)
 
         path = mask(request.path.encode())
         if response is None:
             return cls(path, mask(request.content))
-        return cls(path, mask(request.content), response.status, response.content_type, mask(response.content))
+        said = mask(response.content, request.secrets_in_errors if response.has_error else request.secrets)
+        return cls(path, mask(request.content), response.status, response.content_type, said)
 
     def messages(self) -> list[ChatMessage]:
         api_format = format_of(self.path)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import threading
 from contextlib import suppress
 from fractions import Fraction
@@ -192,6 +193,41 @@ def test_an_answer_that_comes_after_its_run_was_cancelled_corrects_the_bill(inli
     release.set()
     until(lambda: run.spent == PRICE)
     assert [(call.cost, call.error) for call in run.calls] == [(0.01, None)]
+
+
+@hx.node(each="numbers", concurrency=4)
+def ask_each(number: int, url: str, options: dict):
+    return ask(url, number, **options)
+
+
+def test_a_budget_stops_a_deployment_whose_answers_name_its_model(lab, model):
+    said = {"model": "metered", "choices": [{"message": {"content": "Hi"}}], "usage": {"completion_tokens": 100}}
+    model.script = lambda prompt: Misbehaviour(body=json.dumps(said).encode())
+    inputs = {"numbers": list(range(8)), "url": model.url, "options": {"model": "prod"}}
+    run = lab.start(hx.Dag.of(ask_each), inputs=inputs, budget=0.55)
+    request = out_of_money(run)
+    assert (len(model.asked), run.spent) == (5, 5 * RESERVED)
+    request.vote("dana", "approve")
+    assert run.wait(60)["ask_each"] == ["Hi"] * 8
+
+
+def start_without_token_limit(lab, model, budget):
+    inputs = {"numbers": list(range(8)), "url": model.url, "options": {"max_tokens": None}}
+    return lab.start(hx.Dag.of(ask_each.spec.but(cost=0.001)), inputs=inputs, budget=budget)
+
+
+def test_a_guessed_reservation_does_not_stop_a_run_that_declares_its_cost(lab, model):
+    run = start_without_token_limit(lab, model, 0.2)
+    assert len(run.wait(60)["ask_each"]) == 8
+    assert (run.spent, len(run.proposals)) == (8 * PRICE, 0)
+
+
+def test_such_a_run_still_stops_at_its_budget_and_says_how_to_leave_calls_out(inline_lab, model):
+    run = start_without_token_limit(inline_lab, model, 0.035)
+    assert 'hx.Models(prices={"": (0, 0)})' in out_of_money(run).reason
+    assert run.spent == model.bill == 3 * PRICE
+    with hx.Lab(pool="inline", store="memory://", models=hx.Models(prices={"": (0, 0)})) as lab:
+        assert len(start_without_token_limit(lab, model, 0.035).wait(60)["ask_each"]) == 8
 
 
 # -- agents

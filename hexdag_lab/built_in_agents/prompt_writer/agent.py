@@ -92,4 +92,4 @@ class PromptWriting(BuiltInExperiments):
             yield f"The prompt writer has nothing to do, because {NO_MODEL}."
 
     def __call__(self, study: Study) -> dict[str, Any] | None:
-        return PromptSearch(study, self.route(study.terms.calls.routes), is_named=self.model is not None).next_change()
+        return PromptSearch(study, self.route(study.terms.calls.routes)).next_change()

@@ -7,26 +7,38 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from fractions import Fraction
+from urllib.parse import urlsplit
 
 from ...agents.model_config import Endpoint
 from ...core.base.codec import encode
 from ...core.base.errors import HexdagError
 from ...core.dag.code.source.text_nodes import full_source
-from ...core.runs.model_calls import ModelRoute
+from ...core.machine.model_calls.amounts import amount_of
+from ...core.machine.model_calls.grants import limit_of
+from ...core.machine.studies.evolve_studies import study_of
+from ...core.machine.studies.money import share_of_search
+from ...core.runs.model_calls import FREE, CallIntent, ModelRoute
 from ...lab.study.study import Study
 from ...model_calls.broker.server import WITHHELD_KEY
-from ...model_calls.question import ANTHROPIC_VERSION, answer_in, post_for, writes_text
-from ...model_calls.routes import digest_at
+from ...model_calls.formats.format import TokenUsage
+from ...model_calls.prices import price_of
+from ...model_calls.question import ANSWER_LIMITS, ANTHROPIC_VERSION, writes_text
+from ...model_calls.request import is_stand_in
+from ...model_calls.routes import digest_at, is_key_of
 
 #: By provider: the variable with another address, the usual one, the path, the key's header and its variable.
 PROVIDERS = {
     "openai": ("OPENAI_BASE_URL", "https://api.openai.com/v1", "/chat/completions", "authorization", "OPENAI_API_KEY"),
     "anthropic": ("ANTHROPIC_BASE_URL", "https://api.anthropic.com", "/v1/messages", "x-api-key", "ANTHROPIC_API_KEY"),
 }
+BODY_BYTES = 200  #: of a request, besides its question
 _LOOK = """def look():
-    import httpx2
+    from hexdag_lab.core.runs.model_calls import ModelRoute
+    from hexdag_lab.model_calls.question import ask_model
 
-    print(httpx2.post(**{post!r}).raise_for_status().text)
+    route = ModelRoute({route.address!r}, {route.model!r}, api_version={route.api_version!r})
+    print(ask_model(route, dict({keys!r}), {question!r}, {max_tokens}))
 """
 
 
@@ -53,31 +65,65 @@ def _route_of_endpoint(endpoint: Endpoint) -> ModelRoute:
 
 
 def _with_version(route: ModelRoute) -> ModelRoute:
-    """The broker forwards only the headers that a route has."""
-    version = digest_at(route.address, "anthropic-version:", ANTHROPIC_VERSION)
-    return replace(route, options=(*route.options, version)) if route.address.endswith("/messages") else route
+    """The broker forwards only the headers and parameters that a route has."""
+    options = list(route.options)
+    if route.address.endswith("/messages"):
+        options.append(digest_at(route.address, "anthropic-version:", ANTHROPIC_VERSION))
+    if route.api_version:
+        options.append(digest_at(route.address, "?api-version", route.api_version))
+    return replace(route, options=tuple(options))
 
 
-def ask(study: Study, route: ModelRoute, question: str, max_tokens: int) -> str:
+def ask(study: Study, route: ModelRoute, question: str) -> str:
     """Return a model's answer. Raises `HexdagError` with the reason if there is none."""
+    max_tokens = _affordable_tokens(study, route, question)
     if study.plan is not None:
         source = json.dumps({"route": encode(route), "text": question, "max_tokens": max_tokens})
     else:
-        keys = {route.key_place: _key_in_graph(study, route)} if route.key_place else {}
-        source = _LOOK.format(post=post_for(route.address, route.model, keys, question, max_tokens))
+        keys = [(route.key_place, _key_in_graph(study, route))] if route.key_place else []
+        source = _LOOK.format(route=route, keys=keys, question=question, max_tokens=max_tokens)
     look = study.look(source, base="baseline").wait()
     if look.error is not None:
         raise HexdagError(look.error)
-    return answer_in(route.address, look.output)
+    return look.output.removesuffix("\n")
+
+
+def _affordable_tokens(study: Study, route: ModelRoute, question: str) -> int:
+    """Return the longest answer that the money allows. A call that is refused would end the search."""
+    ledger = study.feed.state.ledger
+    left = _money_left(study)
+    prompt_tokens = len(json.dumps(question)) + BODY_BYTES
+    for limit in ANSWER_LIMITS:
+        price = price_of(ledger.models, route.address, route.model, TokenUsage(prompt_tokens, limit))
+        intent = CallIntent("", route.model, urlsplit(route.address).netloc, price, most_tokens=(prompt_tokens, limit))
+        if (amount_of(ledger, intent) or FREE) <= left:
+            return limit
+    return ANSWER_LIMITS[-1]
+
+
+def _money_left(study: Study) -> Fraction:
+    state = study.feed.state
+    of_run = study.run.state
+    limit = study.terms.calls.limit
+    if (budget := limit_of(of_run)) is not None:
+        limit = min(limit, budget.amount - of_run.paid + state.paid)
+    return share_of_search(study_of(state), limit) - state.paid - state.ledger.held
 
 
 def _key_in_graph(study: Study, route: ModelRoute) -> str:
     """The broker puts in the key of a variable. That of a local server, such as "none", stands in the user's code."""
-    words = () if route.key_variable else _quoted_words(study)
-    return next((word for word in words if digest_at(route.address, "key", word) == route.key_digest), WITHHELD_KEY)
+    words = () if route.key_variable else _harmless_words(study)
+    routes = study.terms.calls.routes
+    return next((word for word in words if is_key_of(route, word, routes)), WITHHELD_KEY)
 
 
-def _quoted_words(study: Study) -> Iterator[str]:
-    for source in filter(None, map(full_source, study.baseline.dag.nodes.values())):
+def _harmless_words(study: Study) -> Iterator[str]:
+    """Yield the words of the user's code that may be journaled with a look."""
+    specs = study.baseline.dag.nodes.values()
+    for source in filter(None, map(full_source, specs)):
         for part in source.definitions:
             yield from re.findall(r"""["']([\w.-]+)["']""", part.text)
+    # A source hides the key of a shared client, even a stand-in.
+    for reference in {spec.blob for spec in specs if spec.blob}:
+        words = set(re.findall(rb"[\w.-]+", study.shipping.code(reference)))
+        yield from filter(is_stand_in, map(bytes.decode, words))

@@ -24,7 +24,6 @@ MAX_QUESTIONS = 5
 MAX_QUESTIONS_WITHOUT_GAIN = 2  #: in a row
 NEGLIGIBLE_LEAD = 0.01  #: of the score; a longer prompt costs more in every later call
 CHANCE_ROWS = 3  #: even an added line of nonsense can turn this many answers
-OWN_ANSWER_TOKENS, NAMED_ANSWER_TOKENS = 1000, 8000  #: a strong model may reason first
 REWORD = "Reword the prompt to fix its wrong rows"
 NO_MODEL = "the score rests on no call of a language model"
 NO_PROMPT = "no string of the changeable nodes is in the requests; name the node that has the prompt in may_change"
@@ -41,13 +40,11 @@ class PromptSearch:
 
     Args:
         route: The model that writes wordings.
-        is_named: Whether the user has chosen that model.
     """
 
-    def __init__(self, study: Study, route: ModelRoute | None, *, is_named: bool) -> None:
+    def __init__(self, study: Study, route: ModelRoute | None) -> None:
         self._study = study
         self._route = route
-        self._max_tokens = NAMED_ANSWER_TOKENS if is_named else OWN_ANSWER_TOKENS
         self._own = [experiment for experiment in study.experiments if experiment.by == study.agent]
         self._lacks_money = False
 
@@ -112,7 +109,7 @@ class PromptSearch:
             turn = len(study.own_looks())
             question = question_about(best, study.wrong_rows("best").rows, labels, study.terms.goal, turn)
             try:
-                answer = ask(study, self._route, question, self._max_tokens)
+                answer = ask(study, self._route, question)
             except HexdagError as error:
                 if study.open:
                     study.note(f"{self._route.model} gave no wording: {str(error)[:500]}", by=study.agent)

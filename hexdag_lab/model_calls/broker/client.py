@@ -81,8 +81,8 @@ class _BrokerTicket:
                 response = end.response
                 head: dict[str, Any] = {"fault": end.fault, "cause": end.cause}
                 if response is not None:
-                    usage = response.answer.usage  # its event may have been hidden
-                    head |= {"status": response.status, "content_type": response.content_type, "usage": usage}
+                    head |= {"status": response.status, "content_type": response.content_type}
+                    head["hidden_event"] = response.hidden_event
                 self._line.send(head, b"" if response is None else response.content)
                 self._line.receive()
         self._line.close()

@@ -18,11 +18,11 @@ from ...core.base.secrets import masked_known
 from ...core.runs.model_calls import ModelRoute
 from .. import tap
 from ..exchange import wait
-from ..formats.format import MAX_TOKENS, Json, TokenUsage, as_object, as_text, first_count
+from ..formats.format import MAX_TOKENS, Json, as_object, as_text, first_count
 from ..recorder import CallEnd, MadeResponse, Recorder, RetriesStopped, recording
-from ..request import MIN_SECRET_LENGTH, ModelRequest
+from ..request import MIN_SECRET_LENGTH, ModelRequest, is_stand_in
 from ..response import ResponseReader, read_response
-from ..routes import digest_of
+from ..routes import is_key_of
 from .line import BrokerLine
 from .rules import find_route, objection_to
 
@@ -34,7 +34,8 @@ MAX_AT_ONCE = 256  #: calls of one attempt; each has a thread
 MAX_LABEL = 200  #: characters of an item's key
 TIMEOUT = 600.0  #: seconds, as in the SDKs
 FORBIDDEN, BAD_GATEWAY = 403, 502
-_PASSED_BACK = ("content-type", "retry-after", "retry-after-ms", "x-should-retry")
+_PASSED_BACK = ("content-type", "retry-after", "x-should-retry", "x-ratelimit-", "anthropic-ratelimit-")  # prefixes
+_TRUST_CERTIFICATE = "set SSL_CERT_FILE to the file of its authority before you start Python"
 _client_lock = threading.Lock()
 
 
@@ -143,9 +144,9 @@ class Broker:
                 return key, ""
             self.missing_key = route.key_variable
             return "", f"the variable {route.key_variable} is not set"
-        # With a key of its own choice, the code could send her data to somebody else's account.
+        # With a key of its own choice, the code could send the user's data to somebody else's account.
         key = request.keys.get(route.key_place, "")
-        if not route.key_place or digest_of(request, "key", key) == route.key_digest:
+        if not route.key_place or is_key_of(route, key, self._calls.routes):
             return key, ""
         return "", "its key is not the run's; put the run's key into an environment variable, and run its node again"
 
@@ -163,11 +164,14 @@ class Broker:
         except httpx2.HTTPError as error:
             if not has_begun:
                 why = f"{request.host} does not answer ({type(error).__name__})"
+                if "CERTIFICATE_VERIFY_FAILED" in str(error):
+                    why = f"the certificate of {request.host} is not trusted; {_TRUST_CERTIFICATE}"
+                    self.objection = self.objection or encodable(why)
                 body = json.dumps(request.format.error_body(BAD_GATEWAY, why)).encode()
                 _respond(line, MadeResponse.of(BAD_GATEWAY, "application/json", body))
 
     def _pass_back(self, line: BrokerLine, request: ModelRequest, response: httpx2.Response, key: str) -> None:
-        headers = {name: _mask(response.headers[name], key) for name in _PASSED_BACK if name in response.headers}
+        headers = {name: _mask(value, key) for name, value in response.headers.items() if name.startswith(_PASSED_BACK)}
         reader = ResponseReader(request.format, response.status_code, headers.get("content-type", ""))
         unsent = b"" if reader.is_stream else response.read()
         line.send({"status": response.status_code, "headers": headers})
@@ -184,8 +188,10 @@ class Broker:
         if is_last:
             reader.finish()
         self._given_ids |= reader.answer.ids  # first, because the next request may follow at once
+        if reader.has_error or not is_stand_in(key):
+            data = _mask(data.decode("latin-1"), key).encode("latin-1")
         if data:
-            line.send(_mask(data.decode("latin-1"), key).encode("latin-1"))
+            line.send(data)
 
 
 def _mask(text: str, key: str) -> str:
@@ -264,9 +270,8 @@ def _end_of(request: ModelRequest, head: Json, content: bytes) -> CallEnd:
     response = None
     if status := first_count(head, "status"):
         response = read_response(request.format, status, as_text(head.get("content_type")), content)
-        match head.get("usage"):
-            case [int(), int(), int(), int(), int()] as counts if all(0 <= count < MAX_TOKENS for count in counts):
-                response.answer.usage = TokenUsage(*counts)
+        if hidden := as_object(head.get("hidden_event")):
+            request.format.read(hidden, response.answer)
     cause = encodable(as_text(head.get("cause"))[:MAX_LABEL])
     if head.get("fault") == "unreachable":
         return CallEnd(None, "unreachable", cause)

@@ -18,13 +18,16 @@ from .format import (
     first_count,
     objects_in,
     placeholder,
+    stated_cost_in,
+    tier_in,
     tool_use,
 )
 
 _SAMPLING = """cache_control max_tokens output_config output_format stop_sequences stream temperature thinking
 tool_choice top_k top_p"""
 _PARTS = """text image document search_result base64 content tool_use tool_result thinking redacted_thinking ephemeral
-direct char_location page_location content_block_location search_result_location"""
+direct char_location page_location content_block_location search_result_location compaction tool_reference"""
+_OF_MESSAGE = ("message", "fallback_message")
 _STORED = ("container", "thread", "resumption")
 
 
@@ -58,6 +61,7 @@ class AnthropicMessages(ApiFormat):
                 _read_block(first_count(event, "index"), as_object(event.get("content_block")), answer)
             case "content_block_delta":
                 answer.write(delta.get("text"))
+                answer.think(delta.get("thinking"))
                 _add_arguments(first_count(event, "index"), as_text(delta.get("partial_json")), answer)
             case "message_delta":  # LiteLLM hangs up after it
                 _read_message({**delta, "usage": event.get("usage")}, answer)
@@ -107,7 +111,19 @@ def _read_message(message: Json, answer: ModelAnswer) -> None:
     for index, block in enumerate(objects_in(message.get("content"))):
         _read_block(index, block, answer)
     if usage := as_object(message.get("usage")):
+        if _side_usages(usage) and first_count(usage, "input_tokens"):  # a stream's first count was the compaction's
+            answer.usage = None
         answer.usage = _merge_usage(answer.usage or TokenUsage(), usage)
+        answer.stated_cost = stated_cost_in(usage)
+        answer.tier |= tier_in(usage)
+        answer.side_usages = _side_usages(usage) or answer.side_usages
+        answer.reasoning_tokens = first_count(as_object(usage.get("output_tokens_details")), "thinking_tokens")
+
+
+def _side_usages(usage: Json) -> list[tuple[str, TokenUsage]]:
+    """The counts at the top cover only the iterations that write the message."""
+    apart = [each for each in objects_in(usage.get("iterations")) if each.get("type") not in _OF_MESSAGE]
+    return [(as_text(each.get("model")), _merge_usage(TokenUsage(), each)) for each in apart]
 
 
 def _merge_usage(known: TokenUsage, usage: Json) -> TokenUsage:
@@ -125,6 +141,8 @@ def _merge_usage(known: TokenUsage, usage: Json) -> TokenUsage:
 def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:
     if block.get("type") == "text":
         answer.write(block.get("text"))
+    elif block.get("type") == "thinking":
+        answer.think(block.get("thinking"))
     elif block.get("type") == "tool_use":
         answer.tools[index] = tool_use(block.get("name"), block.get("input"))
 

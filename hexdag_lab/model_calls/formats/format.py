@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from fractions import Fraction
 from typing import Any, ClassVar, NamedTuple
 
 Json = dict[str, Any]
@@ -14,6 +16,7 @@ ChatMessage = dict[str, str]
 
 DEFAULT_TOKEN_LIMIT = 4096  #: reserved for a request that sets no limit
 MAX_TOKENS = 10**9  #: a larger count is a server's mistake
+MAX_DOLLARS = 10**4  #: and so is a higher cost of one call
 
 
 class TokenUsage(NamedTuple):
@@ -47,28 +50,58 @@ class ModelAnswer:
 
     Attributes:
         tools: By their index in the answer.
+        thoughts: The pieces of its readable thinking.
+        side_usages: What is billed besides `usage`, such as a compaction, each with its model if that is another.
+        stated_cost: Dollars, if the response says what it has cost.
+        tier: The "service_tier" and the "speed" at which it was served, if it says so.
         is_counting: Whether `usage` is only a first count, until it `is_complete`.
         is_cut: Whether it has hit its token limit.
         is_complete: Whether the model has finished. The usage may still follow.
         has_ended: Whether the stream's last event has come.
-        error: The message of the server.
+        error: The message of the server. `error_kind` has its type and code, and `error_status` a status in its body.
         ids: Those by which a later request may refer to it.
     """
 
     pieces: list[str] = field(default_factory=list)
     tools: dict[Any, ToolUse] = field(default_factory=dict)
     usage: TokenUsage | None = None
+    thoughts: list[str] = field(default_factory=list)
+    reasoning_tokens: int = 0
+    side_usages: list[tuple[str, TokenUsage]] = field(default_factory=list)
+    stated_cost: Fraction | None = None
+    tier: dict[str, str] = field(default_factory=dict)
     model: str = ""
     is_counting: bool = False
     is_cut: bool = False
     is_complete: bool = False
     has_ended: bool = False
     error: str = ""
+    error_kind: str = ""
+    error_status: int = 0
     ids: set[str] = field(default_factory=set)
 
     @property
     def text(self) -> str:
         return well_formed("".join(self.pieces))
+
+    @property
+    def thinking(self) -> str:
+        return well_formed("".join(self.thoughts))
+
+    def think(self, text: object) -> None:
+        """Add to the thinking, if this is text."""
+        if isinstance(text, str) and text:
+            self.thoughts.append(text)
+
+    def note_error(self, error: object) -> None:
+        """Take the value of a field "error". The first one is the cause."""
+        if not error or self.error:
+            return
+        fields = as_object(error)
+        self.error = well_formed(as_text(error) or as_text(fields.get("message")) or json.dumps(error))
+        codes = [str(fields[name]) for name in ("type", "code", "status", "status_code") if fields.get(name)]
+        self.error_kind = " ".join(codes)
+        self.error_status = next((int(code) for code in codes if re.fullmatch("[45][0-9][0-9]", code)), 0)
 
     def write(self, text: object) -> None:
         """Add to the text, if this is text."""
@@ -166,6 +199,27 @@ def first_count(source: Json, *names: str) -> int:
     """Return the first of these fields that is a count above 0, or else 0."""
     values = (source.get(name) for name in names)
     return next((int(value) for value in values if isinstance(value, int | float) and 1 <= value < MAX_TOKENS), 0)
+
+
+def tier_in(source: Json) -> dict[str, str]:
+    """Return the fields of a request or a response that choose other rates."""
+    return {name: value for name in ("service_tier", "speed") if (value := as_text(source.get(name)))}
+
+
+def stated_cost_in(usage: Json) -> Fraction | None:
+    """Return the dollars that a usage states, as OpenRouter's and Perplexity's do."""
+    cost = _as_dollars(as_object(usage.get("cost")).get("total_cost", usage.get("cost")))
+    if cost is None or not usage.get("is_byok"):
+        return cost
+    # With the user's own key at the provider, "cost" is only the gateway's fee.
+    upstream = _as_dollars(as_object(usage.get("cost_details")).get("upstream_inference_cost"))
+    return None if upstream is None else cost + upstream
+
+
+def _as_dollars(value: object) -> Fraction | None:
+    if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value < MAX_DOLLARS:
+        return None
+    return Fraction(f"{value:.12f}")
 
 
 def as_json(value: object) -> str:

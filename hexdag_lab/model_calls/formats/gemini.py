@@ -77,6 +77,9 @@ class GeminiContent(ApiFormat):
         if input_tokens := first_count(usage, "promptTokenCount") + first_count(usage, "toolUsePromptTokenCount"):
             output_tokens = first_count(usage, "candidatesTokenCount") + first_count(usage, "thoughtsTokenCount")
             answer.usage = TokenUsage(input_tokens, output_tokens, first_count(usage, "cachedContentTokenCount"))
+            answer.reasoning_tokens = first_count(usage, "thoughtsTokenCount")
+        if tier := as_text(usage.get("serviceTier")) or as_text(usage.get("trafficType")).partition("ON_DEMAND_")[2]:
+            answer.tier["service_tier"] = tier.lower()
 
     def is_function_tool(self, tool: Json) -> bool:
         return tool.keys() <= {"functionDeclarations", "function_declarations"}
@@ -124,5 +127,7 @@ def _read_parts(content: Json, answer: ModelAnswer) -> None:
     for part in objects_in(content.get("parts")):
         if call := as_object(part.get("functionCall")):
             answer.add_tool(call.get("name"), call.get("args"))
-        elif not part.get("thought"):
+        elif part.get("thought"):
+            answer.think(part.get("text"))
+        else:
             answer.write(part.get("text"))

@@ -44,6 +44,7 @@ class OllamaChat(ApiFormat):
         message = as_object(event.get("message"))
         answer.model = as_text(event.get("model")) or answer.model
         answer.write(message.get("content") or event.get("response"))
+        answer.think(message.get("thinking") or event.get("thinking"))
         for function in _functions_in(message):
             answer.add_tool(function.get("name"), function.get("arguments"))
         answer.is_cut |= event.get("done_reason") == "length"

@@ -21,6 +21,8 @@ from .format import (
     objects_in,
     placeholder,
     plain_inputs,
+    stated_cost_in,
+    tier_in,
     tool_use,
 )
 
@@ -30,6 +32,8 @@ _SHAPE_OF_ANSWER = "function_call functions parallel_tool_calls reasoning_effort
 #: Gateways also take back the thinking that they have sent.
 _PARTS = """text refusal image_url input_audio file function custom ephemeral thinking redacted_thinking reasoning.text
 reasoning.summary reasoning.encrypted"""
+#: The "finish_reason" of an answer that the provider has broken off: at OpenRouter and Mistral, DeepSeek, Z.ai, vLLM.
+_BROKEN_OFF = ("error", "insufficient_system_resource", "network_error", "abort")
 
 
 class OpenAIChat(ApiFormat):
@@ -58,6 +62,9 @@ class OpenAIChat(ApiFormat):
             reason = choice.get("finish_reason")
             answer.is_complete |= bool(reason)
             answer.is_cut |= reason == "length"
+            answer.note_error(choice.get("error"))
+            if reason in _BROKEN_OFF:
+                answer.note_error(f"the answer has ended with the reason {reason!r}")
             if not choice.get("index"):  # of several choices, the first is shown
                 _read_choice(choice, answer)
 
@@ -71,7 +78,7 @@ class OpenAIChat(ApiFormat):
         return not event.get("choices") and bool(event.get("usage"))
 
     def is_function_tool(self, tool: Json) -> bool:
-        return tool.get("type") in ("function", "custom")
+        return tool.get("type") in ("function", "custom") or tool.keys() == {"function"}  # Mistral needs no type
 
     def referred_ids(self, body: Json) -> Iterable[object]:
         return [each["audio"] for each in objects_in(body.get("messages")) if each.get("audio")]
@@ -124,7 +131,7 @@ def _message(message: Json) -> ChatMessage:
 def _tool_uses(message: Json) -> Iterator[tuple[int, ToolUse]]:
     """Yield the tool calls of a message, or the pieces in a delta, each with its index."""
     calls = objects_in(message.get("tool_calls"))
-    if not calls and message.get("function_call"):  # the older form
+    if not calls and any(as_object(message.get("function_call")).values()):  # the older form; Snowflake's is empty
         calls = [{"function": message["function_call"]}]
     for position, call in enumerate(calls):
         index = call.get("index")
@@ -137,14 +144,23 @@ def text_of_content(content: object) -> str:
     """Return the text of a content, which is a string or a list of parts."""
     if not isinstance(content, list):
         return "" if content is None else as_json(content)
-    return "\n".join(
-        as_text(part.get("text") or part.get("refusal")) or placeholder(part) for part in objects_in(content)
-    )
+    return "\n".join(map(_text_of_part, objects_in(content)))
+
+
+def _text_of_part(part: Json) -> str:
+    if isinstance(part.get("text"), str) or part.get("type") in ("text", "output_text"):
+        return as_text(part.get("text"))
+    return as_text(part.get("refusal")) or placeholder(part)
 
 
 def _read_choice(choice: Json, answer: ModelAnswer) -> None:
     message = as_object(choice.get("message") or choice.get("delta"))
-    answer.write(choice.get("text") or text_of_content(message.get("content")) or message.get("refusal"))
+    content = message.get("content")
+    answer.think(message.get("reasoning") or message.get("reasoning_content"))
+    if thoughts := [part for part in objects_in(content) if part.get("type") == "thinking"]:  # Mistral's
+        answer.think("".join(text_of_content(part.get("thinking")) for part in thoughts))
+        content = [part for part in objects_in(content) if part not in thoughts]
+    answer.write(choice.get("text") or text_of_content(content) or message.get("refusal"))
     for index, piece in _tool_uses(message):
         tool = answer.tools.setdefault(index, ToolUse())
         if piece.name and _is_object(tool.arguments) and _is_object(piece.arguments):
@@ -160,7 +176,11 @@ def _is_object(arguments: str) -> bool:
 
 def _read_usage(event: Json, answer: ModelAnswer) -> None:
     answer.model = as_text(event.get("model")) or answer.model
-    usage = as_object(event.get("usage"))
+    answer.tier |= tier_in(event)
+    usage = as_object(event.get("usage") or as_object(event.get("x_groq")).get("usage"))
+    if usage:
+        answer.stated_cost = stated_cost_in(usage)
+        answer.reasoning_tokens = first_count(as_object(usage.get("completion_tokens_details")), "reasoning_tokens")
     input_tokens = first_count(usage, "prompt_tokens")
     # Gemini's compatible endpoint counts its thinking only in the total.
     output_tokens = max(first_count(usage, "completion_tokens"), first_count(usage, "total_tokens") - input_tokens)

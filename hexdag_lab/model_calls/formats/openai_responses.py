@@ -17,6 +17,8 @@ from .format import (
     first_count,
     objects_in,
     placeholder,
+    stated_cost_in,
+    tier_in,
     tool_use,
 )
 from .openai import text_of_content
@@ -24,13 +26,13 @@ from .openai import text_of_content
 _SAMPLING = """max_output_tokens parallel_tool_calls reasoning.effort reasoning.summary stream stream_options
 temperature text tool_choice top_logprobs top_p truncation"""
 _PARTS = """message input_text input_image input_file output_text refusal function_call function_call_output reasoning
-summary_text reasoning_text item_reference custom_tool_call custom_tool_call_output direct"""
+summary_text reasoning_text item_reference custom_tool_call custom_tool_call_output direct compaction"""
 _TOOL_CALLS = ("function_call", "custom_tool_call")
 
 
 class OpenAIResponses(ApiFormat):
     provider = "openai"
-    paths = ("/responses",)
+    paths = ("/responses", "/responses/compact")
     prompt_fields = ("input", "instructions", "previous_response_id", "conversation", "prompt")
     sampling_fields = frozenset(_SAMPLING.split())
     option_groups = frozenset({"reasoning"})  # its "mode" changes the price
@@ -53,7 +55,7 @@ class OpenAIResponses(ApiFormat):
         elif kind == "response.output_item.done":  # a caller may send the next request before this one has ended
             answer.ids |= {as_text(as_object(event.get("item")).get("id"))} - {""}
         elif kind == "error":
-            answer.error = answer.error or as_text(event.get("message")) or "the stream has an error"
+            answer.note_error({"message": "the stream has an error", **event})
         elif kind in (None, "response.completed", "response.incomplete", "response.failed"):
             _read_response(as_object(event.get("response")) if kind else event, answer)
             answer.has_ended = True
@@ -87,16 +89,23 @@ def _read_response(response: Json, answer: ModelAnswer) -> None:
     if output:  # it repeats what a stream has sent
         answer.pieces.clear()
     for item in output:
-        if item.get("type") == "message":
+        if item.get("type") == "message" and item.get("role") != "user":  # a compaction repeats the user's messages
             answer.write(text_of_content(item.get("content")))
+        elif item.get("type") == "reasoning":
+            answer.think(text_of_content(item.get("content") or item.get("summary")))
         elif item.get("type") in _TOOL_CALLS:
             answer.add_tool(item.get("name"), _arguments_of(item))
     answer.ids |= {as_text(each.get("id")) for each in (response, *output)} - {""}
     answer.model = as_text(response.get("model"))
-    answer.error = answer.error or as_text(as_object(response.get("error")).get("message"))
+    answer.tier |= tier_in(response)
+    answer.note_error(response.get("error"))
+    if response.get("status") == "failed":
+        answer.note_error("the response has failed")
     answer.is_cut = as_object(response.get("incomplete_details")).get("reason") == "max_output_tokens"
     answer.is_complete = True
     if usage := as_object(response.get("usage")):
+        answer.stated_cost = stated_cost_in(usage)
+        answer.reasoning_tokens = first_count(as_object(usage.get("output_tokens_details")), "reasoning_tokens")
         details = as_object(usage.get("input_tokens_details"))
         cached = first_count(details, "cached_tokens"), first_count(details, "cache_write_tokens")
         answer.usage = TokenUsage(first_count(usage, "input_tokens"), first_count(usage, "output_tokens"), *cached)

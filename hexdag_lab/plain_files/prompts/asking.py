@@ -19,7 +19,7 @@ from ...core.runs.model_calls import ModelRoute, Models
 from ...model_calls.broker.server import Broker
 from ...model_calls.formats.format import TokenUsage
 from ...model_calls.listener import CallListener, HeardCall
-from ...model_calls.prices import price_of
+from ...model_calls.prices import price_at, price_of
 from ...model_calls.recorder import CallTicket, MadeResponse
 from ...model_calls.request import ModelRequest
 from ...model_calls.routes import route_of
@@ -61,6 +61,8 @@ class CallAllowance:
         self._addresses = {*addresses, *(call.address for call in of_file)}
         self._max_dollars = MARGIN * (cost_of(of_file, models).dollars or 0.0) if cost is None else cost
         self._max_unpriced = 0 if cost == 0 else ceil(MARGIN * len(of_file))
+        receipts = [call.receipt for call in of_file]
+        self._rates = {each.model: models.price_of(each.served_model) or each.rates for each in receipts if each.rates}
         self._dollars = 0.0
         self._unpriced = 0
         self._lock = threading.Lock()
@@ -75,6 +77,8 @@ class CallAllowance:
         answer_tokens = min(ceil(self._answer_tokens), request.format.token_limit(request.body))
         usage = TokenUsage(round(characters * self._tokens_in_character), answer_tokens)
         price = price_of(self._models, request.address, request.model, usage)
+        if request.model in self._rates and self._models.price_of(request.model) is None:  # such as a deployment
+            price = price_at(self._rates[request.model], usage)
         return None if price is None else float(price)
 
     def routes_for(self, missing: Sequence[MissingRequest], name: str) -> list[ModelRoute]:

@@ -88,7 +88,7 @@ class RecordedCall(NamedTuple):
     def receipt_at(self, models: Models) -> CallReceipt:
         """Return its figures with the prices of a lab."""
         receipt = self.receipt
-        rates = models.price_of(receipt.model)
+        rates = models.price_of(receipt.model) or models.price_of(receipt.served_model)
         if rates is None or receipt.input_tokens is None:
             return receipt
         return replace(receipt, price=price_at(rates, TokenUsage(receipt.input_tokens, receipt.output_tokens or 0)))

@@ -15,10 +15,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-import httpx2
-
 from ...core.base.codec import decode, encode
-from ...core.base.errors import HexdagError, SchemaError
+from ...core.base.errors import SchemaError
 from ...core.base.wording import counted, listed
 from ...core.dag.cells import ANSWERS, CELLS, CHECKS, LOOK, NEW_CALLS, numbered
 from ...core.dag.dag import Dag
@@ -27,7 +25,7 @@ from ...core.evidence.finding import Finding, caution, failed, passed
 from ...core.evidence.row_changes import CostOfPass
 from ...core.runs.model_calls import ModelRoute
 from ...model_calls.broker.server import WITHHELD_KEY
-from ...model_calls.question import post_for
+from ...model_calls.question import ask_model
 from ...worker import context
 from ...worker.context import Skip
 from ...worker.scores.score import Score
@@ -90,7 +88,7 @@ def test_score(test_answers: PassResult, test_labels: Any) -> PassResult:
 
 
 def look(cells: PassResult, program: Any) -> None:
-    """Print a model's response to the question of a built-in agent."""
+    """Print a model's answer to the question of a built-in agent."""
     if not cells["look"] or context().task.confined is None:
         return
     question = json.loads(cells["look"])
@@ -99,11 +97,7 @@ def look(cells: PassResult, program: Any) -> None:
     if route.key_place and not route.key_variable:  # it stands in the user's code, so the broker does not have it
         requests = _enter(program, cells).requests()
         keys = next(request.keys for request in requests if route.key_place in request.keys)
-    post = post_for(route.address, route.model, keys, question["text"], question["max_tokens"])
-    response = httpx2.post(**post)
-    if not response.is_success:
-        raise HexdagError(f"{route.model} has answered with the status {response.status_code}")
-    print(response.text)
+    print(ask_model(route, keys, question["text"], question["max_tokens"]))
 
 
 def checks(

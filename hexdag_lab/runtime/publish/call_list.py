@@ -48,6 +48,8 @@ class ModelCall:
         version: The version of the graph when it ended.
         at: When it ended, in unix seconds.
         input_tokens: As the server has counted them; None if it has not. So is `output_tokens`.
+        cached_tokens: Those of `input_tokens` that the provider has read from its cache.
+        reasoning_tokens: Those of `output_tokens` that the model has thought with, if the server says so.
         cost: Dollars; None if the price is unknown. A replayed call costs 0.
         is_estimate: Whether `cost` is an upper bound, because the answer was lost or had no usage.
         replayed: Whether it got a recorded answer.
@@ -63,6 +65,7 @@ class ModelCall:
         self.experiment = source.experiment or None
         self.model, self.host = receipt.model, receipt.host
         self.input_tokens, self.output_tokens = receipt.input_tokens, receipt.output_tokens
+        self.cached_tokens, self.reasoning_tokens = receipt.cached_tokens, receipt.reasoning_tokens
         self.cost = None if receipt.cost is None else float(receipt.cost)
         self.is_estimate = receipt.is_estimate and not receipt.replayed
         self.seconds, self.replayed, self.is_cut = receipt.seconds, receipt.replayed, receipt.is_cut
@@ -89,6 +92,11 @@ class ModelCall:
     def answer(self) -> str | None:
         """The text of the answer. None if `why_no_text` has a reason."""
         return None if self.why_no_text else self._text.answer.text
+
+    @property
+    def thinking(self) -> str | None:
+        """What the model has thought first, as far as the provider shows it. None if `why_no_text` has a reason."""
+        return None if self.why_no_text else self._text.answer.thinking
 
     @property
     def tool_calls(self) -> list[dict[str, Any]]:

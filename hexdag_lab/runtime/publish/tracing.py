@@ -26,6 +26,19 @@ from ...core.runs.run import RunStatus
 
 Events = Callable[[int], Iterable[AnyEvent]]
 NAME = "hexdag_lab"
+#: OpenTelemetry's names of those that speak another's format, by the end of their host.
+_PROVIDERS = {
+    ".openai.azure.com": "azure.ai.openai",
+    ".cognitiveservices.azure.com": "azure.ai.openai",
+    ".ai.azure.com": "azure.ai.inference",
+    "aiplatform.googleapis.com": "gcp.vertex_ai",
+    ".generativelanguage.googleapis.com": "gcp.gemini",
+    ".deepseek.com": "deepseek",
+    ".groq.com": "groq",
+    ".mistral.ai": "mistral_ai",
+    ".perplexity.ai": "perplexity",
+    ".x.ai": "x_ai",
+}
 FLUSH_AFTER = 500  #: spans
 SLOW_FLUSH = 5.0  #: seconds; a collector that takes longer is not waited for again
 
@@ -204,16 +217,24 @@ class TracedSpans:
 
 def _gen_ai_attributes(call: CallReceipt, source: CallSource) -> dict[str, Any]:
     """Attributes by OpenTelemetry's conventions. A replayed call has no usage, or a collector would price it again."""
+    host, _, port = call.host.rpartition(":")
+    if not port.isdecimal():
+        host, port = call.host, ""
+    of_format = "" if source.agent else call.provider  # an agent does not record it
+    provider = next((name for domain, name in _PROVIDERS.items() if f".{host}".endswith(domain)), of_format)
     found = {
         "gen_ai.operation.name": call.operation,
-        "gen_ai.provider.name": "" if source.agent else call.provider,  # an agent does not record it
+        "gen_ai.provider.name": provider,
         "gen_ai.request.model": call.model,
         "gen_ai.response.model": "" if call.error else call.served_model or call.model,
         "gen_ai.response.finish_reasons": ("length",) if call.is_cut else None,
         "gen_ai.usage.input_tokens": None if call.replayed else call.input_tokens,
         "gen_ai.usage.output_tokens": None if call.replayed else call.output_tokens,
+        "gen_ai.usage.cache_read.input_tokens": None if call.replayed else call.cached_tokens or None,
+        "gen_ai.usage.reasoning.output_tokens": None if call.replayed else call.reasoning_tokens or None,
         "gen_ai.agent.name": source.agent,
-        "server.address": call.host,
+        "server.address": host.strip("[]"),
+        "server.port": int(port) if port else None,
         "error.type": call.error,
     }
     return {name: value for name, value in found.items() if value not in ("", None)}

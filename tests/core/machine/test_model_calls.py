@@ -66,6 +66,20 @@ def test_a_call_that_the_cost_of_its_node_has_paid_for_needs_no_more_money():
     assert (lab.state.paid, lab.state.ledger.held) == (1, 0)
 
 
+def test_calls_that_were_sent_before_a_price_was_known_count_once_it_is():
+    def announce_alias(id_):
+        return report(lab, "a", intents=(CallIntent(id_, "alias", most_tokens=(0, 100)),))[0]
+
+    lab = started(budget=0.25)
+    assert [announce_alias("1"), announce_alias("2")] == ["send", "send"]
+    report(lab, "a", receipts=(CallReceipt("1", "alias", price=RESERVED, rates=(Fraction(0), Fraction(1000))),))
+    assert [announce_alias("2"), announce_alias("3")] == ["send", "wait"]
+    end(lab, "a", "2", Fraction(0))
+    assert announce_alias("3") == "send"
+    end(lab, "a", "3", None)  # its answer was lost
+    assert (lab.state.paid, announce_alias("4")) == (2 * RESERVED, "refuse")
+
+
 def test_a_call_that_was_given_up_before_it_was_sent_costs_nothing():
     lab = started()
     announce(lab, "a", "1")

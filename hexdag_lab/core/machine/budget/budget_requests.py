@@ -23,11 +23,15 @@ from ..execution.run_control import end_run, pause
 from ..model_calls.estimates import money_for_remaining_items
 from ..proposals.apply_proposal import MOVED, relieve
 from ..proposals.proposals import open_vote
-from ..state import RunState
+from ..state import RunState, declares_cost
 from ..step import Step
 from .limits import counts_dollars, describe_amount, wanted
 
 ASKER = MOVED  #: the proposer of such requests: the run itself
+_CALLS_COUNT = (
+    "Calls of models count too, in dollars. If your cost= is in other units or covers them, "
+    'start the run in hx.Lab(models=hx.Models(prices={"": (0, 0)})).'
+)
 
 
 def watch(step: Step) -> None:
@@ -82,6 +86,8 @@ def _ask(step: Step, limits: Budget, lacks: Budget) -> None:
     reason = f"the budget of {budget} leaves no room for what is left: raise it by {more}?"
     if state.ledger.refused:
         reason = f"{reason} {_explain_reservation(state)}"
+    if lacks.cost and declares_cost(state.dag) and (state.ledger.refused or state.ledger.totals.cost):
+        reason = f"{reason} {_CALLS_COUNT}"
     proposal = Proposal(
         f"{state.run}/budget-{number}", ASKER, Changeset(state.dag.digest), state.version, reason, 100, "now", step.at,
         ProposalState.CHECKING, raises=lacks, checked=state.version, notebook="", node="",

@@ -17,7 +17,13 @@ from ..state import RunState
 from .amounts import learn_rates
 from .ledger import CallAccount, CallEntry, RecordedAnswer
 
-_TRANSIENT = (CallOutcome.DOWN, CallOutcome.SLOW, CallOutcome.RATE_LIMITED, CallOutcome.SERVER_ERROR)
+_TRANSIENT = (
+    CallOutcome.UNAUTHORISED,
+    CallOutcome.DOWN,
+    CallOutcome.SLOW,
+    CallOutcome.RATE_LIMITED,
+    CallOutcome.SERVER_ERROR,
+)
 
 
 def _with_account(state: RunState, name: str, new: CallAccount) -> RunState:

@@ -10,6 +10,7 @@ from ...runs.model_calls import FREE
 from ...runs.run import NodeRecord
 from .ledger import CallEntry, CallLedger
 
+PROVIDER_FAILURE = "a failure at the provider, such as an outage, a rate limit or an empty account"
 MAX_FAILED_SHARE = 0.05  #: of the rows or the calls; with more, the rest is no longer a sample of all
 
 
@@ -25,7 +26,7 @@ class NodePass(NamedTuple):
 
     @property
     def unanswered(self) -> list[CallEntry]:
-        """The calls that have met a 429, a 5xx or a lost connection, and that no later try has made up for."""
+        """The calls at which the provider has failed, and that no later try has made up for."""
         return [entry for entry in self._last_tries() if entry.receipt.is_transient]
 
     @property
@@ -78,6 +79,6 @@ def too_many_failures(failed: int, total: int, what: str) -> str:
     if failed <= MAX_FAILED_SHARE * total:
         return ""
     return (
-        f"{failed:,} of {total:,} {what} have got no answer, after a 429, a 5xx or a lost connection, "
+        f"{failed:,} of {total:,} {what} have got no answer, after {PROVIDER_FAILURE}, "
         f"and a verdict allows {100 * MAX_FAILED_SHARE:g} %."
     )

@@ -65,8 +65,12 @@ def _limit_of(study: StudyState, m: ms.CallsReported) -> CallLimit:
         limit = CallLimit(m.room, "the run's budget", m.run_holds_money)
     if study.ended:
         return limit
-    kept = min(_cost_of_verdict(study), limit.amount * Fraction(MAX_RESERVED_SHARE))
-    return limit._replace(amount=limit.amount - kept)
+    return limit._replace(amount=share_of_search(study, limit.amount))
+
+
+def share_of_search(study: StudyState, limit: Fraction) -> Fraction:
+    """Return the part of a limit that is not kept for the verdict."""
+    return limit - min(_cost_of_verdict(study), limit * Fraction(MAX_RESERVED_SHARE))
 
 
 def _cost_of_verdict(study: StudyState) -> Fraction:

@@ -24,7 +24,7 @@ from ...changeset import Changeset
 from ...dag import Dag
 from ...node import SOURCE, NodeSpec
 from ..identity.imported_modules import find_module
-from ..own_code import package_of
+from ..own_code import THIS, package_of
 from ..packages import spec_of_module
 from ..source.capture import MODEL_CLIENT
 from ..source.definitions import Definition, GlobalName, needed
@@ -309,8 +309,8 @@ def _check_members_exist(node: str, statement: ast.ImportFrom) -> None:
 
 
 def _has_own_file(module: str) -> bool:
-    """Return whether an import would load a file of the project."""
-    return getattr(find_module(module, ""), "text", None) is not None
+    """Return whether an import would load a file of the project. This package is none, even if it runs from a clone."""
+    return package_of(module) != THIS and getattr(find_module(module, ""), "text", None) is not None
 
 
 def _is_missing(module: str, name: str) -> bool:

@@ -1,0 +1,61 @@
+"""Why a call has no answer, and the one rule for whether that is the provider's failure or the request's."""
+
+from __future__ import annotations
+
+import re
+
+from .recorder import CallEnd
+
+FORBIDDEN, SERVER_ERROR = 403, 500
+#: The key, the credit, a timeout, a conflict, a failed upstream, too early, the rate, Groq's capacity, and cancelled.
+_OF_PROVIDER = frozenset({401, 402, 408, 409, 424, 425, 429, 498, 499})
+#: Anthropic, Gemini and LiteLLM say these with a 400. They are whole phrases, because a message may quote the prompt.
+_ABOUT_ACCOUNT = re.compile(
+    r"credit balance is too low|insufficient[ _](credit|balance|quota)|billing[ _](error|hard[ _]limit|not[ _]active)"
+    r"|exceeded your current quota|API usage limits|budget( has been |_)exceeded|API key (not valid|expired)"
+    r"|organization has been (disabled|restricted)|overloaded_error",
+    re.IGNORECASE,
+)
+_ABOUT_REQUEST = re.compile(
+    r"invalid[ _](request_error|prompt|argument|image)|context[ _](length|size|window)", re.IGNORECASE
+)
+_ABOUT_CONTENT = re.compile(r"moderation|flagged|guardrail|content[ _](filter|policy)", re.IGNORECASE)
+
+
+def describe_error(end: CallEnd) -> str:
+    """Return why a call has no answer; empty if it has one. It omits the server's words, which may be private."""
+    cause = f" ({end.cause})" if end.cause else ""
+    response = end.response
+    if end.fault == "unreachable":
+        return f"the server is unreachable{cause}"
+    if response is not None and response.is_ok and response.answer.error:  # an SDK hangs up after such an event
+        return "the server has answered with an error"
+    if response is None or end.fault:
+        return f"its answer was lost{cause}"
+    if not response.is_ok:
+        return f"HTTP {response.status}"
+    if not response.is_readable:
+        return "the response is not JSON"
+    has_total = response.answer.usage is not None and not response.answer.is_counting
+    if response.is_stream and not response.answer.is_complete and not has_total:
+        return "its stream has ended early"
+    return ""
+
+
+def has_provider_failed(end: CallEnd) -> bool:
+    """Whether a call has failed for a reason that says nothing about its request, as in an outage or without credit."""
+    response = end.response
+    if response is None:
+        return True
+    if not describe_error(end):
+        return False
+    answer = response.answer
+    said = f"{answer.error_kind} {answer.error}"
+    status = answer.error_status if response.is_ok else response.status
+    if status >= SERVER_ERROR or status in _OF_PROVIDER or _ABOUT_ACCOUNT.search(said):
+        return True
+    if _ABOUT_CONTENT.search(said):
+        return False
+    if status:
+        return status == FORBIDDEN
+    return not _ABOUT_REQUEST.search(said)
