@@ -8,9 +8,11 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from fractions import Fraction
 from importlib.util import find_spec
+from ipaddress import ip_address
 from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
@@ -116,6 +118,18 @@ class Endpoint:
     def host(self) -> str:
         """The host or provider, for display, without secrets."""
         return urlsplit(self.url).netloc if self.url else self.model.partition(":")[0]
+
+    @property
+    def is_own_server(self) -> bool:
+        """Whether it is probably the user's own: it needs no key, or is in a private network.
+
+        :meta private:"""
+        if self.url is None:
+            return False
+        host = urlsplit(self.url).hostname or ""
+        with suppress(ValueError):
+            return self.key is None or ip_address(host).is_private
+        return "." not in host
 
     @property
     def native(self) -> bool:

@@ -13,15 +13,14 @@ import re
 import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import replace
 from fractions import Fraction
 from functools import cache
 from hashlib import sha256
-from itertools import count
+from http import HTTPStatus
 from json import dumps
 from typing import Any
-from urllib.parse import urlsplit
 
 from openai import AsyncOpenAI
 from pydantic_ai import exceptions as errors
@@ -39,11 +38,15 @@ from ..core.base.wording import counted
 from ..core.runs.agent_calls import Call, CallOutcome
 from ..core.runs.model_calls import DEFAULT_MODELS, AgentLimits, CallIntent
 from ..model_calls import tap
-from ..model_calls.formats.format import TokenUsage
-from ..model_calls.listener import CallListener
-from ..model_calls.prices import price_at, price_of
+from ..model_calls.failures import has_provider_failed
+from ..model_calls.formats.format import ModelAnswer, TokenUsage
+from ..model_calls.listener import CallListener, HeardCall
+from ..model_calls.prices import is_sold_by, price_at, price_of, price_of_answer, rates_shown
+from ..model_calls.question import ABOUT_LENGTH, REJECTED, has_renamed_limit
+from ..model_calls.receipts import may_be_billed
 from ..model_calls.recorder import recording
 from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
+from .model_quirks import ServerQuirks
 from .prompt_context import tokens_of
 from .recordings import Tape
 
@@ -66,11 +69,13 @@ BEFORE_FALLBACK = 3.0  #: seconds for which a rate limit is waited out if there 
 PART_TOKENS = 10  #: what a server adds around each part of a message, at most
 IMAGE_TOKENS = 5000  #: reserved for an image
 CACHE_WRITE = Fraction(5, 4)  #: the price of a token that is written to a provider's cache, against a plain one
-_ABOUT_LENGTH = re.compile(r"token|length|context", re.IGNORECASE)
+MAX_RETRIES = 2  #: after an error of the server, as in the SDKs
 _ABOUT_CONTEXT = re.compile(r"context[ _](length|size|window)|prompt is too long", re.IGNORECASE)
 _VARIABLE = re.compile(r"\b[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+\b")
 _EXTRA = re.compile(r"pydantic-ai-slim\[[\w,-]+\]")
 _SHORT_CONTEXT: dict[tuple[Endpoint, int], int] = {}  # for a length of answers that a server refuses, one it accepts
+_QUIRKS: dict[Endpoint, ServerQuirks] = {}
+_SHOWN_RATES: dict[Endpoint, tuple[Fraction, Fraction]] = {}  # of the model that has answered for a deployment
 
 RecordingKey = Callable[[list[ModelMessage]], str]
 """Returns the text by which a recording finds the answer to some messages."""
@@ -119,9 +124,10 @@ def _model(endpoint: Endpoint, mind: Mind) -> tuple[Model, AsyncOpenAI | None]:
         key = None if mind.rehearse is not None else endpoint.secret()
         url = endpoint.url or "http://127.0.0.1:9/rehearsal"
         client = AsyncOpenAI(base_url=url, api_key=key or "none", max_retries=0)
-        # OpenAI has renamed `max_tokens`, and other servers may ignore the new name.
-        renamed = (urlsplit(url).hostname or "").endswith((".openai.com", ".azure.com"))
-        profile = OpenAIModelProfile(openai_chat_supports_max_completion_tokens=renamed)
+        profile = OpenAIModelProfile(
+            openai_chat_supports_max_completion_tokens=has_renamed_limit(url),
+            openai_chat_function_tools_require_reasoning_off=False,  # a gateway may take them; else it says so
+        )
         return OpenAIChatModel(endpoint.name, provider=OpenAIProvider(openai_client=client), profile=profile), client
     try:
         model = infer_model(endpoint.model)
@@ -147,6 +153,7 @@ class ModelAttempt:
         self.answer_tokens = mind.answer_tokens  # the length that the latest request allowed
         self.id = secrets.token_hex(8)
         self.listener = CallListener()
+        self.heard: HeardCall | None = None  # the latest request, if the lab has seen it
         self.is_priced, self.is_estimate = True, False
         self.last_answer = 0  # its tokens
         self.objections: list[str] = []  # against the latest answer
@@ -156,6 +163,17 @@ class ModelAttempt:
         last = self.endpoint is self.mind.endpoints[-1]
         patience = self.seconds if last else min(self.seconds, BEFORE_FALLBACK)
         return time.monotonic() + seconds < self.began + 0.9 * patience
+
+    @contextmanager
+    def listening(self) -> Iterator[None]:
+        """Hear one request, in place of a node's recorder, which would charge it a second time."""
+        earlier = len(self.listener.calls)
+        tap.install()
+        try:
+            with recording(self.listener):
+                yield
+        finally:
+            self.heard = self.listener.calls[-1] if self.listener.calls[earlier:] else None
 
     async def reserve(self, tokens: int, cost: Fraction | None) -> str:
         """Reserve a request within the agent's limits and the run's budget. Return why it does not fit, if so."""
@@ -206,17 +224,30 @@ class ModelAttempt:
             text=text,
         )
 
+    def outcome_of(self, error: Exception) -> CallOutcome:
+        """Return what an error means. pydantic-ai takes an outage inside a 200 for a bad answer."""
+        bases = (base.__name__ for base in type(error).__mro__)
+        outcome = next((OUTCOMES[base] for base in bases if base in OUTCOMES), CallOutcome.REFUSED)
+        if outcome not in (CallOutcome.REFUSED, CallOutcome.MALFORMED) or self.heard is None:
+            return outcome
+        end = self.heard.end
+        if end.response is not None and end.response.has_error and has_provider_failed(end):
+            return CallOutcome.SERVER_ERROR
+        return outcome
+
     def failure(self, error: Exception) -> NoAnswer:
         """Return the outcome of an error, with its cause and fix."""
         if isinstance(error, NoAnswer):
             return error
-        bases = (base.__name__ for base in type(error).__mro__)
-        outcome = next((OUTCOMES[base] for base in bases if base in OUTCOMES), CallOutcome.REFUSED)
+        outcome = self.outcome_of(error)
         host, name = self.endpoint.host, self.endpoint.name
         status = getattr(error, "status_code", None)
         code = f" (HTTP {status})" if status else ""
         key = f" in {self.endpoint.key}" if self.endpoint.key else ""
         wrong = f": {'; '.join(self.objections)}" if self.objections else ""
+        is_about_account = outcome is CallOutcome.SERVER_ERROR and status in (400, 402)
+        if is_about_account:
+            return NoAnswer(CallOutcome.UNAUTHORISED, f"{host} refuses the account{code}; check its credit and its key")
         if isinstance(error, errors.ModelQuotaExceededError):
             return NoAnswer(outcome, f"the quota at {host} is used up{code}; check the account's credit")
         about_context = status in (400, 413) and _ABOUT_CONTEXT.search(str(getattr(error, "body", "")))
@@ -235,6 +266,10 @@ class ModelAttempt:
             CallOutcome.NOT_RECORDED: str(error),
         }
         refused = f"{name} at {host} refuses the request{code}: {type(error).__name__}"
+        if "response_format" in str(getattr(error, "body", "")):
+            refused += '; try output="tool"'
+        elif "temperature" in str(getattr(error, "body", "")):
+            refused += "; try temperature=None"
         return NoAnswer(outcome, sentences.get(outcome, refused))
 
     def cut_off(self) -> str:
@@ -258,31 +293,56 @@ class LimitedModel(WrapperModel):
         self._attempt, self._recording_key = attempt, recording_key
         self._mind, self._endpoint = attempt.mind, attempt.endpoint
         self._cached = cached and attempt.endpoint.url is None  # other servers may refuse the fields
+        self._quirks = _QUIRKS.get(attempt.endpoint, ServerQuirks())
 
     async def request(
         self, messages: list[ModelMessage], model_settings: ModelSettings | None, parameters: ModelRequestParameters
     ) -> ModelResponse:
-        """Return the answer. Retries after a rate limit, and with a short answer if the server refuses a long one."""
+        """Return the answer. Retries after the provider's trouble, and without what the server refuses."""
+        attempt = self._attempt
         wanted = self._endpoint, self._mind.answer_tokens
         longest = _SHORT_CONTEXT.get(wanted, self._mind.answer_tokens)
-        retries = count()
+        retries = 0
         while True:
             try:
                 response = await self._request_once(messages, parameters, longest)
-            except (errors.ModelRateLimitError, errors.ModelUnavailableError) as error:
-                wait = max(error.retry_after or 0.0, min(FIRST_WAIT * 2 ** next(retries), LONGEST_WAIT))
-                if not self._attempt.may_wait(wait):
+            except (errors.ModelAPIError, errors.UnexpectedModelBehavior) as error:
+                if (wait := self._wait_after(error, retries)) is not None:
+                    retries += 1
+                    await asyncio.sleep(wait)
+                elif self._learn_from(error):
+                    continue
+                elif _refuses_length(error) and attempt.answer_tokens > SHORT:
+                    longest = ANSWER if attempt.answer_tokens > ANSWER and len(messages) == 1 else SHORT
+                else:
                     raise
-                await asyncio.sleep(wait)
-            except errors.ModelHTTPError as error:
-                about_length = not error.body or _ABOUT_LENGTH.search(str(error.body))
-                if error.status_code != 400 or not about_length or self._attempt.answer_tokens <= SHORT:
-                    raise
-                longest = ANSWER if self._attempt.answer_tokens > ANSWER and len(messages) == 1 else SHORT
             else:
                 if longest < self._mind.answer_tokens and len(messages) == 1:  # a long conversation proves nothing
                     _SHORT_CONTEXT[wanted] = longest
+                _QUIRKS[self._endpoint] = self._quirks
                 return response
+
+    def _wait_after(self, error: Exception, retries: int) -> float | None:
+        """Return the seconds after which the same request may get an answer; None if it is not sent again."""
+        status = getattr(error, "status_code", None)
+        if status in REJECTED:
+            return None
+        if not isinstance(error, errors.ModelRateLimitError | errors.ModelUnavailableError):
+            has_fallback = self._endpoint is not self._mind.endpoints[-1]
+            is_server_error = (
+                status == HTTPStatus.REQUEST_TIMEOUT or self._attempt.outcome_of(error) is CallOutcome.SERVER_ERROR
+            )
+            if has_fallback or not is_server_error or retries >= MAX_RETRIES:
+                return None
+        wait = max(getattr(error, "retry_after", None) or 0.0, min(FIRST_WAIT * 2.0**retries, LONGEST_WAIT))
+        return wait if self._attempt.may_wait(wait) else None
+
+    def _learn_from(self, error: Exception) -> bool:
+        """Return whether an error shows how to ask in another way."""
+        known = self._quirks
+        heard = self._attempt.heard
+        self._quirks = known.after(error, self._endpoint, {} if heard is None else heard.request.body)
+        return self._quirks != known
 
     async def _request_once(
         self, messages: list[ModelMessage], parameters: ModelRequestParameters, longest: int
@@ -300,12 +360,20 @@ class LimitedModel(WrapperModel):
                 tokens = prompt, tokens_of(_text_of([response]))
             return response
         except BaseException as error:
-            if _may_be_billed(error):
+            heard = self._attempt.heard
+            if _may_be_billed(error) and (heard is None or may_be_billed(heard.end)):
                 tokens = (prompt, self._attempt.answer_tokens)
                 self._attempt.is_estimate = True
             raise
         finally:
-            self._attempt.book(tokens, cost or self._price(tokens) or Fraction(0))
+            self._book(tokens, self._price(tokens) if cost is None else cost)
+
+    def _book(self, tokens: tuple[int, int], cost: Fraction | None) -> None:
+        """Only an answer tells whether the name of a deployment has a price."""
+        self._attempt.book(tokens, cost or Fraction(0))
+        self._attempt.is_priced = cost is not None
+        if cost is None and any(tokens) and self._mind.cost is not None and self._mind.rehearse is None:
+            _warn_of_unknown_price(self._endpoint.name)
 
     async def _reserve(self, prompt: int, prompt_bytes: int, longest: int) -> None:
         """Reserve a request, with a short answer if a long one does not fit. A token has at least one byte."""
@@ -315,7 +383,10 @@ class LimitedModel(WrapperModel):
             last_answer = attempt.last_answer or attempt.question.spending().last_answer
             if why and last_answer > answer:  # after a long answer, a short one would be cut off and paid for in vain
                 break
-            why = await attempt.reserve(prompt + answer, self._price((priced, answer)))
+            price = self._price((priced, answer))
+            if price is None and self._endpoint.url is not None:  # it may be free, so an empty budget does not stop it
+                price = Fraction(0)
+            why = await attempt.reserve(prompt + answer, price)
             if not why:
                 attempt.answer_tokens = answer
                 return
@@ -329,38 +400,56 @@ class LimitedModel(WrapperModel):
         settings = ModelSettings(max_tokens=self._attempt.answer_tokens, timeout=self._attempt.seconds)
         if self._cached:
             settings["cache"] = True
-        reasons = self._endpoint.url is None and self.profile.get("supports_thinking")
+        reasons = self.profile.get("supports_thinking" if self._endpoint.url is None else "thinking_enabled_by_default")
         if mind.temperature is not None and (mind.temperature or not reasons):  # these models refuse the default
             settings["temperature"] = mind.temperature
-        tap.install()
-        with recording(self._attempt.listener):  # in place of a node's recorder, which would charge it a second time
-            response = await self.wrapped.request(messages, settings, parameters)
+        model, settings, parameters = self._quirks.adapt(self.wrapped, settings, parameters)
+        with self._attempt.listening():
+            response = await model.request(messages, settings, parameters)
         if mind.record is not None:
             tape_of(mind.record).record(self._recording_key(messages), ModelMessagesTypeAdapter.dump_json([response]))
         return response
 
     def _billed(self, response: ModelResponse) -> Fraction | None:
-        """The price of an answer, with the discount for cached tokens. Some gateways state it themselves."""
+        """The price of an answer, by what its response says. A rehearsal has only what pydantic-ai has read of it."""
         usage = response.usage
-        if usage.cost is not None and self._own_rates() is None:
-            return Fraction(usage.cost).limit_denominator(10**9)
-        return self._price((usage.input_tokens, usage.output_tokens, usage.cache_read_tokens, usage.cache_write_tokens))
+        tokens = TokenUsage(usage.input_tokens, usage.output_tokens, usage.cache_read_tokens, usage.cache_write_tokens)
+        if self._own_rates() is not None:
+            return self._price(tokens)
+        heard = self._attempt.heard
+        answer = ModelAnswer(usage=tokens, model=response.model_name or "")
+        if heard is not None and heard.end.response is not None:
+            answer = heard.end.response.answer
+        elif usage.cost is not None:
+            answer.stated_cost = Fraction(usage.cost).limit_denominator(10**9)
+        if answer.stated_cost is None and self._is_free(answer.model):
+            return None
+        endpoint = self._endpoint
+        asked = self._attempt.question.spending().models, endpoint.url or endpoint.host, endpoint.name
+        if rates := rates_shown(*asked, answer):
+            _SHOWN_RATES[endpoint] = rates
+        return price_of_answer(*asked, answer, answer.usage or tokens)
 
     def _own_rates(self) -> tuple[Fraction, Fraction] | None:
         return self._endpoint.price or self._attempt.question.spending().models.price_of(self._endpoint.name)
 
+    def _is_free(self, served: str = "") -> bool:
+        """The dollars that a name costs elsewhere must not eat a budget that may count GPU hours."""
+        spending = self._attempt.question.spending()
+        if not spending.has_own_units or spending.budget is None or self._mind.cost is not None:
+            return False
+        # A model of OpenAI runs on nobody's own machine, so that server is a gateway.
+        return self._endpoint.is_own_server and not is_sold_by("openai", served or self._endpoint.name)
+
     def _price(self, tokens: tuple[int, ...]) -> Fraction | None:
-        """The price of tokens, as in `TokenUsage`. An unknown one is 0 at a `url`, and None at a provider."""
-        endpoint = self._endpoint
+        """The price of tokens, as in `TokenUsage`; None if it is unknown."""
         usage = TokenUsage(*tokens)
-        rates = self._own_rates()
-        price = _public_price(endpoint, usage) if rates is None else price_at(rates, usage)
-        if price is not None:
-            return price
-        self._attempt.is_priced = False
-        if self._mind.cost is not None and self._mind.rehearse is None:
-            _warn_of_unknown_price(endpoint.name)
-        return None if endpoint.url is None else Fraction(0)
+        if own := self._own_rates():
+            return price_at(own, usage)
+        public = None if self._is_free() else _public_price(self._endpoint, usage)
+        if shown := _SHOWN_RATES.get(self._endpoint):
+            return max(public or Fraction(0), price_at(shown, usage))
+        return public
 
 
 @cache
@@ -375,6 +464,12 @@ def has_public_price(endpoint: Endpoint) -> bool:
 
 def _public_price(endpoint: Endpoint, usage: TokenUsage) -> Fraction | None:
     return price_of(DEFAULT_MODELS, endpoint.url or endpoint.host, endpoint.name, usage)
+
+
+def _refuses_length(error: Exception) -> bool:
+    if not isinstance(error, errors.ModelHTTPError) or error.status_code not in REJECTED:
+        return False
+    return not error.body or bool(ABOUT_LENGTH.search(str(error.body)))
 
 
 def _may_be_billed(error: BaseException) -> bool:

@@ -125,7 +125,7 @@ def test_a_wrong_answer_is_sent_back_with_what_is_wrong_and_a_better_one_counts(
 CASES = [
     (Misbehaviour(status=401), "unauthorised", "refuses the key in MY_KEY (HTTP 401)", 1),
     (Misbehaviour(status=429, retry_after=3600), "rate limited", "is reached (HTTP 429)", 1),
-    (Misbehaviour(status=500), "server error", "has an internal error (HTTP 500)", 1),
+    (Misbehaviour(status=500), "server error", "has an internal error (HTTP 500)", 3),
     (Misbehaviour(status=404), "refused", "refuses the request (HTTP 404)", 1),
     (Misbehaviour(seconds=30), "slow", "did not respond within 1 s", 1),
     (Misbehaviour(drop=True), "down", "is unreachable", 1),
