@@ -133,6 +133,18 @@ def test_a_node_may_run_a_loop_of_its_own_or_stop_the_shared_one() -> None:
     assert attempt(its_loop).value == shared
 
 
+def test_an_attempt_leaves_its_thread_the_default_loop_that_it_had(threads: ThreadPoolExecutor) -> None:
+    async def sets() -> None:
+        asyncio.set_event_loop(asyncio.get_running_loop())
+
+    def is_kept() -> bool:
+        with asyncio.Runner() as runner:
+            assert attempt(sets).outcome.ok
+            return asyncio.get_event_loop() is runner.get_loop()
+
+    assert threads.submit(is_kept).result(WAIT)
+
+
 async def saves() -> list[str]:
     order = []
 

@@ -18,11 +18,13 @@ class Awaiting:
     def __init__(self, seat: SlotClaim, function: str, log: Callable[[str], None]) -> None:
         self.seat, self._function, self._log = seat, function, log
         self._has_lent = self._is_named = False
+        self._names: tuple[str, ...] = ()  # in the awaited code, which a node made of text has only by now
 
     def may_use_shared_loop(self, awaitable: Awaitable[object]) -> bool:
         """Return whether an awaitable can run beside those of other attempts."""
         code = getattr(awaitable, "cr_code", None)
-        if code is not None and not _OWNS_THE_LOOP.isdisjoint(code.co_names):
+        self._names = () if code is None else code.co_names
+        if not _OWNS_THE_LOOP.isdisjoint(self._names) or self.seat.habits().lists_all_tasks:
             return False
         return not self.blocks()
 
@@ -34,6 +36,20 @@ class Awaiting:
         self.seat.note_blocking()
         where = f" in {place}" if place else ""
         self._name(f"blocked the event loop for a second{where}, so other async nodes had to wait")
+
+    def note_overtaken(self, place: str) -> None:
+        self.seat.note_blocking()
+        if self.seat.warning:
+            return
+        where = f" in {place}" if place else ""
+        self.seat.warning = (
+            f"{self._function} was blocked{where}, so other async nodes went on beside it. If they queue for a lock or "
+            "a transaction that is held during an `await`, end that before the `await`, or set concurrency=1"
+        )
+        self._log(self.seat.warning)
+
+    def seeds(self) -> bool:
+        return {"random", "seed"}.issubset(self._names) or self.seat.habits().seeds
 
     def note_own_loop(self) -> None:
         """The attempt is about to run on a loop of its own."""

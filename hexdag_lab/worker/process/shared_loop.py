@@ -5,6 +5,9 @@ waits to the next, is handed to the thread of the attempt that started the task,
 back. So one step runs at a time, as on any loop, and yet each attempt keeps what belongs to a thread: the settings of
 scikit-learn and OpenMP, a SQLite connection, its Dask task. The loop's thread sees which step takes long, and an
 attempt that waits for the lab in the middle of a step can let the loop go on (`off_the_loop`).
+
+A step that blocks may be waiting for another attempt, which holds a lock during an `await`. So the loop *overtakes* it
+after a while, and goes on with the others. When its thread next touches the loop, it waits for its turn again.
 """
 
 from __future__ import annotations
@@ -21,11 +24,12 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Itera
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import Context, ContextVar, copy_context
-from functools import partial
+from functools import partial, wraps
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
 from weakref import WeakSet
 
+from .seeded_states import set_aside_states
 from .stacks import frames_of, is_importing, starved, user_line
 
 POLL_INTERVAL = 0.05  #: seconds between two looks at a step that takes long
@@ -33,6 +37,9 @@ MAX_STEP = 1.0 - POLL_INTERVAL  #: seconds after which a step blocks the loop; `
 MAX_SAMPLE = 0.25  #: seconds that one look can count; after a longer gap, the whole process has stood still
 MAX_WAIT = 10.0  #: seconds of one step, after which new attempts no longer wait for the loop
 MAX_STEPS = 16  #: in one handover
+OVERTAKE_AFTER = 1.5  #: seconds of blocking; SQLite waits five for a lock
+OVERTAKE_NEXT_AFTER = 0.25  #: the same, while an overtaken step is still blocked
+_LOOP_HAS_CURRENT_TASK = sys.version_info < (3, 14)  #: since then, each thread has its own
 
 TaskStep = Callable[[], object]
 _log = logging.getLogger(__name__)
@@ -47,6 +54,12 @@ class Caller(Protocol):
 
     def note_blocking(self, place: str) -> None:
         """One of its steps has blocked the loop, at this place in the user's code."""
+
+    def note_overtaken(self, place: str) -> None:
+        """The loop has gone on without one of its steps, which is blocked at this place."""
+
+    def seeds(self) -> bool:
+        """Whether its code seeds the global random generators."""
 
     def note_waiting(self) -> None:
         """It has reached its first `await` that waits."""
@@ -72,6 +85,9 @@ class _Loop(asyncio.SelectorEventLoop):
     _ready: deque[asyncio.Handle]
 
     def __init__(self) -> None:
+        self.overtaken: dict[int | None, LoopCall] = {}  #: by the id of their thread
+        self.calls: set[LoopCall] = set()  #: those that have begun, and not ended
+        self.seeded_by: LoopCall | None = None  #: whose states the global random generators have
         super().__init__()
         self.set_debug(False)  # it would refuse the calls from the attempts' threads
         self.stalled = 0.0  #: seconds in long steps so far
@@ -86,9 +102,43 @@ class _Loop(asyncio.SelectorEventLoop):
             except BaseException as error:
                 _log.warning("a callback on the event loop of the nodes raised %r", error)
 
+    def wait_for_turn(self) -> None:
+        """If the step of this thread has been overtaken, wait until it is the only one that runs again."""
+        if self.overtaken and (call := self.overtaken.get(threading.get_ident())) is not None:
+            call.catch_up()
+
+    def __hash__(self) -> int:
+        self.wait_for_turn()  # asyncio looks up the current task by its loop, also at the end of each step
+        return id(self)
+
+    def get_debug(self) -> bool:
+        self.wait_for_turn()  # each new future, task and callback asks this
+        return super().get_debug()
+
+    def call_first(self, callback: Callable[[], object]) -> None:
+        """Like `call_soon_threadsafe`, but ahead of all that waits."""
+        self._ready.appendleft(asyncio.Handle(callback, (), self))
+        self.call_soon_threadsafe(lambda: None)  # wakes the loop
+
+    def call_at(  # type: ignore[override]  # as below
+        self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
+    ) -> asyncio.TimerHandle:
+        call = _current.get()
+
+        def fire() -> None:
+            # A timeout that fires in the middle of its task's step would cancel an `await` after its block.
+            if call is not None and call.is_overtaken:
+                super(_Loop, self).call_at(self.time() + POLL_INTERVAL, fire)
+            elif not timer.cancelled():
+                callback(*args)
+
+        timer = super().call_at(when, fire, context=context)
+        return timer
+
     def call_soon(  # type: ignore[override]  # the same arguments, without their variadic type
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
+        self.wait_for_turn()
         # Each step of a task is scheduled here, as a method of the task and with its context.
         task = getattr(callback, "__self__", None)
         if context is None or not isinstance(task, asyncio.Task) or (call := context.get(_current)) is None:
@@ -122,10 +172,24 @@ _loops: dict[int, _Loop] = {}  # by process id, because a fork does not inherit 
 _loops_lock = threading.Lock()
 
 
+@wraps(asyncio.tasks.all_tasks)
+def _all_tasks(loop: asyncio.AbstractEventLoop | None = None) -> set[asyncio.Task[Any]]:
+    # Helpers cancel or await all tasks. In an attempt, those must be its own, as on a loop of its own.
+    tasks = asyncio.tasks.all_tasks(loop)
+    call = _current.get()
+    if call is None or not isinstance(loop or asyncio.get_running_loop(), _Loop):
+        return tasks
+    return {task for task in tasks if task in call.tasks}
+
+
+_all_tasks.__module__ = asyncio.__name__  # where pickle finds it
+
+
 def _shared_loop() -> _Loop:
     with _loops_lock:
         if os.getpid() not in _loops:
             _loops[os.getpid()] = _Loop()
+            asyncio.all_tasks = _all_tasks
         return _loops[os.getpid()]
 
 
@@ -151,6 +215,12 @@ class LoopCall:
         self._postponed: list[TaskStep] | None = None  # while the attempt's thread is off the loop
         self._first_step = threading.Lock()  # taken by the thread that decides whether the call begins
         self._has_begun = self._is_over = False
+        self.is_overtaken = False
+        self._overtaking = threading.RLock()  # held while the loop decides that
+        self._overtaken_task: asyncio.Task[Any] | None = None
+        self._overtaken_at = ""
+        self._seeds = caller.seeds()
+        self._random_states: list[Callable[[], object]] = []  # see `set_aside_states`
         self._stalled_before, self._stalled_itself = self._loop.stalled, 0.0
 
     def cancel(self) -> None:
@@ -179,7 +249,7 @@ class LoopCall:
     def result(self) -> Any:
         """Run the steps of the call, and return its result. Raises `NotBegun`."""
         first = self._wait_for_first_step()
-        with self._as_the_loops_thread():
+        with _keeping_default_loop(), self._as_the_loops_thread():
             self._run_step(first)
             if not self._is_over:
                 self._caller.note_waiting()
@@ -224,21 +294,50 @@ class LoopCall:
         assert self._main is not None
         step()
         self._is_over = self._main.done()
+        if self._is_over:
+            self._loop.calls.discard(self)
         self._returned.put(None)
 
     def run_in_order(self, steps: list[TaskStep]) -> None:
         """Run the steps of one handover."""
         for step in steps:
             try:
+                self._take_generators()
                 step()
             except BaseException as error:  # it would end a loop of its own, so it ends this call
                 if self._exit is None and self._main is not None:
                     self._exit = error
                     self._main.cancel()
+            self._loop.wait_for_turn()
+
+    def _take_generators(self) -> None:
+        """Let this call draw its own seed's numbers. Nothing changes while it is alone, as its threads may draw too."""
+        last = self._loop.seeded_by
+        if last is self:
+            return
+        self._loop.seeded_by = self if self._seeds else None
+        if last is not None and not last._is_over:
+            last._random_states = set_aside_states()
+        while self._random_states:
+            self._random_states.pop()()
+
+    def catch_up(self) -> None:
+        """Wait until the loop takes up an overtaken step again."""
+        with self._overtaking:
+            if self._loop.overtaken.pop(self.thread.ident, None) is None:
+                return
+        self._loop.call_first(self._come_back)  # what the step has just read of a queue or a lock must stay true
+        self._steps.get()
+        self.is_overtaken = False
+        task, self._overtaken_task = self._overtaken_task, None
+        if task is not None:
+            asyncio._enter_task(self._loop, task)
+        self._take_generators()
 
     @contextmanager
     def away(self) -> Iterator[None]:
         """Interrupt the current step, and let the loop run the tasks of other attempts."""
+        self._loop.wait_for_turn()
         task = asyncio.current_task()
         assert task is not None
         asyncio._leave_task(self._loop, task)
@@ -252,6 +351,7 @@ class LoopCall:
             self._steps.get()
             asyncio._set_running_loop(self._loop)
             asyncio._enter_task(self._loop, task)
+            self._take_generators()
 
     # -- as tasks
 
@@ -309,7 +409,9 @@ class LoopCall:
 
     def _decide(self) -> None:
         self._has_begun = self._first_step.acquire(blocking=False) and not self._caller.blocks()
-        if not self._has_begun:
+        if self._has_begun:
+            self._loop.calls.add(self)
+        else:
             self._is_over = True
             self._steps.put(None)
 
@@ -349,12 +451,67 @@ class LoopCall:
                 is_told = True
                 with suppress(Exception):  # as on a worker that shuts down; the loop must go on waiting
                     self._caller.note_blocking(place)
+            if not is_back and blocked >= self._patience(place) and self._overtake(place):
+                with suppress(Exception):
+                    self._caller.note_overtaken(place)
+                break
         self._loop.step_seconds = 0.0
+
+    def _patience(self, place: str) -> float:
+        """Return the seconds for which a step may block. Many may queue for one lock, and its holder behind them."""
+        places = {call._overtaken_at for call in self._loop.overtaken.copy().values()}
+        if not places:
+            return OVERTAKE_AFTER
+        return 0.0 if place and place in places else OVERTAKE_NEXT_AFTER
+
+    def _overtake(self, place: str) -> bool:
+        """Stop waiting for the current step, if that is safe and helps another call. Returns whether it has."""
+        if len(self._loop.calls) == 1:
+            return False
+        with self._overtaking:
+            # In this order: the thread either meets the mark, or is seen in the code of the loop.
+            self._loop.overtaken[self.thread.ident] = self
+            if not _is_outside_the_loops_code(self.thread):
+                del self._loop.overtaken[self.thread.ident]
+                return False
+            self.is_overtaken = True
+            self._overtaken_at = place
+            self._postponed = []
+            if _LOOP_HAS_CURRENT_TASK and (task := asyncio.current_task()) is not None:
+                asyncio._leave_task(self._loop, task)
+                self._overtaken_task = task
+        return True
 
     def _count_stall(self, seconds: float) -> None:
         self._stalled_itself += seconds
         self._loop.stalled += seconds
         self._loop.step_seconds += seconds
+
+
+def _is_outside_the_loops_code(thread: threading.Thread) -> bool:
+    """Whether a thread is in a coroutine, or in what that calls, and not in a call of asyncio or of this module."""
+    for frame in frames_of(thread):
+        if frame.f_code.co_filename.startswith((__file__, *asyncio.__path__)):
+            return False
+        if frame.f_code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR):
+            return True
+    return False
+
+
+@contextmanager
+def _keeping_default_loop() -> Iterator[None]:
+    """Undo a `set_event_loop`, as LangGraph calls it. The thread's next node could not run the shared loop."""
+
+    def default_loop() -> asyncio.AbstractEventLoop | None:
+        policy = getattr(asyncio.events, "_event_loop_policy", None)  # `get_event_loop` might create a loop
+        return getattr(getattr(policy, "_local", None), "_loop", None)
+
+    before = default_loop()
+    try:
+        yield
+    finally:
+        if default_loop() is not before:
+            asyncio.set_event_loop(before)
 
 
 async def _all_of(tasks: Iterable[asyncio.Task[Any]]) -> None:

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Hashable
 from contextvars import Context
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from ...core.dag.node import DIGEST
 from ...core.runs.attempt import Task
@@ -28,6 +29,18 @@ def function_of(task: Task) -> str:
     return f"{task.code} {task.params.get(DIGEST, '')}"
 
 
+class CodeHabits(NamedTuple):
+    """What a node or one of its helpers does that concerns the other attempts on its event loop.
+
+    Attributes:
+        seeds: Whether it seeds the global random generators.
+        lists_all_tasks: Whether it has imported the `all_tasks` that lists those of other attempts too.
+    """
+
+    seeds: bool = False
+    lists_all_tasks: bool = False
+
+
 @dataclass(eq=False, slots=True)
 class SlotClaim:
     """The place of one attempt on a worker.
@@ -39,6 +52,8 @@ class SlotClaim:
         slots: Those of its worker; None outside of a pool.
         lend: Tells the pool that it may start another attempt in place of this one.
         is_freed: Whether it has given up its place.
+        habits: Searches its code, once that is loaded.
+        warning: What the user is told if it fails, because sharing may be the cause.
     """
 
     function: str
@@ -47,6 +62,8 @@ class SlotClaim:
     slots: Slots | None = None
     lend: Callable[[], None] = lambda: None
     is_freed: bool = False
+    habits: Callable[[], CodeHabits] = CodeHabits
+    warning: str = ""
 
     @property
     def may_share(self) -> bool:

@@ -6,6 +6,7 @@ import logging
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -14,19 +15,20 @@ from ...core.dag.code.identity.content_digest import ContentDigest
 from ...core.dag.code.identity.definition_source import functions_in
 from ...core.dag.code.identity.reading import Reading, is_plain
 from ...core.dag.code.references import globals_of, module_of, own_variables
-from ...core.machine.messages import Message, Succeeded
+from ...core.machine.messages import Failed, Message, Succeeded
 from ...core.runs.attempt import Task
 from ...core.runs.surroundings import RunNotice
 from ...pickling.ship import Loaded, RunCode, load, run_code
 from ..context import Say
 from ..execute import AttemptOutcome, Services, execute
+from ..process.slots import CodeHabits
 from .generators import DrawWatch, References
+from .notices import notices_to
 
 MOST_KNOWN = 256  #: functions whose reach is remembered
 _log = logging.getLogger(__name__)
-_known: dict[
-    int, tuple[Callable[..., Any], References]
-] = {}  # keeps the functions alive, so that their ids are not reused
+#: Keeps the functions alive, so that their ids are not reused.
+_known: dict[tuple[int, bool], tuple[Callable[..., Any], References]] = {}
 
 
 def execute_watched(
@@ -48,7 +50,9 @@ def execute_watched(
     variables = VariableWatch()
 
     def watch(loaded: Loaded, data: bytes) -> None:
-        draws.watch(_reach(loaded.fn, data))
+        draws.watch(_reach(loaded.fn, is_searched=b"andom" in data))
+        if world.seat is not None:
+            world.seat.habits = partial(_habits_of, loaded.fn)
         if alone and task.in_notebook:
             variables.watch(loaded)
 
@@ -58,26 +62,37 @@ def execute_watched(
                 say(notice)
             for name in variables.end():
                 say(change_notice(task.node, task.label, name))
+        elif type(message) is Failed and world.seat is not None and world.seat.warning:
+            say(RunNotice(f"{task.label} was blocked", world.seat.warning))
         say(message)
 
     token = run_code.set(RunCode(scope, watch))
     try:
-        return execute(task, code, upstream, say_notices_first, world)
+        with notices_to(say):
+            return execute(task, code, upstream, say_notices_first, world)
     finally:
         run_code.reset(token)
+        if world.seat is not None:
+            world.seat.habits = CodeHabits  # an open connection may keep the seat, and must not keep the code
         variables.end()
 
 
-def _reach(fn: Callable[..., Any], data: bytes) -> References:
-    if (known := _known.get(id(fn))) is None:
+def _habits_of(fn: Callable[..., Any]) -> CodeHabits:
+    reach = _reach(fn, is_searched=True)
+    return CodeHabits(reach.seeds_globally, reach.lists_all_tasks)
+
+
+def _reach(fn: Callable[..., Any], *, is_searched: bool) -> References:
+    key = id(fn), is_searched
+    if (known := _known.get(key)) is None:
         try:
-            reach = References.of(fn) if b"andom" in data else References()
+            reach = References.of(fn) if is_searched else References()
         except Exception as error:  # looking at users' objects runs their code
             _log.info("cannot search the code of a node for random generators: %r", error)
             reach = References()
         if len(_known) >= MOST_KNOWN:
             _known.clear()
-        known = _known[id(fn)] = fn, reach
+        known = _known[key] = fn, reach
     return known[1]
 
 

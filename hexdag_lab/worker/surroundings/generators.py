@@ -6,6 +6,7 @@ generators of `random` and NumPy are not copied, so a seed in a cell has no effe
 
 from __future__ import annotations
 
+import asyncio
 import pickle
 import random
 import sys
@@ -27,7 +28,8 @@ MOST_OBJECTS = 5000  #: that are searched for generators
 MOST_ITEMS = 50  #: of a container; a larger one is data
 NUMPY = "numpy.random"
 _RESTORES = frozenset({"setstate", "set_state", "set_bit_generator"})
-_SEEDS = _RESTORES | frozenset({"seed", "set_seed", "set_random_seed", "seed_everything"})
+_SEEDS_ALL = frozenset({"set_seed", "set_random_seed", "seed_everything"})
+_SEEDS = _RESTORES | _SEEDS_ALL | {"seed"}
 _MAKES_ITS_OWN = frozenset({"default_rng", "Generator", "RandomState", "Random", "SystemRandom"})
 _unseeded: object = None  #: the bit generator that `_unseed_numpy` has set last
 
@@ -41,13 +43,16 @@ class References:
     generators: dict[str, Any] = field(default_factory=dict)
     names: frozenset[str] = frozenset()
     modules: frozenset[str] = frozenset()
+    lists_all_tasks: bool = False
     reported: set[str] = field(default_factory=set)
 
     @classmethod
     def of(cls, fn: object) -> References:
         """Search a function, and the user's functions and objects that it refers to."""
         generators, names, modules = dict[str, Any](), set[str](), set[str]()
+        lists_all_tasks = False
         for name, value, _ in reachable([fn], opens=_is_searched, most=MOST_OBJECTS):
+            lists_all_tasks |= value is asyncio.tasks.all_tasks
             if _is_generator(value) and value not in generators.values():
                 generators[name] = value
             elif isinstance(value, ModuleType):
@@ -55,7 +60,7 @@ class References:
             elif isinstance(value, FunctionType) and is_own_code(value):
                 numbers = {key for key, item in globals_of(value).items() if isinstance(item, int)}  # as in seed = 7
                 names |= names_in_code(value) - numbers
-        return cls(generators, frozenset(names), frozenset(modules))
+        return cls(generators, frozenset(names), frozenset(modules), lists_all_tasks)
 
     @cached_property
     def draws_from_random(self) -> bool:
@@ -66,6 +71,14 @@ class References:
     def seeds(self) -> bool:
         """Whether the code sets the state of a generator."""
         return not self.names.isdisjoint(_SEEDS)
+
+    @cached_property
+    def seeds_globally(self) -> bool:
+        """Whether the code seems to seed a global generator, and not only to read a setting called `seed`."""
+        if not self.names.isdisjoint({*_SEEDS_ALL, "manual_seed"}):
+            return True
+        has_module = "random" in self.names or not self.modules.isdisjoint({"random", NUMPY})
+        return self.seeds and (has_module or bool(self.generators))
 
     @cached_property
     def restores(self) -> bool:
@@ -88,7 +101,8 @@ def _is_generator(value: object) -> bool:
 def _is_searched(value: Any) -> bool:
     if isinstance(value, dict | list | tuple | set | frozenset):
         return len(value) <= MOST_ITEMS
-    return not _is_generator(value)
+    # A client's connections lead to the shared loop, and that to the code of other nodes.
+    return not _is_generator(value) and not isinstance(value, asyncio.AbstractEventLoop)
 
 
 class DrawWatch:
@@ -108,7 +122,8 @@ class DrawWatch:
         if reach.draws_from_random:  # other changes are from Dask or a library, as to delay a retry
             if self._alone:
                 random.seed()
-            self._watch("random", random.getstate)
+            if reach.names.isdisjoint({"Random", "SystemRandom"}):  # it may import the module only for these
+                self._watch("random", random.getstate)
         if self._alone:
             _unseed_numpy()
         if reach.uses(NUMPY) and not reach.seeds:
