@@ -175,11 +175,10 @@ _loops_lock = threading.Lock()
 @wraps(asyncio.tasks.all_tasks)
 def _all_tasks(loop: asyncio.AbstractEventLoop | None = None) -> set[asyncio.Task[Any]]:
     # Helpers cancel or await all tasks. In an attempt, those must be its own, as on a loop of its own.
-    tasks = asyncio.tasks.all_tasks(loop)
     call = _current.get()
     if call is None or not isinstance(loop or asyncio.get_running_loop(), _Loop):
-        return tasks
-    return {task for task in tasks if task in call.tasks}
+        return asyncio.tasks.all_tasks(loop)
+    return {task for task in list(call.tasks) if not task.done()}
 
 
 _all_tasks.__module__ = asyncio.__name__  # where pickle finds it
