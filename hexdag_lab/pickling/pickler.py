@@ -154,6 +154,7 @@ class Unpickler(_ArrayUnpickler):
         self._scope, self._earlier = scope, earlier or {}
         self._named = named or (lambda *_: None)
         self._found: set[type] = set()
+        self._rebased: set[type] = set()
         self.made: dict[tuple[str, str], type] = {}
 
     def find_class(self, module: str, name: str) -> Any:
@@ -175,6 +176,11 @@ class Unpickler(_ArrayUnpickler):
         if taken := self._taken(place, id_, enum=False):
             return taken
         made = inner._make_skeleton_class(kind, name, bases, more, id_ + self._scope, *rest)
+        if not self._found.isdisjoint(set(bases) - set(made.__bases__)) or not self._rebased.isdisjoint(bases):
+            # The cell of its base has run again, and the class that this process knows inherits from the old one.
+            scope = f"{self._scope} of {[id(base) for base in bases]}"
+            made = inner._make_skeleton_class(kind, name, bases, more, id_ + scope, *rest)
+            self._rebased.add(made)
         inner._DYNAMIC_CLASS_TRACKER_BY_CLASS[made] = id_  # equal results of two runs must have equal pickles
         return self._made(place, made)
 

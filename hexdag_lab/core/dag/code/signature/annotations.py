@@ -18,6 +18,7 @@ from __future__ import annotations
 import inspect
 import types
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Mapping, Sequence
+from enum import Enum
 from functools import lru_cache, partial
 from itertools import product
 from numbers import Number
@@ -173,8 +174,14 @@ def _literals_clash(given: Any, wanted: Any, types_clash: ClashRule) -> bool:
         return all(types_clash(type(value), wanted) for value in get_args(given))
     if get_origin(given) is not Literal:
         return all(types_clash(given, type(value)) for value in get_args(wanted))
-    given_values = {(type(value), value) for value in get_args(given)}  # with the type, because True == 1
-    return given_values.isdisjoint({(type(value), value) for value in get_args(wanted)})
+    given_values = set(map(_literal_key, get_args(given)))
+    return given_values.isdisjoint(map(_literal_key, get_args(wanted)))
+
+
+def _literal_key(value: Any) -> tuple[str, str, Any]:
+    """Identify a value with its class, because True == 1. An enum counts by name, as its cell may have run again."""
+    kind = type(value)
+    return kind.__module__, kind.__qualname__, value.name if isinstance(value, Enum) else value
 
 
 def _classes_clash(given: type, wanted: type) -> bool:
@@ -190,9 +197,15 @@ def _classes_clash(given: type, wanted: type) -> bool:
 def _related(first: type, second: type) -> bool:
     """Return whether one class is a subclass of the other; also True if Python cannot tell."""
     try:
-        return issubclass(first, second) or issubclass(second, first)
+        return _is_subclass(first, second) or _is_subclass(second, first)
     except TypeError:  # a protocol or a metaclass that does not support the check
         return True
+
+
+def _is_subclass(kind: type, base: type) -> bool:
+    """A cell that runs again makes a new class. A node gets its inputs as objects of its own class of that name."""
+    names = {(each.__module__, each.__qualname__) for each in kind.__mro__}
+    return (base.__module__, base.__qualname__) in names or issubclass(kind, base)
 
 
 def _is_abstract(kind: type) -> bool:
