@@ -67,6 +67,19 @@ def test_a_rerun_asks_again_also_below_that_node(inline_lab, model):
     assert after(run.run_stale(), run) == {"plan": "2", "write": "3"}
 
 
+@pytest.mark.parametrize(("param", "is_warned"), [("round", True), ("unused", True), ("width", False), ("seed", False)])
+def test_a_parameter_that_was_to_draw_a_new_sample_is_warned_of(inline_lab, model, recwarn, param, is_warned):
+    @hx.node
+    def joke(url: str, round: int = 1, unused: int = 1, width: int = 1, seed: int = 1):
+        return [round, ask(url, f"joke {seed}").ljust(width)]
+
+    run = start(inline_lab, model, joke)
+    run.wait(60)
+    replayed = after(run.set_params("joke", {param: 2}), run)["joke"]
+    assert any("run.rerun('joke')" in str(one.message) for one in recwarn) is is_warned
+    assert after(run.rerun("joke"), run)["joke"] != replayed
+
+
 def test_equal_requests_each_have_their_own_answer(inline_lab, model):
     @hx.node
     def votes(url: str):

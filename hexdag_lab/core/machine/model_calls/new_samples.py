@@ -1,0 +1,53 @@
+"""Warns who changes a parameter to get a new sample, as in `set_params(round=2)`, and gets the recorded answers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ...base.wording import listed
+from ...dag.node import DIGEST
+from ...runs.surroundings import RunNotice
+from .. import events as ev
+from ..state import RunState
+
+#: Parameters that number samples. A node may return them beside its answer, so its result differs all the same.
+_COUNTERS = frozenset({"attempt", "draw", "iteration", "nonce", "repeat", "round", "sample", "seed", "trial"})
+
+
+def sample_notices(state: RunState, events: Iterable[ev.Event]) -> Iterator[RunNotice]:
+    """Yield a notice for each node that has just finished without the new sample that it seems to have run for."""
+    if not state.ledger.totals.calls or len(state.versions) < 2:
+        return
+    for event in events:
+        if not isinstance(event, ev.NodeSucceeded) or event.node not in state.nodes:
+            continue
+        name = event.node
+        params = _params_for_a_sample(state, name)
+        if params and _has_only_replayed(state, name):
+            text = (
+                f"node {name!r} made the same requests after the change of {listed(params)}, so their recorded answers "
+                f"were replayed. For a new sample, call run.rerun({name!r}), or open the lab with "
+                "models=hx.Models(replay=False)"
+            )
+            yield RunNotice(f"{state.run} {name} was replayed", text)
+
+
+def _params_for_a_sample(state: RunState, name: str) -> list[str]:
+    """Return the parameters that the last version has changed, if they count samples or have changed no result."""
+    before = state.versions[-2]
+    if name not in before.nodes:
+        return []
+    old, new = before.dag.nodes[name], state.dag.nodes[name]
+    changed = sorted(key for key, value in new.data.items() if old.data.get(key) != value)
+    if old.code.digest != new.code.digest or DIGEST in changed:
+        return []
+    then, now = before.nodes[name].result, state.nodes[name].result
+    if then is not None and then.sha256 and then == now:
+        return changed
+    return sorted(_COUNTERS.intersection(changed))
+
+
+def _has_only_replayed(state: RunState, name: str) -> bool:
+    attempt = name, state.nodes[name].fence
+    calls = [each for each in state.ledger.entries.values() if (each.source.node, each.source.fence) == attempt]
+    return bool(calls) and all(each.receipt.replayed for each in calls)
