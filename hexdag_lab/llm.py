@@ -70,6 +70,7 @@ from .runtime.agents.agent_runner import Context
 from .runtime.publish.run_view import ProposalView, RunView, has_no_preview
 from .worker.context import context as node_context
 from .worker.results.preview import Preview, parts_of
+from .worker.surroundings.notices import warn_user
 
 _log = logging.getLogger(__name__)
 
@@ -125,6 +126,7 @@ class LLMAgent(Agent):
         output: How the schema of the answer is sent; see `Endpoint`.
         answer_tokens: The longest answer, including the model's reasoning. Defaults to 4,000, and in a study to 25,000.
         context_tokens: The token limit for each description of the graph in a prompt. Code gets twice as many.
+            Above 250,000, it also raises the limit for the inputs of a node.
         temperature: The sampling temperature. None leaves it to the model.
         record: A file to record answers in.
         rehearse: A file to replay answers from, instead of asking a model.
@@ -518,10 +520,13 @@ class Runs:
         except HexdagError:  # called by hand
             ctx = None
         asked = None if ctx is None else ctx.asked
-        given = WholeInputs(inputs)
+        given = WholeInputs(inputs, reader=self.mind)
         warn = _log.warning if ctx is None else ctx.log
         for gap in given.gaps():
             warn(gap)
+        for gap in given.abridged:
+            warn(gap)
+            warn_user(gap)
         task = (getattr(asked, "__doc__", None) or getattr(asked, "__name__", "") or "Answer.").strip()
         head = f"Goal: {self.mind.goal or 'none was given'}\n\nThe step: {task}\n\n"
         spending = (None if ctx is None else ctx.task.spending) or Spending()

@@ -9,11 +9,14 @@ from typing import Any
 
 from ..core.base.wording import listed
 from ..core.runs.agent_calls import Call, CallOutcome
-from .model_config import ContextFull, NoAnswer
+from ..model_calls.prices import context_window
+from .model_config import ContextFull, Mind, NoAnswer
 from .prompt_context import framed, framed_whole
 from .whole_values import MAX_CHARACTERS, TooLarge, WholeText, whole_text
 
 LONG = 2000  #: characters from which an input may be why a request is refused
+MAX_UNASKED = 1_000_000  #: characters of a node's inputs, unless its model is known to read more
+CHARACTERS_PER_TOKEN = 4
 MAX_NAMED = 3  #: inputs in an error
 _FIX = "use a model with a longer context, or pass on less, for example through a node that splits or shortens it"
 
@@ -21,13 +24,51 @@ _FIX = "use a model with a longer context, or pass on less, for example through 
 class WholeInputs:
     """Values by name, as text for a prompt.
 
+    Args:
+        values: The values.
+        reader: Who gets them as the inputs of a node. Tables and arrays that it cannot read are sent as they print.
+
+    Attributes:
+        abridged: A sentence for each of those.
+
     Raises:
-        ContextFull: If a value is too large for any model.
+        ContextFull: If a value is too large for any model, or for the reader's.
     """
 
-    def __init__(self, values: Mapping[str, Any]) -> None:
+    def __init__(self, values: Mapping[str, Any], *, reader: Mind | None = None) -> None:
         self._values = dict(sorted(values.items()))
-        self._texts = {name: _written(name, value) for name, value in self._values.items()}
+        self._texts: dict[str, WholeText] = {}
+        self.abridged: list[str] = []
+        for name, value in self._values.items():
+            try:
+                self._texts[name] = _written(name, value)
+            except ContextFull:
+                if reader is None or not _has_shape(value):
+                    raise
+                self._abridge(name, "pass on less, through a node that shortens it")
+        if reader is not None and self._size() > MAX_UNASKED:
+            self._fit(reader)
+
+    def _size(self) -> int:
+        return sum(len(whole.text) for whole in self._texts.values())
+
+    def _fit(self, reader: Mind) -> None:
+        """Abridge the longest tables until the rest fits. A text has no summary, so it is refused."""
+        windows = [context_window(each.url or each.host, each.name) for each in reader.endpoints]
+        room = max(MAX_UNASKED, CHARACTERS_PER_TOKEN * max(reader.context_tokens, *windows))
+        needed = self._size() // CHARACTERS_PER_TOKEN + 1
+        fix = f"pass on less, or set the agent's context_tokens={needed} if its model reads that much"
+        for name in sorted(self._texts, key=lambda name: -len(self._texts[name].text)):
+            if self._size() > room and _has_shape(self._values[name]):
+                self._abridge(name, fix)
+        if self._size() > room:
+            text = f"a prompt of {room:,} characters has no room for {self._long_ones()}"
+            raise ContextFull(CallOutcome.REFUSED, f"{text}; {fix}")
+
+    def _abridge(self, name: str, fix: str) -> None:
+        value = self._values[name]
+        self._texts[name] = WholeText(f"Only a part of it is shown. Its shape is {value.shape}.\n{value}")
+        self.abridged.append(f"{name} is too large for a prompt, so the model sees it only as it prints; {fix}")
 
     @property
     def text(self) -> str:
@@ -82,6 +123,11 @@ class WholeInputs:
             return ""
         longest_first = sorted(sizes, key=lambda name: -sizes[name])
         return listed([f"{name} ({sizes[name]:,} characters)" for name in longest_first], most=MAX_NAMED)
+
+
+def _has_shape(value: Any) -> bool:
+    """Tables and arrays print their corners, which say what they are."""
+    return isinstance(getattr(value, "shape", None), tuple)
 
 
 def _written(name: str, value: Any) -> WholeText:

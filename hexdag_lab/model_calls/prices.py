@@ -149,3 +149,11 @@ def _flat_rates(model: ModelInfo) -> tuple[Fraction, Fraction] | None:
     if isinstance(rate_in, Decimal) and isinstance(rate_out, Decimal) and not listed.get("requests_kcount"):
         return Fraction(rate_in), Fraction(rate_out)
     return None
+
+
+def context_window(address: str, model: str) -> int:
+    """Return how many tokens a model reads, as the list of prices has it; 0 if it lacks the model."""
+    listed = _find_public(address, model)
+    if listed is None:
+        return 0
+    return listed[1].context_window or MILLION  # it omits some of the longest

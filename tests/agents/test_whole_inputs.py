@@ -11,7 +11,7 @@ import pytest
 from pydantic import BaseModel, Field
 
 import hexdag_lab as hx
-from hexdag_lab.agents.model_config import ContextFull
+from hexdag_lab.agents.model_config import ContextFull, Mind
 from hexdag_lab.agents.prompt_context import framed, proposal_text
 from hexdag_lab.agents.whole_inputs import WholeInputs
 from hexdag_lab.agents.whole_values import whole_text
@@ -238,3 +238,34 @@ def test_a_hidden_result_is_refused_at_the_start_and_when_it_joins_later(room: R
 def test_reads_takes_only_names(reads):
     with pytest.raises(hx.SchemaError, match="reads must have the names of nodes"):
         lawyer("http://127.0.0.1:9/v1", reads=reads)
+
+
+@NEEDS_MODELS
+@pytest.mark.parametrize("rows", [200_000, 10**8])
+def test_a_huge_table_is_sent_as_it_prints_with_a_warning(room: Room, serve: Serve, rows):
+    import numpy as np
+
+    class Table:
+        shape = (rows,)
+
+        def tolist(self):
+            return list(range(rows))
+
+        def __str__(self):
+            return str(np.arange(2000))
+
+    endpoint = serve("9000")
+    room.lab.add_agent(lawyer(endpoint.url))
+    dag = hx.Dag.of(hx.NodeSpec("contract", lambda: Table()), CASE.nodes["penalty"])
+    with pytest.warns(UserWarning, match="contract is too large for a prompt"):
+        assert room.lab.start(dag).wait(60)["penalty"] == "9000"
+    assert len(endpoint.asked[0].prompt) < 1000
+
+
+def test_a_huge_text_is_refused_unless_the_model_reads_that_much():
+    book = {"book": "word " * 240_000}
+    unknown = (hx.Endpoint("scripted", "http://127.0.0.1:1/v1"),)
+    with pytest.raises(ContextFull, match=r"book \(1,200,000 characters\).*context_tokens=300001"):
+        WholeInputs(book, reader=Mind(unknown))
+    for reader in (Mind(unknown, context_tokens=300001), Mind((hx.Endpoint("openai:gpt-4.1"),))):
+        assert book["book"] in WholeInputs(book, reader=reader).text
