@@ -25,7 +25,7 @@ from ...runtime.artifacts.stored_surroundings import Holder, holder_of, notices_
 from ...runtime.journal import store_schema
 from ...runtime.journal.hmac_key import HmacKey
 from ...runtime.stores import owner_id
-from ...worker.surroundings.generators import NUMPY, numpy_is_seeded
+from ...worker.process.seeded_states import NUMPY, numpy_is_seeded
 from ...worker.surroundings.process import here
 from ...worker.surroundings.settings import remember_main_thread
 from ..kernel import current_shell

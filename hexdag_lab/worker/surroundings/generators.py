@@ -23,10 +23,10 @@ from ...core.dag.code.references import (
     reachable,
 )
 from ...core.runs.surroundings import RunNotice
+from ..process.seeded_states import NUMPY, numpy_is_seeded
 
 MOST_OBJECTS = 5000  #: that are searched for generators
 MOST_ITEMS = 50  #: of a container; a larger one is data
-NUMPY = "numpy.random"
 _RESTORES = frozenset({"setstate", "set_state", "set_bit_generator"})
 _SEEDS_ALL = frozenset({"set_seed", "set_random_seed", "seed_everything"})
 _SEEDS = _RESTORES | _SEEDS_ALL | {"seed"}
@@ -162,12 +162,6 @@ def _text(node: str, name: str, module: str) -> str:
         f"{module.replace('numpy', 'np')}.seed() outside of the node does not make its result repeatable; {fix}, "
         "or pass random_state= to the library that draws"
     )
-
-
-def numpy_is_seeded() -> bool:
-    """Return whether `np.random.seed()` was called in this process. The module `random` does not record that."""
-    numpy = sys.modules.get(NUMPY)
-    return numpy is not None and numpy.get_bit_generator().seed_seq is None
 
 
 def _numpy_state() -> bytes:
