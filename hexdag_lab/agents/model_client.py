@@ -131,7 +131,9 @@ async def _first_answer(mind: Mind, question: ModelQuestion, request: Callable[[
     """The answer of the first endpoint that has one."""
     deadline, failures = time.monotonic() + mind.seconds, list[NoAnswer]()
     for number, endpoint in enumerate(mind.endpoints):
-        share = max(0.05, (deadline - time.monotonic()) / (len(mind.endpoints) - number))
+        # Without the clock for the first, or the error on a busy machine would name 0.996 s for `seconds=1`.
+        left = deadline - time.monotonic() if failures else mind.seconds
+        share = max(0.05, left / (len(mind.endpoints) - number))
         attempt = ModelAttempt(mind, question, endpoint, share)
         outcome = CallOutcome.SLOW  # if it is cancelled
         try:

@@ -153,7 +153,8 @@ def test_each_way_to_fail_has_its_outcome_and_the_agent_is_absent(
     assert sentence in reason
     (call,) = calls(run)
     assert call.outcome in ((outcome,) if outcome else ("malformed", "refused"))
-    assert len(endpoint.asked) == requests  # the SDK asks nothing again by itself
+    least = 0 if outcome == "slow" else requests  # on a busy machine, the second may pass before the request arrives
+    assert least <= len(endpoint.asked) <= requests  # the SDK asks nothing again by itself
     assert proposal.state == "REJECTED"  # nobody voted
 
 

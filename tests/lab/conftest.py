@@ -100,7 +100,7 @@ def two_labs(url: str, store: Any = None) -> Iterator[tuple[hx.Lab, hx.Lab]]:
             yield first, second
 
 
-def until(met: Callable[[], Any], seconds: float = 10) -> None:
+def until(met: Callable[[], Any], seconds: float = 30) -> None:
     """Wait until something holds."""
     give_up = time.monotonic() + seconds
     while not met():

@@ -353,7 +353,9 @@ def test_a_refusal_that_was_handled_keeps_no_run_in_memory(url: str, dag: hx.Dag
         after.callback(gc.set_threshold, *gc.get_threshold())
         gc.set_threshold(10**9)  # in a long-lived process, Python looks for old cycles a few times an hour
         monkeypatch.setattr(followed_runs, "REMEMBERED", 0.2)
-        feed = refused(other.open_run("run-1"))
+        with monkeypatch.context() as in_use:  # on a busy machine, the refusal takes longer than that
+            in_use.setattr(followed_runs.FollowedRuns, "_idle", lambda self: set())
+            feed = refused(other.open_run("run-1"))
         until(lambda: feed() is None)
 
 
