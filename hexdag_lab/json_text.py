@@ -1,6 +1,6 @@
 """Edits JSON in place, so that comments, trailing commas, escapes and layout stay as the user wrote them.
 
-A parser reads each key and value and says where it ends; this module only cuts and inserts text there.
+A parser reads each key and value; this module finds where they end, and only cuts and inserts text there.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from typing import Any, NamedTuple
 Key = str | int
 
 _BLANK = re.compile(r"(?:[\s\ufeff]|//[^\r\n]*|/\*.*?\*/)*", re.DOTALL)
+#: a string in either kind of quotes, a mark of punctuation, or a bare word or number
+_TOKEN = re.compile(r"""(["'])(?:\\.|[^\\])*?\1|[\[\]{},:]|[^\s\ufeff\[\]{},:/"']+""", re.DOTALL)
 _BARE_KEY = re.compile(r"[\w$]+")
 
 
@@ -101,10 +103,22 @@ def _parsed(text: str, at: int) -> tuple[Any, int]:
             return json.JSONDecoder().raw_decode(text, at)
     import json5
 
-    value, error, end = json5.parse(text, start=at, consume_trailing=False)
-    if error:
-        raise ValueError(error)
-    return value, end
+    end = _end_of_value(text, at)
+    return json5.loads(text[at:end]), end
+
+
+def _end_of_value(text: str, at: int) -> int:
+    """json5 only says where a value ends from 0.12 on, which cannot be installed beside CrewAI."""
+    depth = 0
+    while token := _TOKEN.match(text, _skip(text, at)):
+        at = token.end()
+        if token[0] in ("[", "{"):
+            depth += 1
+        elif token[0] in ("]", "}"):
+            depth -= 1
+        if depth <= 0:
+            return at
+    return len(text)  # the parser says what is wrong
 
 
 def _skip(text: str, at: int) -> int:
