@@ -19,15 +19,15 @@ NODE := PATH="$(CURDIR)/$(BIN):$$PATH" node
 # The tests start hundreds of processes. Where Python must not keep what it has compiled, each compiles all of it again.
 export PYTHONDONTWRITEBYTECODE :=
 # See .ci/quick-start.pth. And idle threads of OpenMP and OpenBLAS sleep, or they would spin on another test's core.
-test test-slow test-settled: export QUICK_PYTHON_START := 1
-test test-slow test-settled test-deep: export OMP_WAIT_POLICY := PASSIVE
-test test-slow test-settled test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
+test test-required test-slow test-all: export QUICK_PYTHON_START := 1
+test test-required test-slow test-all test-deep: export OMP_WAIT_POLICY := PASSIVE
+test test-required test-slow test-all test-deep: export OPENBLAS_THREAD_TIMEOUT := 4
 
-.PHONY: help install demo test test-slow test-settled test-deep test-training test-model-clients test-stalled local-llm lint docs format notebooks pythons bench soak \
-	screenshots lock clean node-modules bundles extension-check deep-examples deep-slow deep-pythons deep-newest
+.PHONY: help install demo test test-required test-slow test-all test-deep test-training test-model-clients test-frameworks test-stalled local-llm lint docs format notebooks pythons bench soak \
+	screenshots lock clean node-modules bundles extension-check required-tier all-tiers deep-examples deep-slow deep-pythons deep-newest
 
 help:
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-18s %s\n", $$1, $$2 }' Makefile
 
 install: ## .venv with the locked packages and this checkout
 	@sh .ci/bootstrap
@@ -46,24 +46,40 @@ define beside
 	$(PYTEST) $(PROCESSES) $(2); tests=$$?; wait $$rest && exit $$tests
 endef
 
-test: install ## what each change has to pass: lint and the quick tests
+# Each test belongs to one of the next three targets: see tests/selection/tiers.py. CI runs them in turn.
+test: install ## what each change has to pass: lint, the cheap tests and a few journeys
 	@sh .ci/packages
-	$(call beside,lint,-m "not slow")
+	$(call beside,lint,--tier cheap $(ARGS))
 
-test-slow: node-modules ## the tests marked slow, such as those with a browser; the notebooks; the documentation
-	@sh .ci/packages
-	$(NOTEBOOKS)
-	$(call beside,extension-check docs,--skip-settled -m "slow and not alone and not local_llm")
-	$(BIN)/python -m pytest $(call DURATIONS,-alone) --skip-settled -m "slow and alone" $(call tests-with,mark\.alone)
+test-required: notebooks required-tier ## what CI always adds: the tutorials, the other quick tests, released programs, the simulation, the manual
 
-test-settled: node-modules ## the slow tests that rest in CI while their parts are unchanged: see tests/settled.py
+required-tier: node-modules
 	@sh .ci/packages
-	$(PYTEST) $(PROCESSES) --only-settled -m "slow and not alone and not local_llm" $(ARGS)
-	$(BIN)/python -m pytest $(call DURATIONS,-alone) --only-settled -m "slow and alone" $(call tests-with,mark\.alone)
+	$(call beside,extension-check docs,--tier required $(ARGS))
+
+# $(call alone-then-others,OPTIONS,OPTIONS): the tests marked alone in one process, and then the others, also after a
+# failure. pytest ends with 5 if it has selected nothing, as a shard may of those few.
+define alone-then-others
+@sh .ci/packages
+$(BIN)/python -m pytest $(call DURATIONS,-alone) -m alone $(1) $(call tests-with,mark\.alone); alone=$$?; \
+	$(PYTEST) $(PROCESSES) -m "not alone and not local_llm" $(2) && { [ $$alone = 0 ] || [ $$alone = 5 ]; }
+endef
+
+# $(call within,SECONDS): so many seconds of each of the MINUTES.
+within = --tier slow --changed-since="$(BASE)" --time-limit $$(($(or $(MINUTES),10) * $(1))) $(ARGS)
+# Work stealing would start each process in another part of the list, whatever the priorities.
+test-slow: node-modules ## the slow tests that fit into MINUTES=10, changed ones first; BASE=COMMIT says since when
+	$(call alone-then-others,$(call within,6),$(call within,54) --dist load --maxschedchunk 5)
+
+SHARD ?= 1/1
+test-all: all-tiers $(if $(filter 1/%,$(SHARD)),lint notebooks extension-check docs) ## all of these, without a time limit; SHARD=2/4 runs the second of four parts
+
+all-tiers: node-modules
+	$(call alone-then-others,--shard $(SHARD) $(ARGS),--shard $(SHARD) $(ARGS))
 
 # The files whose tests look further in a deep run, and its stages. Each stage is a target, so one can be repeated.
 DEEP_FILES = $(call tests-with,^from (tests\.depth|\.+depth|hypothesis) import)
-DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training test-model-clients deep-pythons deep-newest
+DEEP_STAGES := deep-examples deep-slow notebooks local-llm test-training test-model-clients test-frameworks deep-pythons deep-newest
 test-deep deep-examples deep-slow deep-pythons: export HEXDAG_DEPTH := deep
 test-deep: install ## before a release: all seeds and sizes, side environments, fresh installs, the other Pythons, the newest releases, a small real model
 	@failed=; for stage in $(DEEP_STAGES); do $(MAKE) --no-print-directory $$stage || failed="$$failed $$stage"; done; \
@@ -76,8 +92,7 @@ deep-examples: node-modules
 deep-slow: node-modules
 	@sh .ci/packages
 	$(PYTEST) logical -m "slow and not alone and not local_llm" --timeout 3000 \
-		tests/conformance tests/runtime tests/lab tests/plain_files $$(printf -- '--ignore=%s ' $(DEEP_FILES))
-	$(PYTEST) logical --only-settled -m "slow and not alone and not local_llm" --timeout 3000 \
+		tests/conformance tests/runtime tests/lab tests/file_changes tests/plain_files \
 		tests/browser tests/cli tests/demo tests/feature_finder tests/tuner $$(printf -- '--ignore=%s ' $(DEEP_FILES))
 
 deep-pythons: install
@@ -99,6 +114,13 @@ test-training: install ## torch, Keras, CatBoost, numba and a Hugging Face model
 test-model-clients: install ## the newest releases of the libraries that call models, against a local server
 	@sh .ci/model-clients
 	.venv-model-clients/bin/python -m pytest --timeout 600 $(addprefix tests/model_calls/test_,libraries.py bad_responses.py prices.py)
+
+test-frameworks: install ## tools under the newest agent frameworks, from environments of their own
+	@sh .ci/frameworks
+	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py
+	@# CrewAI brings the oldest json5 that we allow.
+	.venv-crewai/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/test_json_text.py \
+		tests/agents/test_hosts.py
 
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd
 	$(BIN)/python -m tests.soak $(or $(MINUTES),10) --store $(or $(STORE),sqlite) $(ARGS)

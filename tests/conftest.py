@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import atexit
 import gc
-import re
 import signal
 import sys
 import warnings
@@ -17,8 +16,10 @@ from hypothesis import settings
 from hypothesis.internal.conjecture import providers
 
 from hexdag_lab.model_calls.recorder import recording
-from tests import servers, settled
+from tests import servers
 from tests.depth import DEEP, examples
+
+pytest_plugins = ["tests.selection.plugin"]
 
 settings.register_profile("suite", examples(100))
 settings.load_profile("suite")
@@ -35,23 +36,9 @@ STARTS = {
     "browser": "browser", "kernel": "kernel", "long_lived": "kernel", "notebooks": "kernel", "server_url": "server",
     "shell": "process", "start": "process",
 }  # fmt: skip
-#: each test in tests/released starts Python; `make test` runs these, and `make test-slow` the rest
+#: each test in tests/released starts Python; `make test` runs these, and `make test-required` the rest
 RELEASED = Path(__file__).with_name("released")
-QUICK_RELEASED = {
-    "c121443-first_run",
-    "c121443-proposals",
-    "078832d-forks",
-    "17acb25-a_study",
-    "c290a134-surface",
-    "b266439c-surface",
-    "17acb25",
-    "c290a134-scores",
-}
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--skip-settled", action="store_true", help="skip the slow tests of unchanged parts")
-    parser.addoption("--only-settled", action="store_true", help="run only the tests that may be skipped in this way")
+QUICK_RELEASED = {"c121443-first_run", "c121443-proposals", "76faa2cc-maps"}
 
 
 def pytest_collection() -> None:
@@ -68,8 +55,8 @@ def pytest_sessionfinish() -> None:
     atexit.register(gc.freeze)
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Browsers and released programs take seconds a test: `make test` runs a few, and `make test-slow` the rest."""
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Browsers and released programs take seconds a test: all but a few are slow."""
     for item in items:
         for fixture in STARTS.keys() & set(getattr(item, "fixturenames", ())):
             item.add_marker(STARTS[fixture])
@@ -77,22 +64,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker("slow")
         if item.path.parent == RELEASED and item.name.partition("[")[2].removesuffix("]") not in QUICK_RELEASED:
             item.add_marker("slow")
-    if config.getoption("--only-settled"):
-        items[:] = [item for item in items if any(re.match(part.tests, item.nodeid) for part in settled.PARTS)]
-    if config.getoption("--skip-settled"):
-        for part in settled.PARTS:
-            skip_settled(part, config.rootpath, items)
-
-
-def skip_settled(part: settled.SettledPart, root: Path, items: list[pytest.Item]) -> None:
-    if part.change_in(root):
-        return
-    checkout = settled.Checkout(root, part.commit)
-    skip = pytest.mark.skip(reason=f"{part.name} are those of {part.commit}; `make test-settled` runs it")
-    for item in items:
-        is_settled = item.get_closest_marker("slow") and re.match(part.tests, item.nodeid)
-        if is_settled and not checkout.has_changed(item.nodeid.partition("::")[0]):
-            item.add_marker(skip)
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -21,7 +21,7 @@ from typing import Any
 
 import pytest
 
-#: the stores with servers, as parameters: Redis in `make test`, the others in `make test-slow`
+#: the stores with servers, as parameters: all but Redis are slow
 KINDS = ("redis", *(pytest.param(kind, marks=pytest.mark.slow) for kind in ("valkey", "etcd", "consul")))
 PATIENCE = 20.0  #: seconds until a server has to answer
 

@@ -1,0 +1,53 @@
+"""Which target runs a test. Each test is in exactly one tier, by its folder and by what it starts."""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from typing import Literal
+
+Tier = Literal["cheap", "required", "slow"]
+
+#: the marks of tests that start something
+STARTS = frozenset({"browser", "dask", "kernel", "process", "server"})
+#: Most tests here load model clients, train models or start processes, also without a mark.
+COSTLY_FOLDERS = (
+    "tests/agent_tools/",
+    "tests/agents/",
+    "tests/browser/",
+    "tests/cli/",
+    "tests/demo/",
+    "tests/feature_finder/",
+    "tests/lab/connection/",
+    "tests/lab/notebook/",
+    "tests/lab/study/",
+    "tests/notebooks/",
+    "tests/plain_files/",
+    "tests/prompts/",
+    "tests/released/",
+    "tests/runtime/pools/",
+    "tests/simulation/",
+    "tests/tuner/",
+    "tests/worker/sandbox/",
+)
+#: `make test` runs the quick tests of these files, whatever they start.
+JOURNEYS = (
+    "tests/agents/test_released_tapes.py",
+    "tests/browser/test_dashboard.py",
+    "tests/plain_files/test_small_study.py",
+    "tests/released/test_released.py",
+)
+#: CI also runs the slow tests here, however long they take.
+REQUIRED_FOLDERS = ("tests/docs/", "tests/released/", "tests/simulation/")
+
+
+def tier_of(file: str, marks: Set[str]) -> Tier:
+    """Return the tier of a test in a file, whose path starts with `tests/`."""
+    if "alone" in marks:
+        return "slow"
+    if "slow" in marks:
+        return "required" if file.startswith(REQUIRED_FOLDERS) else "slow"
+    if file in JOURNEYS:
+        return "cheap"
+    if marks & STARTS or file.startswith(COSTLY_FOLDERS):
+        return "required"
+    return "cheap"
