@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
@@ -22,6 +23,8 @@ Serve = Callable[[Any], ScriptedEndpoint]
 @pytest.fixture
 def serve() -> Iterator[Serve]:
     """`serve(script)`: a scripted endpoint."""
+    if find_spec("pydantic_ai") is not None:  # on a busy machine, loading it would use up the first agent's seconds
+        import_module("hexdag_lab.agents.model_client")
     open_ = list[ScriptedEndpoint]()
 
     def start(script: Any) -> ScriptedEndpoint:
