@@ -15,6 +15,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base.frozen import FrozenDict
+from hexdag_lab.core.machine.events import UNHOOKED
 from hexdag_lab.core.machine.state import RunState
 from hexdag_lab.core.votes.agent import Seat
 from hexdag_lab.ports import StoreAway
@@ -159,7 +160,7 @@ def test_events_reach_a_hook_in_order_one_at_a_time_and_the_run_waits_for_it(lab
     lab.add_agent(hx.Agent("watcher", on_event=on_event))
     run = lab.start(hx.Dag.of(*(hx.NodeSpec(f"n{n}", one) for n in range(30))))
     run.wait(30)
-    shown = [e.seq for e in run.events() if not isinstance(e, agent_runner.UNHOOKED)]
+    shown = [e.seq for e in run.events() if not isinstance(e, UNHOOKED)]
     assert seen[: len(shown) - 1] == shown[:-1]  # the last one says that the run is over
     until(lambda: seen == shown)
 
