@@ -10,6 +10,7 @@ from ..core.dag.code.display.hidden import NOTHING_HIDDEN, Hidden
 from ..core.dag.conflict import Conflict
 from ..core.machine.explain.conversation import previous, rivals, thread
 from ..core.machine.explain.diffs import revision_diff
+from ..core.machine.proposals.tool_voters import visible_to
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal, ProposalState
 from ..core.runs.metrics import objective_of
@@ -42,6 +43,7 @@ class OutcomeText(NamedTuple):
 
 def outcome_of(state: RunState, proposal: Proposal, viewer: str | None = None) -> OutcomeText:
     """The result of a proposal so far, with the ballots that `viewer` may see."""
+    proposal = visible_to(state, proposal, viewer)
     ballots = [
         ballot for ballot in proposal.seen_by(viewer or proposal.by, state.policy_for(proposal)) if ballot.present
     ]

@@ -29,6 +29,7 @@ from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.display.hidden import HIDDEN
 from ..core.machine.explain.diffs import versions_diff
+from ..core.machine.proposals.tool_voters import visible_to
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of
 from ..core.proposals.proposal import ProposalState, made_by, run_of
@@ -545,7 +546,7 @@ class Toolbox:
         view = seen.view.seen_by(self.agent)
         if proposal not in view.state.proposals:
             raise _unknown(proposal)
-        found = view.state.proposals[proposal]
+        found = visible_to(view.state, view.state.proposals[proposal], self.agent)
         text = proposal_text(found, view.state, tokens, values=seen.values, hidden=seen.hidden_code)
         text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values, hidden=seen.hidden_code)
         tally = str(view.proposals[proposal].tally)

@@ -30,6 +30,7 @@ from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.review import objective_note
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal
+from ..core.proposals.tool_call import ProposedCall
 from ..core.runs.run import SETTLED, NodeRecord, NodeState
 
 TOKENS = 1500
@@ -330,6 +331,8 @@ def proposal_text(
 
     Without `values`, its diff has only the sizes of inputs and of results that are set by hand. With `whole`,
     nothing is cut, whatever `tokens` says. `evidence` comes on top of `tokens`. `hidden` is left out."""
+    if proposal.call is not None:
+        return f"Proposal {proposal.id}, tool_call. {tool_call_text(proposal.call)}"
     what = f"more budget: {proposal.raises}"
     if proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
@@ -369,6 +372,14 @@ def proposal_text(
         left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
         facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.proposer, left)}")
     return "\n".join([*facts, reason])
+
+
+def tool_call_text(call: ProposedCall) -> str:
+    """A call of a tool. Its arguments are never cut, because a yes covers all of them."""
+    head = f"The node {call.node} wants to call the tool {framed(call.name, call.node)}"
+    if call.is_private or not call.arguments:
+        return f"{head}. You may not read its arguments, so leave it to a person."
+    return f"{head} with these arguments:\n{framed_whole(call.arguments, call.node)}"
 
 
 def added_operations(state: RunState, change: Changeset) -> list[NodeSpec]:

@@ -21,6 +21,7 @@ from .budget import budget_requests
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, maps, run_control
 from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
+from .proposals.kinds import land
 from .proposals.tool_voters import late_votes
 from .questions import questions
 from .questions.questions import unanswered
@@ -210,7 +211,7 @@ def _tick(step: Step, m: ms.Tick) -> None:
 
 
 def _dispatch(step: Step, m: ms.Dispatch) -> None:
-    apply_proposal.land(step)
+    land(step)
     if step.events:
         holding.end_holds(step)  # before the nodes are chosen: no further step may come
     trials.end_trials(step)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 from enum import StrEnum
 from fractions import Fraction
@@ -11,7 +10,6 @@ from typing import NamedTuple
 from ..base.canon import hash_of
 from ..base.codec import enum, record
 from ..base.safe_text import safe_line
-from ..base.wording import natural
 from ..dag.cells import CELLS
 from ..dag.changeset import Changeset
 from ..dag.conflict import Conflict
@@ -28,11 +26,12 @@ from ..votes.ballot import Ballot, Choice
 from ..votes.policies.people import opinion_of
 from ..votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
 from ..votes.signed import Proof
-from .steer import End, Steer
+from .steer import Steer
+from .subjects import BudgetIncrease, GraphChange, Steering, Subject, ToolUse
+from .subjects import kind_of as kind_of
 from .tool_call import ProposedCall
 
 AS_IN = "as in "  #: begins the reason of a change that follows the cells of a notebook
-MANY_NODES = 10  #: with this many nodes or more, a title gives their number
 
 
 @enum
@@ -398,26 +397,25 @@ class Proposal:
         return self.steers if isinstance(self.steers, StudyExtension) else None
 
     @property
+    def subject(self) -> Subject:
+        """What it asks for. The journal has a field for each kind."""
+        if self.call is not None:
+            return ToolUse(self.call)
+        if self.steers is not None:
+            return Steering(self.steers)
+        if self.raises is not None:
+            return BudgetIncrease(self.increase)
+        return GraphChange(self.changeset, self.fix)
+
+    @property
     def kind(self) -> str:
         """Its kind: see `kind_of`, or "budget", "move", "cancel", "study" or "tool_call"."""
-        if self.call is not None:
-            return "tool_call"
-        if self.opens is not None or self.extends is not None:
-            return "study"
-        if self.steers is not None:
-            return "cancel" if isinstance(self.steers, End) else "move"
-        return "budget" if self.raises is not None else kind_of(self.changeset)
+        return self.subject.kind
 
     @property
     def summary(self) -> str:
         """One line: "+3 nodes, +1 edge", "the budget raised by 3.00", "train moves to w1"."""
-        if self.call is not None:
-            return str(self.call)
-        if self.steers is not None:
-            return str(self.steers)
-        if self.fix is not None:
-            return self.fix.title
-        return self.changeset.summary if self.raises is None else f"the budget raised by {self.increase}"
+        return self.subject.summary
 
     @property
     def keeps_her_model(self) -> bool:
@@ -432,18 +430,7 @@ class Proposal:
     @property
     def action(self) -> str:
         """A title with a verb and names: "add fit_10 … fit_15"."""
-        if self.call is not None:
-            return f"call {self.call}"
-        if not self.changes_graph:
-            return str(self.steers) if self.raises is None else f"raise the budget by {self.increase}"
-        if self.fix is not None:
-            return self.fix.title
-        change = self.changeset
-        named = {*change.added, *change.removed, *change.changed}
-        removed = set(change.removed)
-        rewired = sorted({down for up, down in change.edges if down not in named and up not in removed})
-        verbs = (("add", change.added), ("remove", change.removed), ("change", change.changed), ("rewire", rewired))
-        return ", ".join(f"{verb} {_span(names)}" for verb, names in verbs if names) or change.summary
+        return self.subject.action
 
     @property
     def seen(self) -> str:
@@ -500,14 +487,6 @@ class Proposal:
         """A ballot as visible to `viewer`. A request for changes is meant for the proposer, who reads it at once."""
         for_viewer = viewer == self.by and ballot.choice is Choice.REQUEST_CHANGES
         return ballot.sealed if policy.seals() and not for_viewer and self.sealed_to(viewer, policy) else ballot
-
-
-def _span(names: Sequence[str]) -> str:
-    ordered = sorted(names, key=natural)
-    if len(ordered) <= 2:
-        return " and ".join(ordered)
-    span = f"{ordered[0]} … {ordered[-1]}"
-    return span if len(ordered) < MANY_NODES else f"{len(ordered):,} nodes ({span})"
 
 
 def effect_digest(changeset: Changeset, effect: Effect) -> bytes:
@@ -572,19 +551,3 @@ def _beyond(ballot: Ballot, before: Effect, now: Effect) -> str:
 def made_by(by: str, proposal: Proposal | None) -> str:
     """The name to show for a version that is recorded as made by `by`: that of the node, if one has proposed it."""
     return proposal.proposer if proposal is not None and proposal.node else by
-
-
-def kind_of(changeset: Changeset) -> str:
-    """The kind of a change: add_node, add_subgraph, replace_node, remove, rewire, results, or composite."""
-    added = set(changeset.added)
-    removed = set(changeset.removed)
-    changed = set(changeset.changed)
-    if (changeset.results or changeset.inputs) and not changeset.nodes and not changeset.edges:
-        return "results"
-    if added and not removed and not changed and all(down in added for _, down in changeset.edges):
-        return "add_node" if len(added) == 1 else "add_subgraph"
-    if len(changed) == 1 and not added and not removed and all(down in changed for _, down in changeset.edges):
-        return "replace_node"
-    if removed and not added and not changed and all(set(edge) & removed for edge in changeset.edges):
-        return "remove"
-    return "rewire" if not changeset.nodes else "composite"

@@ -13,21 +13,18 @@ from ...dag.changeset import Changeset
 from ...dag.conflict import Conflict
 from ...dag.structure.levels import reached
 from ...proposals.proposal import Check, Effect, Proposal, ProposalState, asked_again
-from ...proposals.steer import Steer
 from ...runs.inputs import readers
 from ...runs.run import SETTLED, NodeState, RunStatus
-from ...studies.terms import StudyExtension, StudyTerms
 from ...votes.ballot import Choice
 from ...votes.policies.people import opinion_of
 from ...votes.policy import Verdict
 from .. import effects as ef
 from .. import events as ev
 from ..execution.readiness import current_wave
-from ..execution.run_control import steer, steer_checks
 from ..questions.questions import resume
 from ..state import RunState
 from ..step import Step
-from ..studies.opening import extend_study, extension_checks, open_study, opening_checks, take_over
+from ..studies.opening import take_over
 from ..studies.requests import pass_on_review
 from ..trials.trials import use_results
 from .checks import CHECKS, examine
@@ -36,13 +33,6 @@ from .other_results import refreshed_by
 from .outcomes import reaches_objective
 
 MOVED = "hexdag_lab"  #: who decided, if no person had to: the graph had changed, or a budget was raised
-
-
-def land(step: Step) -> None:
-    """Apply all approved proposals that need not wait any longer, in the order of their approvals."""
-    while ready := [p for id_ in step.state.approved if not waiting(step.state, p := step.state.proposals[id_])]:
-        first = min(ready, key=lambda p: p.approved)
-        apply(step, first.id, voters(first))
 
 
 def waits_of(state: RunState, proposal: Proposal) -> tuple[str, ...]:
@@ -90,15 +80,9 @@ def deciders(proposal: Proposal) -> str:
     return proposal.decided_by
 
 
-def apply(step: Step, id_: str, by: str) -> None:
-    """Apply an approved proposal if its effect is still the one that was approved."""
+def apply_change(step: Step, id_: str, by: str) -> None:
+    """Apply an approved change of the graph if its effect is still the one that was approved."""
     proposal = step.state.proposals[id_]
-    if proposal.call is not None:
-        return end(step, ev.ProposalApplied, id_, proposal.why, by)
-    if proposal.raises is not None:
-        return _raise_budget(step, proposal, by)
-    if proposal.steers is not None:
-        return _steer(step, proposal, by)
     rebased = proposal.changeset.rebase(step.state.dag)
     if isinstance(rebased, Conflict):
         return conflict(step, proposal, rebased, by)
@@ -108,7 +92,7 @@ def apply(step: Step, id_: str, by: str) -> None:
     effect, checks = examine(step.state, rebased, id_, step.at, proposal)
     broken = [check for check in checks if not check.ok]
     if broken:
-        return _reject_since_vote(step, id_, broken[0])
+        return reject_since_vote(step, id_, broken[0])
     why, whose = _needs_new_vote(step, proposal, rebased, effect)
     if why:
         effect, _ = examine(step.state, rebased, id_, step.at)
@@ -133,42 +117,8 @@ def _needs_new_vote(step: Step, proposal: Proposal, rebased: Changeset, effect: 
     return asked_again(proposal, rebased, effect)
 
 
-def _reject_since_vote(step: Step, id_: str, broken: Check) -> None:
+def reject_since_vote(step: Step, id_: str, broken: Check) -> None:
     end(step, ev.ProposalRejected, id_, f"since the vote, {said(broken)}", CHECKS, broken=broken)
-
-
-def steering_checks(state: RunState, steers: Steer) -> tuple[Check, ...]:
-    """The facts about a proposal that moves a node, ends the run, or opens or extends a study."""
-    if isinstance(steers, StudyExtension):
-        return extension_checks(state, steers)
-    return opening_checks(state, steers) if isinstance(steers, StudyTerms) else steer_checks(state, steers)
-
-
-def _steer(step: Step, proposal: Proposal, by: str) -> None:
-    assert proposal.steers is not None
-    broken = [check for check in steering_checks(step.state, proposal.steers) if not check.ok]
-    if broken:
-        return _reject_since_vote(step, proposal.id, broken[0])
-    step.emit(ev.ProposalApplied, proposal=proposal.id, why=step.state.proposals[proposal.id].why, by=by)
-    if isinstance(proposal.steers, StudyTerms):
-        open_study(step, proposal, proposal.steers)
-    elif isinstance(proposal.steers, StudyExtension):
-        extend_study(step, proposal)
-    else:
-        steer(step, proposal, proposal.steers)
-    if not step.state.resting:
-        resume(step, proposal.id, ProposalState.APPLIED)
-    return None
-
-
-def _raise_budget(step: Step, proposal: Proposal, by: str) -> None:
-    assert proposal.raises is not None
-    assert step.state.budget is not None
-    why = step.state.proposals[proposal.id].why
-    step.emit(ev.ProposalApplied, proposal=proposal.id, why=why, by=by)
-    step.emit(ev.BudgetRaised, budget=step.state.budget.plus(proposal.raises), proposal=proposal.id, by=by)
-    relieve(step, by, f"{proposal.id} raised the budget")
-    resume(step, proposal.id, ProposalState.APPLIED)
 
 
 def relieve(step: Step, by: str, why: str) -> None:

@@ -8,42 +8,40 @@ from fractions import Fraction
 from ...dag.catalog import HIGH, operation_of
 from ...dag.code.source.text_nodes import is_text
 from ...proposals.proposal import Proposal
-from ...proposals.steer import Move
 from ...votes.agent import Role, Seat
 from ...votes.policy import Electorate, Verdict
 from ...votes.trust import Earned
 from ..state import RunState
-from ..studies.opening import extended_terms, study_terms_in
+from ..studies.opening import extended_terms
 from .outcomes import trust_now
-from .tool_voters import electorate_of_call
 
 
-def electorate_of(state: RunState, proposal: Proposal) -> Electorate:
+def plain_electorate(state: RunState, proposal: Proposal) -> Electorate:
     """All seats except observers and the proposer, with their earned trust if the policy uses it."""
-    if proposal.call is not None:
-        return electorate_of_call(state, proposal, proposal.call)
     authors = {proposal.by, *agents_of_study(state, proposal)}
     seats = tuple(
         seat for name, seat in sorted(state.seats.items()) if seat.role is not Role.OBSERVER and name not in authors
     )
     earned = trust_now(state).earned(seats) if state.policy.learns() else Earned()
-    changeset, effect, raises = proposal.changeset, proposal.effect, proposal.raises
-    if not proposal.changes_graph:
-        cost = raises.cost or Fraction(0) if raises is not None else Fraction(0)
-        terms = study_terms_in(state, proposal)
-        touches = () if terms is None else tuple(sorted(terms.may_change))
-        touches += (proposal.steers.node,) if isinstance(proposal.steers, Move) else ()
-        return Electorate(
-            seats, proposal.by, state.owner, proposal.at, cost, False, touches, earned, raises_cost=cost > 0
-        )
+    return Electorate(seats, proposal.by, state.owner, proposal.at, additive=False, earned=earned)
+
+
+def electorate_of_change(state: RunState, proposal: Proposal) -> Electorate:
+    """The voters on a change of the graph, with what it costs and touches."""
+    changeset, effect = proposal.changeset, proposal.effect
     new = set(changeset.added)
     additive = new.issuperset(changeset.nodes) and all(down in new for _, down in changeset.edges)
     additive = additive and not changeset.results and not changeset.inputs
     cost = effect.cost if effect is not None else Fraction(0)
-    electorate = Electorate(
-        seats, proposal.by, state.owner, proposal.at, cost, additive, changeset.touches, earned,
-        _risky(state, proposal), measured=proposal.evidence is not None, fixes_file=proposal.fix is not None,
-    )  # fmt: skip
+    electorate = replace(
+        plain_electorate(state, proposal),
+        cost=cost,
+        additive=additive,
+        touches=changeset.touches,
+        risky=_risky(state, proposal),
+        measured=proposal.evidence is not None,
+        fixes_file=proposal.fix is not None,
+    )
     return electorate if proposal.evidence is None else _with_authors(state, electorate, proposal.evidence.authors)
 
 

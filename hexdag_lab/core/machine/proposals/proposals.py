@@ -10,7 +10,6 @@ from dataclasses import fields, replace
 
 from ...base.errors import AlreadyDecided, NotAllowed, Refused, StaleBase
 from ...base.limits import large_graph, long_reason, many_open
-from ...dag.conflict import Conflict
 from ...proposals.proposal import Proposal, ProposalState
 from ...proposals.steer import End, Move
 from ...proposals.tool_call import only_by_its_node
@@ -33,22 +32,21 @@ from .advice import may_advise, record_advice, with_reviews
 from .agent_suspension import suspend
 from .apply_proposal import (
     MOVED,
-    apply,
     conflict,
     deciders,
     end,
     missing_votes,
     said,
-    steering_checks,
     voters,
     voters_for,
     waiting,
     waits_of,
     why_and_check,
 )
-from .checks import CHECKS, cap_checks, examine, landing_check
-from .electorate import electorate_of, may_join
+from .checks import CHECKS, landing_check
+from .electorate import may_join
 from .holding import note_answer
+from .kinds import checked, rules_for
 from .other_results import forged
 from .renewal import renewal, renewal_id, with_renewal
 from .tool_voters import callers_of, refer_if_needed
@@ -88,11 +86,7 @@ def propose(step: Step, m: ms.Propose) -> None:
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)
-    if proposal.changes_graph:
-        _check_and_open(step, proposal, seat, wakes)
-    else:
-        facts = () if m.steers is None else (*steering_checks(state, m.steers), *cap_checks(state, seat, proposal))
-        open_vote(step, replace(proposal, checks=facts), wakes)
+    _check_and_open(step, proposal, seat, wakes)
     note_answer(step, m)
     if m.in_reply_to and step.state.proposals[m.id].state in _STANDS:
         _take_place(step, m.in_reply_to, m.id, m.by)
@@ -258,23 +252,18 @@ def _may(state: RunState, who: str, what: str) -> Seat | NotAllowed:
 
 
 def _check_and_open(step: Step, proposal: Proposal, seat: Seat, wakes: bool) -> None:
-    rebased = proposal.changeset.rebase(step.state.dag)
-    if isinstance(rebased, Conflict):
-        step.emit(ev.ProposalMade, proposal=proposal)
-        return conflict(step, proposal, rebased, MOVED)
-    if rebased.empty:
-        step.emit(ev.ProposalMade, proposal=proposal)
+    found = checked(step.state, proposal, seat)
+    if isinstance(found, Proposal):
+        return open_vote(step, replace(found, sent=signatures.sent(proposal, found.changeset)), wakes)
+    step.emit(ev.ProposalMade, proposal=proposal)
+    if found is None:
         return end(step, ev.ProposalSuperseded, proposal.id, "already applied", MOVED)
-    effect, checks = examine(step.state, rebased, proposal.id, step.at)
-    capped = cap_checks(step.state, seat, replace(proposal, changeset=rebased, effect=effect))
-    sent = signatures.sent(proposal, rebased)
-    proposal = replace(proposal, changeset=rebased, checks=(*checks, *capped), effect=effect, sent=sent)
-    return open_vote(step, proposal, wakes)
+    return conflict(step, proposal, found, MOVED)
 
 
 def open_vote(step: Step, proposal: Proposal, wakes: bool = False) -> None:
     """Open a proposal to votes, unless a check speaks against it. `wakes`: an agent wants to wake a run that rests."""
-    electorate = replace(electorate_of(step.state, proposal), wakes=wakes)
+    electorate = replace(rules_for(proposal).electorate(step.state), wakes=wakes)
     step.emit(ev.ProposalMade, proposal=replace(proposal, electorate=electorate))
     broken = [check for check in proposal.checks if not check.ok]
     if broken:
@@ -482,7 +471,7 @@ def settle(step: Step, id_: str, at: float | None = None) -> None:
         waits, by = waits_of(step.state, proposal), voters(proposal)
         step.emit(ev.ProposalApproved, proposal=id_, why=opinion.text, by=by, waits=waits)
         if not waiting(step.state, step.state.proposals[id_]):
-            apply(step, id_, by)
+            rules_for(step.state.proposals[id_]).apply(step, by)
     elif opinion.verdict is Verdict.NO and opinion.expired:
         end(step, ev.ProposalExpired, id_, opinion.text, "the deadline")
     elif opinion.verdict is Verdict.NO:

@@ -16,9 +16,8 @@ from ...proposals.tool_call import only_by_its_node
 from ...votes.agent import Role
 from ..execution.pruning import needs_pruned
 from ..state import RunState
-from .apply_proposal import MOVED, steering_checks
-from .checks import cap_checks, examine
-from .electorate import electorate_of
+from .apply_proposal import MOVED
+from .kinds import checked, rules_for
 
 
 def renewal_id(expired: str) -> str:
@@ -47,7 +46,7 @@ def renewal(state: RunState, id_: str, now: float) -> Proposal | Refused:
         return Refused(f"{id_} cannot be renewed: {new}", rule="no-longer-fits", fix="make a new proposal")
     seat = state.seats.get(old.by)
     wakes = old.electorate.wakes or (state.resting and seat is not None and not seat.human)
-    electorate = replace(electorate_of(state, new), wakes=wakes)
+    electorate = replace(rules_for(new).electorate(state), wakes=wakes)
     return many_open(state.open_changes) or replace(new, electorate=electorate)
 
 
@@ -75,7 +74,7 @@ def is_copy(state: RunState, new: Proposal) -> bool:
 
 def _obstacle(state: RunState, old: Proposal) -> str:
     """What has happened since a proposal was made that rules out its renewal; empty if nothing has."""
-    if state.finished or (old.steers is not None and old.kind != "study" and state.resting):
+    if state.finished or (old.kind in ("move", "cancel") and state.resting):
         return f"run {state.run} has ended"
     if pruned := needs_pruned(state, old.changeset):
         return pruned
@@ -122,16 +121,9 @@ def _copy(state: RunState, old: Proposal, now: float) -> Proposal:
 
 def _checked(state: RunState, new: Proposal) -> Proposal | str:
     """The proposal with its effect and its checks, or what speaks against it."""
-    if new.changes_graph:
-        rebased = new.changeset.rebase(state.dag)
-        if isinstance(rebased, Conflict):
-            return f"it conflicts with v{state.version}: {rebased}"
-        if rebased.empty:
-            return f"v{state.version} already has this change"
-        effect, checks = examine(state, rebased, new.id, new.at)
-        new = replace(new, changeset=rebased, effect=effect, checks=checks)
-    elif new.steers is not None:
-        new = replace(new, checks=steering_checks(state, new.steers))
-    if (seat := state.seats.get(new.by)) is not None:
-        new = replace(new, checks=(*new.checks, *cap_checks(state, seat, new)))
-    return next((check.message for check in new.checks if not check.ok), new)
+    found = checked(state, new, state.seats.get(new.by))
+    if isinstance(found, Conflict):
+        return f"it conflicts with v{state.version}: {found}"
+    if found is None:
+        return f"v{state.version} already has this change"
+    return next((check.message for check in found.checks if not check.ok), found)

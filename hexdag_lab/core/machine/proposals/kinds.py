@@ -1,0 +1,193 @@
+"""A class for each kind of proposal: how it is checked, what policies learn of it, and how it is applied."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from dataclasses import dataclass, replace
+from fractions import Fraction
+
+from ...dag.conflict import Conflict
+from ...proposals.proposal import Check, Proposal, ProposalState
+from ...proposals.steer import End, Move
+from ...proposals.tool_call import ProposedCall
+from ...runs.budget import Budget
+from ...studies.terms import StudyExtension, StudyTerms
+from ...votes.agent import Seat
+from ...votes.policy import Electorate
+from .. import events as ev
+from ..execution.run_control import steer, steer_checks
+from ..questions.questions import resume
+from ..state import RunState
+from ..step import Step
+from ..studies.opening import extend_study, extension_checks, open_study, opening_checks, study_terms_in
+from .apply_proposal import apply_change, reject_since_vote, relieve, voters, waiting
+from .checks import cap_checks, examine
+from .electorate import electorate_of_change, plain_electorate
+from .tool_voters import electorate_of_call
+
+
+@dataclass(frozen=True)
+class ProposalKind(ABC):
+    """The rules for one proposal."""
+
+    proposal: Proposal
+
+    @abstractmethod
+    def check(self, state: RunState) -> Proposal | Conflict | None:
+        """Return the proposal with the facts that no vote can overrule; None if the run has it already."""
+
+    def check_caps(self, state: RunState, proposer: Seat) -> list[Check]:
+        """Return what the limits of its proposer say."""
+        return cap_checks(state, proposer, self.proposal)
+
+    @abstractmethod
+    def electorate(self, state: RunState) -> Electorate:
+        """Return its voters, with the facts that policies use."""
+
+    @abstractmethod
+    def apply(self, step: Step, by: str) -> None:
+        """Carry it out after its approval, if that still covers it."""
+
+
+class _GraphChange(ProposalKind):
+    def check(self, state: RunState) -> Proposal | Conflict | None:
+        rebased = self.proposal.changeset.rebase(state.dag)
+        if isinstance(rebased, Conflict):
+            return rebased
+        if rebased.empty:
+            return None
+        effect, checks = examine(state, rebased, self.proposal.id, self.proposal.at)
+        return replace(self.proposal, changeset=rebased, effect=effect, checks=checks)
+
+    def electorate(self, state: RunState) -> Electorate:
+        return electorate_of_change(state, self.proposal)
+
+    def apply(self, step: Step, by: str) -> None:
+        apply_change(step, self.proposal.id, by)
+
+
+class _WithoutVersion(ProposalKind):
+    """Base of the kinds that leave the graph as it is."""
+
+    def facts(self, state: RunState) -> tuple[Check, ...]:
+        return ()
+
+    @abstractmethod
+    def carry_out(self, step: Step, by: str) -> None: ...
+
+    def check(self, state: RunState) -> Proposal:
+        return replace(self.proposal, checks=self.facts(state))
+
+    def apply(self, step: Step, by: str) -> None:
+        id_ = self.proposal.id
+        if broken := [check for check in self.facts(step.state) if not check.ok]:
+            reject_since_vote(step, id_, broken[0])
+            return
+        step.emit(ev.ProposalApplied, proposal=id_, why=self.proposal.why, by=by)
+        self.carry_out(step, by)
+        if not step.state.resting:
+            resume(step, id_, ProposalState.APPLIED)
+
+
+@dataclass(frozen=True)
+class _BudgetIncrease(_WithoutVersion):
+    increase: Budget
+
+    def check_caps(self, state: RunState, proposer: Seat) -> list[Check]:
+        return []
+
+    def electorate(self, state: RunState) -> Electorate:
+        cost = self.increase.cost or Fraction(0)
+        return replace(plain_electorate(state, self.proposal), cost=cost, raises_cost=cost > 0)
+
+    def carry_out(self, step: Step, by: str) -> None:
+        assert step.state.budget is not None
+        id_ = self.proposal.id
+        step.emit(ev.BudgetRaised, budget=step.state.budget.plus(self.increase), proposal=id_, by=by)
+        relieve(step, by, f"{id_} raised the budget")
+
+
+@dataclass(frozen=True)
+class _Steering(_WithoutVersion):
+    order: Move | End
+
+    def facts(self, state: RunState) -> tuple[Check, ...]:
+        return steer_checks(state, self.order)
+
+    def electorate(self, state: RunState) -> Electorate:
+        touches = (self.order.node,) if isinstance(self.order, Move) else ()
+        return replace(plain_electorate(state, self.proposal), touches=touches)
+
+    def carry_out(self, step: Step, by: str) -> None:
+        steer(step, self.proposal, self.order)
+
+
+class _OfStudy(_WithoutVersion):
+    def electorate(self, state: RunState) -> Electorate:
+        terms = study_terms_in(state, self.proposal)
+        touches = () if terms is None else tuple(sorted(terms.may_change))
+        return replace(plain_electorate(state, self.proposal), touches=touches)
+
+
+@dataclass(frozen=True)
+class _StudyOpening(_OfStudy):
+    terms: StudyTerms
+
+    def facts(self, state: RunState) -> tuple[Check, ...]:
+        return opening_checks(state, self.terms)
+
+    def carry_out(self, step: Step, by: str) -> None:
+        open_study(step, self.proposal, self.terms)
+
+
+@dataclass(frozen=True)
+class _StudyExtension(_OfStudy):
+    extension: StudyExtension
+
+    def facts(self, state: RunState) -> tuple[Check, ...]:
+        return extension_checks(state, self.extension)
+
+    def carry_out(self, step: Step, by: str) -> None:
+        extend_study(step, self.proposal)
+
+
+@dataclass(frozen=True)
+class _ToolUse(_WithoutVersion):
+    call: ProposedCall
+
+    def electorate(self, state: RunState) -> Electorate:
+        return electorate_of_call(state, self.proposal, self.call)
+
+    def carry_out(self, step: Step, by: str) -> None:
+        """The step that waits for the vote reads it, and its worker makes the call."""
+
+
+def rules_for(proposal: Proposal) -> ProposalKind:
+    """Return the rules of a proposal's kind."""
+    match proposal:
+        case Proposal(call=ProposedCall() as call):
+            return _ToolUse(proposal, call)
+        case Proposal(raises=Budget() as increase):
+            return _BudgetIncrease(proposal, increase)
+        case Proposal(steers=Move() | End() as order):
+            return _Steering(proposal, order)
+        case Proposal(steers=StudyTerms() as terms):
+            return _StudyOpening(proposal, terms)
+        case Proposal(steers=StudyExtension() as extension):
+            return _StudyExtension(proposal, extension)
+    return _GraphChange(proposal)
+
+
+def checked(state: RunState, proposal: Proposal, proposer: Seat | None) -> Proposal | Conflict | None:
+    """Return a new proposal with all its checks; None if the run has it already."""
+    found = rules_for(proposal).check(state)
+    if not isinstance(found, Proposal) or proposer is None:
+        return found
+    return replace(found, checks=(*found.checks, *rules_for(found).check_caps(state, proposer)))
+
+
+def land(step: Step) -> None:
+    """Apply all approved proposals that need not wait any longer, in the order of their approvals."""
+    while ready := [p for id_ in step.state.approved if not waiting(step.state, p := step.state.proposals[id_])]:
+        first = min(ready, key=lambda p: p.approved)
+        rules_for(first).apply(step, voters(first))
