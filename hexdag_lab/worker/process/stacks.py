@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import dis
-import sys
 import threading
 from collections.abc import Iterator
 from functools import lru_cache
 from itertools import pairwise
 from pathlib import Path
-from traceback import walk_stack
 from types import CodeType, FrameType
 
+from ...core.base.thread_frames import innermost_frames, stack_from
 from ...core.dag.code.own_code import is_library_file
 
 _PACKAGE = str(Path(__file__).parents[2])
@@ -20,8 +19,7 @@ _OF_WITH = ("__enter__", "__exit__", "__aenter__", "__aexit__")  #: an error in 
 
 def frames_of(thread: threading.Thread) -> list[FrameType]:
     """Return the frames of a thread, the innermost first."""
-    innermost = sys._current_frames().get(thread.ident or 0)
-    return [] if innermost is None else [frame for frame, _ in walk_stack(innermost)]
+    return stack_from(innermost_frames().get(thread.ident or 0))
 
 
 def is_importing(frames: list[FrameType]) -> bool:

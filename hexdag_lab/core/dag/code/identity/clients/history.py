@@ -12,9 +12,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
-from types import FrameType
 from typing import Any
 
+from .....base.thread_frames import innermost_frames, stack_from
 from ...slicing import bound_by, read_by
 from ...syntax import (
     Function,
@@ -185,12 +185,10 @@ class StatementHistory:
 def _running_line(names: dict[str, Any]) -> int:
     """Return the top-level line that some thread is running with these globals; `_ALL_LINES` if none is."""
     line = _ALL_LINES
-    for innermost in sys._current_frames().values():
-        frame: FrameType | None = innermost
-        while frame is not None:  # the outermost counts, since a magic runs its own code inside the cell's
+    for innermost in innermost_frames().values():
+        for frame in stack_from(innermost):  # the outermost counts, since a magic runs its own code inside the cell's
             if frame.f_globals is names and frame.f_code.co_name == "<module>":
                 line = frame.f_lineno
-            frame = frame.f_back
     return line
 
 
