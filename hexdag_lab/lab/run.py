@@ -69,6 +69,7 @@ from ..worker.source import SourceText
 from . import runs
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
+from .corrected_keys import with_corrected_keys
 from .file_check import checked_state
 from .file_support import file_support
 from .inputs import checked_place, inputs_of
@@ -758,9 +759,15 @@ class Run:
             UnknownNode: If the run has no such node.
         """
         name = None if node is None else self._known(node)
-        return self.proposed(
-            by, other_results.retried(self.state, name), reason or "once more", in_reply_to=in_reply_to
-        )
+        return self._run_again(by, other_results.retried(self.state, name), reason or "once more", in_reply_to)
+
+    def _run_again(
+        self, by: Agent | str | None, change: Changeset, reason: str, in_reply_to: ProposalHandle | str
+    ) -> ProposalHandle:
+        connection = self._connection
+        if getattr(by, "id", by) in (None, connection.owner.id):  # from anybody else, new code would need a review
+            change = with_corrected_keys(self.state, change, connection.shipping)
+        return self.proposed(by, change, reason, in_reply_to=in_reply_to)
 
     def rerun(
         self, node: NodeRef, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
@@ -782,7 +789,7 @@ class Run:
             >>> run.rerun("fit").wait()
         """
         change = other_results.rerun_from_scratch(self.state, self._known(node))
-        return self.proposed(by, change, reason, in_reply_to=in_reply_to)
+        return self._run_again(by, change, reason, in_reply_to)
 
     def run_stale(
         self, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
@@ -795,7 +802,7 @@ class Run:
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
         """
         change = other_results.rerun_stale(self._checked())
-        return self.proposed(by, change, reason or "their results are stale", in_reply_to=in_reply_to)
+        return self._run_again(by, change, reason or "their results are stale", in_reply_to)
 
     def set_result(
         self,

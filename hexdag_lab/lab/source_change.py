@@ -40,6 +40,7 @@ from ..core.dag.dag import Dag
 from ..core.dag.node import CALLBACKS, MODELS, REPLACED, SOURCE, NodeSpec
 from ..core.machine.state import RunState
 from ..core.runs.run import is_set_by_hand
+from ..pickling.encrypted_code import from_blob, without_key
 from ..pickling.pickler import Classes
 from ..pickling.ship import source_in
 from ..runtime.artifacts.shipping import Shipping
@@ -55,11 +56,12 @@ def source_of(spec: NodeSpec, shipping: Shipping) -> str:
 
 
 def stored_functions(shipping: Shipping) -> FunctionText:
-    """Return a function that finds the text of a node's function in its stored code. It needs no key."""
+    """Return a function that finds the text of a node's function in its stored code, signed or not."""
 
     def text(spec: NodeSpec) -> str:
         try:
-            return source_in(shipping.blobs.get(spec.blob.partition(".")[0])) if spec.blob else ""
+            blob = shipping.blobs.get(spec.blob.partition(".")[0]) if spec.blob else b""
+            return source_in(from_blob(blob, shipping.key.mac))
         except (HexdagError, OSError):
             return ""
 
@@ -253,7 +255,9 @@ def _code(
     fn = None if old is None else shipping.node_code(old).fn
     if isinstance(fn, SourceText):
         return SourceText(function.name, parameters, fn.replaced, fn.scope, fn.prelude, fn.module)
-    return SourceText(function.name, parameters, b"" if old is None or is_text(old) else shipping.code(old.blob or ""))
+    if old is None or is_text(old):
+        return SourceText(function.name, parameters)
+    return SourceText(function.name, parameters, without_key(shipping.code(old.blob or "")))
 
 
 def _in_place_of(

@@ -1,6 +1,6 @@
 """Sends model clients as their recipes, builds them on a worker, and finds the environment variables that they need.
 
-A key from the environment never travels: the worker reads it from its own.
+A key that a client itself reads from the environment never travels: the worker reads it from its own.
 """
 
 from __future__ import annotations
@@ -70,6 +70,12 @@ def building(scope: str, own_builtins: Mapping[str, Any] | None) -> Iterator[Non
         yield
     finally:
         _building.reset(token)
+
+
+def building_scope() -> str:
+    """Return the run for which code is being loaded; "" in the user's own process."""
+    place = _building.get()
+    return "" if place is None else place.scope
 
 
 def build(recipe: ClientRecipe) -> Any:

@@ -14,6 +14,7 @@ import dataclasses
 import inspect
 import io
 import json
+import re
 import sys
 import threading
 from collections import OrderedDict
@@ -42,17 +43,25 @@ from ..core.dag.code.identity.reading import Reading
 from ..core.dag.code.references import globals_of, module_of
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
-from . import clients, module_files, sent_modules
+from . import clients, encrypted_code, limiters, module_files, sent_modules
 from .loop_connections import separate_by_loop
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
+from .traits import Traits, find_traits
 
 _HEADER = b"hexdag-code-1\n"
 _SOURCE = b"hexdag-source-1\n"  #: the last bytes of code that has its text; unpickling ends before the text
 _MODULES = b"hexdag-modules-1\n"  #: the same for the files of modules, which stand before the text
 _ASYNC = b"hexdag-async-1\n"  #: the same for an async function; it stands between the files and the text
 _VARIABLES = b"hexdag-variables-1\n"  #: the same for the variables that model clients need, before the files
+_TRAITS = b"hexdag-traits-1\n"  #: the same for `Traits`, before the variables
 MOST_SOURCE = 20_000  #: bytes of the text of a function
 _PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
+_OF_A_LIMIT = re.compile(r"_thread\.(lock|RLock)|(Lock|Semaphore) objects|EventLoop")  #: in the errors of `pickle`
+_ADVICE = "create connections and open files inside the function"
+_ADVICE_FOR_LIMITS = (
+    "create a connection inside the function, but replace a lock or semaphore by concurrency=N on a map, or by "
+    'exclusive="NAME" on nodes that must take turns'
+)
 
 
 class Loaded(NamedTuple):
@@ -176,9 +185,18 @@ def is_async(fn: Callable[..., Any]) -> bool:
 
 def variables_in(data: bytes) -> clients.ClientVariables | None:
     """The environment variables that the model clients in packed code need; None if it has no client."""
-    end = _last_appendix(data, _MODULES, _async_mark(data)[1])[1]
-    text = _last_appendix(data, _VARIABLES, end)[0]
+    text = _variables_text(data)[0]
     return dict(json.loads(text)) if text else None
+
+
+def _variables_text(data: bytes) -> tuple[bytes, int]:
+    return _last_appendix(data, _VARIABLES, _last_appendix(data, _MODULES, _async_mark(data)[1])[1])
+
+
+def traits_of(data: bytes) -> Traits | None:
+    """The traits of packed code; None if it has no client or agent, or is from an earlier release."""
+    text = _last_appendix(data, _TRAITS, _variables_text(data)[1])[0]
+    return Traits(**json.loads(text)) if text else None
 
 
 def classes_of(spec: NodeSpec) -> dict[tuple[str, str], type]:
@@ -202,9 +220,8 @@ def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
     except _RefusedClient as error:
         raise SchemaError(f"{what} cannot be sent to a worker: {error}") from None
     except Exception as error:  # as above
-        raise SchemaError(
-            f"{what} cannot be sent to a worker: {error}; create connections, locks and open files inside the function"
-        ) from error
+        advice = _ADVICE_FOR_LIMITS if _OF_A_LIMIT.search(str(error)) else _ADVICE
+        raise SchemaError(f"{what} cannot be sent to a worker: {error}; {advice}") from error
     return _HEADER + _PYTHON.encode() + b"\n" + body
 
 
@@ -239,17 +256,24 @@ def _with_clients(modules: Iterable[str]) -> set[str]:
 
 def other_python(data: bytes) -> str:
     """The Python version that packed some code, if this one cannot load it; else empty."""
+    data = encrypted_code.without_key(data)
     python = data[len(_HEADER) :].partition(b"\n")[0].decode(errors="replace")
-    return python if data.startswith(_HEADER) and python != _PYTHON else ""
+    return python if is_packed(data) and python != _PYTHON else ""
+
+
+def is_packed(data: bytes) -> bool:
+    """Whether some bytes are code as `pack` returns it."""
+    return data.startswith(_HEADER)
 
 
 def unpack(data: bytes, digest: str, classes: dict[tuple[str, str], type] | None = None, scope: str = "") -> Any:
-    """The packed value. Raises `SchemaError` unless the bytes have that SHA-256 and come from the same Python version.
+    """The packed value. Raises `SchemaError` unless its blob has that SHA-256 and comes from the same Python version.
 
     The classes that the pickle includes are added to `classes`. They are not shared with another `scope`."""
-    if sha256(data).hexdigest() != digest:
+    if sha256(encrypted_code.to_blob(data)).hexdigest() != digest:
         raise SchemaError("the code of this node is damaged: its bytes do not match the hash that was approved")
-    if not data.startswith(_HEADER):
+    data = encrypted_code.without_key(data)
+    if not is_packed(data):
         raise SchemaError("the code of this node is from another release of hexdag_lab; start the run again")
     if python := other_python(data):
         raise SchemaError(
@@ -389,6 +413,11 @@ class _Pickler(Pickler):
             raise PicklingError(f"cannot pickle a live {type(obj).__name__}")
         if (as_client := self._reduced_client(obj)) is not None:
             return as_client
+        if (as_limiter := limiters.reduced(obj)) is not None:
+            return as_limiter
+        if _is_retrying(obj):  # its thread-local statistics cannot be pickled
+            state = {name: part for name, part in vars(obj).items() if name != "_local"}
+            return _blank_retrying, (type(obj),), state
         if obj is dataclasses.MISSING:  # a copy would count as the default of a field
             return getattr, (dataclasses, "MISSING")
         if isinstance(obj, _CACHED) and _is_local(obj):  # `lru_cache` always pickles by name
@@ -427,9 +456,11 @@ class _Pickler(Pickler):
 
     def culprit(self) -> str:
         """After an error, the name of the global that cannot be pickled; empty if it was something else."""
-        for name, value in self._variables[::-1]:
+        latest_first = self._variables[::-1]
+        # A function comes last: it is the culprit only through its decorator or its closure.
+        for name, value in sorted(latest_first, key=lambda variable: callable(variable[1])):
             try:
-                if not callable(value) and not isinstance(value, ModuleType):
+                if not isinstance(value, ModuleType):
                     _Pickler(io.BytesIO(), None).dump(value)
             except Exception:  # pickling runs users' code
                 return name
@@ -470,6 +501,19 @@ def _is_local(fn: Any) -> bool:
     return fn.__module__ in by_value or "<locals>" in fn.__qualname__
 
 
+def _is_retrying(obj: Any) -> bool:
+    """Whether an object is the one behind tenacity's `@retry`, in a release that cannot pickle it."""
+    base = getattr(sys.modules.get("tenacity"), "BaseRetrying", None)
+    return base is not None and base in type(obj).__mro__ and "__getstate__" not in vars(base)
+
+
+def _blank_retrying(cls: type) -> Any:
+    """Stored code names this."""
+    retrying: Any = object.__new__(cls)
+    retrying._local = threading.local()
+    return retrying
+
+
 def _cached(fn: Callable[..., Any], options: dict[str, Any]) -> Callable[..., Any]:
     cached: Callable[..., Any] = lru_cache(**options)(fn)
     return cached
@@ -503,8 +547,8 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)
     files = module_files.collect(pickler.imported, running.files if running else {})
-    variables = _variables_for(value) if pickler.has_clients or _with_clients(files) else b""
-    return buffer.getvalue() + _appendix(variables, _VARIABLES) + _appendix(module_files.dumps(files), _MODULES)
+    about_clients = _about_clients(value) if pickler.has_clients or _with_clients(files) else b""
+    return buffer.getvalue() + about_clients + _appendix(module_files.dumps(files), _MODULES)
 
 
 def _refusal(client: Unbuildable) -> str:
@@ -514,11 +558,12 @@ def _refusal(client: Unbuildable) -> str:
     )
 
 
-def _variables_for(value: Any) -> bytes:
-    """The environment variables that the model clients need which some code reaches, as JSON."""
+def _about_clients(value: Any) -> bytes:
+    """The appendices with the traits of some code, and with the environment variables that its model clients need."""
     walk = _finished_walk(value, Reading())
     variables = clients.variables_of(walk.clients, [part for part in walk.queue if type(part) is ClientRecipe])
-    return json.dumps(variables).encode()
+    traits = find_traits(walk)._asdict()
+    return _appendix(json.dumps(traits).encode(), _TRAITS) + _appendix(json.dumps(variables).encode(), _VARIABLES)
 
 
 def is_own(name: str, module: Any) -> bool:

@@ -28,6 +28,7 @@ from ...core.base.urls import without_password
 from ...core.dag.catalog import Catalog, Operation
 from ...core.machine import messages as ms
 from ...core.votes.agent import EXECUTOR, Caps, Role, RoleName
+from ...pickling.encrypted_code import from_blob, to_blob, with_key, without_key
 from ...pickling.ship import pack_value, unpack
 from ...ports import CommitRefused, Store
 from ...runtime.journal import store_schema
@@ -286,7 +287,8 @@ def share_catalog(connection: Connection) -> None:
     if not (connection.catalog and connection.address):
         return
     rows = [(one.spec, one.name, one.doc, one.params, one.risk) for one in connection.catalog.operations]
-    body = zlib.compress(pack_value(rows, "the catalog"))
+    code = zlib.compress(pack_value(rows, "the catalog"))
+    body = to_blob(with_key(code, connection.shipping.key.mac))
     data = connection.shipping.key.mac("catalog", body).encode() + b"\n" + body
 
     async def write(store: Store) -> None:
@@ -309,5 +311,5 @@ def shared_catalog(connection: Connection) -> Catalog:
     if not connection.shipping.key.good(mac.decode(errors="replace"), "catalog", body):
         text = "the catalog in this store is not signed with the lab's key, so it is not loaded"
         raise NotAllowed(text, rule="unsigned", fix="invite the agent again, in a process that has the catalog")
-    data = zlib.decompress(body)
+    data = zlib.decompress(without_key(from_blob(body, connection.shipping.key.mac)))
     return Catalog(*(Operation(*row) for row in unpack(data, sha256(data).hexdigest())))

@@ -34,6 +34,7 @@ from ...core.runs.inputs import readers
 from ...runtime.publish.feed import Feed
 from ...runtime.publish.run_view import Read, RunView
 from ..connection.connection import Connection
+from ..corrected_keys import with_corrected_keys
 from ..file_check import changed_file, check_files
 from ..kernel import current_shell, deleted_cells
 from ..proposal import ProposalHandle, submit
@@ -456,6 +457,7 @@ class LiveGraph(FollowingRun):
                 next((p.id for p in mine if not p.terminal), ""),
                 self._connection.shipping.changeset(change),
             )
+            shipped = with_corrected_keys(self.feed.state, shipped, self._connection.shipping)
             reason = AS_IN + notebook
             made = submit(
                 self._connection, self.run_id, shipped, by=owner, reason=reason, in_reply_to=reply, notebook=notebook

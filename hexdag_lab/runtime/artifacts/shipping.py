@@ -8,6 +8,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
+from hashlib import sha256
 from itertools import chain
 from typing import Any
 
@@ -28,7 +29,8 @@ from ...core.runs.attempt import Task
 from ...core.runs.value import Kept
 from ...core.votes.policies.custom import named, own_parts
 from ...core.votes.policy import Policy
-from ...pickling.ship import Loaded, classes_of, load, other_python, pack, pack_value, unpack
+from ...pickling.encrypted_code import from_blob, to_blob, with_key
+from ...pickling.ship import Loaded, classes_of, is_packed, load, other_python, pack, pack_value, unpack
 from ...ports import Blobs
 from ...worker.agent_node import Given
 from ...worker.results import stored
@@ -48,6 +50,7 @@ class Shipping:
         self._known: OrderedDict[Content, tuple[KeptFunctions, str, NodeSource | None]] = OrderedDict()
         self._bytes: OrderedDict[str, bytes] = OrderedDict()
         self._size = 0
+        self._blob_names: dict[str, str] = {}  # by the hash of plain code, which is all that a worker knows
         self._last: tuple[Dag, Dag, set[str]] | None = None  # a graph, the same with shipped code, and that code
         self._lock = threading.Lock()
 
@@ -110,7 +113,7 @@ class Shipping:
         if not touch(digest):
             if (data := self._bytes.get(digest)) is None:
                 return False
-            self.blobs.put(data)
+            self.blobs.put(to_blob(data))
         checked.add(reference)
         return True
 
@@ -125,7 +128,7 @@ class Shipping:
             old = dag.nodes[name]
             if old.blob and not self._is_stored(old.blob):
                 if self.at_hand(old.blob):  # earlier versions of the graph need these very bytes
-                    self.accept(self.code(old.blob))
+                    self.blobs.put(to_blob(self.code(old.blob)))
                 self._known.clear()
                 new = self.spec(spec)
                 if new.digest != old.digest and same_node(old, new):  # it keeps the digests that it was stored with
@@ -151,11 +154,18 @@ class Shipping:
         return spec.shipped(self._put(pack_value(tuple(loaded.with_classes(classes)), f"node {spec.name!r}")))
 
     def _put(self, data: bytes) -> str:
-        return self.key.code(self.accept(data))
+        return self.key.code(self._store(with_key(data, self.key.mac)))
 
     def accept(self, data: bytes) -> str:
-        """Store code from this process or from one of the lab's workers, and return its SHA-256."""
-        digest = self.blobs.put(data)
+        """Store code or other data from one of the lab's workers, and return the SHA-256 of its blob."""
+        if not is_packed(data):
+            return self._store(data)
+        digest = self._store(with_key(data, self.key.mac))
+        self._blob_names[sha256(data).hexdigest()] = digest
+        return digest
+
+    def _store(self, data: bytes) -> str:
+        digest = self.blobs.put(to_blob(data))
         self._remember(digest, data)
         return digest
 
@@ -192,7 +202,7 @@ class Shipping:
         for name, change in changeset.nodes.items():
             new = change.new
             if new is not None and new.blob and "." not in new.blob:
-                new = new.shipped(self.key.code(new.blob))
+                new = new.shipped(self.key.code(self._blob_names.get(new.blob, new.blob)))
             nodes[name] = NodeChange(change.old, new)
         return Changeset(changeset.base, nodes, changeset.edges, changeset.handling, results=changeset.results)
 
@@ -201,7 +211,7 @@ class Shipping:
         digest = self.key.code_digest(reference)
         data = self._bytes.get(digest)
         if data is None:
-            data = self.blobs.get(digest)
+            data = from_blob(self.blobs.get(digest), self.key.mac)
             self._remember(digest, data)
         return data
 

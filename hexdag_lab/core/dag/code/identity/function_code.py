@@ -23,13 +23,15 @@ from typing import Any, NamedTuple
 from ....base.canon import digest, plain
 from ....base.codec import decode_data, encode_data
 from ....base.errors import SchemaError
+from ....base.secrets import MIN_KNOWN_LENGTH
 from ....base.typed import Typed, kind_of
-from ..references import plain_function, signature_of
+from ..references import is_own_code, plain_function, signature_of
 from ..secrets import masked
 from .content_digest import SCHEME, ContentDigest
 from .full_digest import FullDigest
 from .reached_names import OWN_SIZE, as_written, decorators_of, own_digest, reached_digests
 from .reading import Reading, has_more_items
+from .secret_globals import SecretGlobals
 
 LONGEST_DEFAULT = 500  #: characters of one default; a longer one is data, not a setting
 
@@ -175,6 +177,8 @@ def _code_from_walk(walk: FullDigest, name: str, module: str, params: tuple[Para
     elif (code.name, code.params, code.known, code.looks_up) != (name, params, walk.known, walk.looks_up):
         # The key does not cover these fields. The slow ones, which are more digests, can be kept.
         code = _CODES[key] = replace(code, name=name, params=params, known=walk.known, looks_up=walk.looks_up)
+    if code.has_keys != walk.has_keys:  # the variable of a key was None
+        code = _CODES[key] = replace(code, has_keys=walk.has_keys)
     return code
 
 
@@ -254,6 +258,8 @@ def defaults_text(fn: Callable[..., Any]) -> str:
             if is_long or has_more_items(default, LONGEST_DEFAULT):  # too large to be worth converting
                 continue
             plain_data = plain(default, other=_as_plain)
+            if type(default) is str and len(default) >= MIN_KNOWN_LENGTH and is_own_code(as_written(fn)):
+                plain_data = SecretGlobals(getattr(as_written(fn), "__globals__", {})).masked(default)
             json_data = encode_data(masked(parameter.name, plain_data))
             if len(json.dumps(json_data)) <= LONGEST_DEFAULT:
                 defaults[parameter.name] = json_data

@@ -171,6 +171,7 @@ def _reduce(value: Any) -> Any:
     """Return what `pickle` would rebuild an object from: a name, or a list of parts; None if that fails."""
     if is_live(value):
         return None
+    value = _as_unused(value)
     registered_reducer = copyreg.dispatch_table.get(type(value))
     for _ in range(TRIES):
         try:
@@ -181,6 +182,16 @@ def _reduce(value: Any) -> Any:
         except Exception:  # the code of the user's class may raise anything
             break
     return None
+
+
+def _as_unused(value: Any) -> Any:
+    """Return a semaphore or lock of asyncio as it was before a task waited for it, which ties it to an event loop."""
+    kind = type(value)
+    if kind.__module__ != "asyncio.locks" or not kind.__name__.endswith(("Lock", "Semaphore")):
+        return value
+    if "_loop" not in vars(value):
+        return value
+    return kind() if kind.__name__ == "Lock" else kind(getattr(value, "_bound_value", value._value))
 
 
 def _normalized(part: Any) -> Any:

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ....base.safe_text import python_lines
-from ....base.secrets import HIDDEN
+from ....base.secrets import HIDDEN, MIN_KNOWN_LENGTH
 from ....base.typed import Typed
 from ...node import NodeSpec, live_parts
 from ..identity.clients.finding import recipe_of
@@ -33,6 +33,7 @@ from ..identity.full_digest import IMPORT, FullDigest, is_notebook_open
 from ..identity.imported_modules import ImportWalk, Module
 from ..identity.reached_names import as_written
 from ..identity.reading import Reading, has_more_items, is_plain
+from ..identity.secret_globals import SecretGlobals
 from ..lookups import Lookups, lookups_in
 from ..own_code import is_own, package_of
 from ..packages import file_of
@@ -123,6 +124,7 @@ class Capture:
     def __init__(self, root: Any, params: Any, most: int = MOST_ITEMS) -> None:
         self._walk = FullDigest(root, Reading(), params)  # so that the text covers the same names as the digest
         self._most = most
+        self._secrets: dict[str, SecretGlobals] = {}  # by module
         self._values: dict[GlobalName, Any] = {}
         self._definitions: dict[GlobalName, Definition] = {}
         self._place_of_code: dict[tuple[int, str], GlobalName] = {}  # by the `id` of a function or class, and a module
@@ -171,13 +173,26 @@ class Capture:
         def write_non_literal(item: Any) -> str | None:
             return self._reference(module, item, uses, writer)
 
-        writer = Literals(name_of=write_non_literal, most=self._most)
-        safe = masked(name, value)
+        def mask(field: str, text: str) -> str:
+            if len(text) < MIN_KNOWN_LENGTH:
+                return text
+            return HIDDEN if is_secret(field, text) else self._secrets_of(module).masked(text)
+
+        writer = Literals(name_of=write_non_literal, most=self._most, mask=mask)
+        is_all_secret = isinstance(value, str | dict) and self._secrets_of(module).hides(name, value)
+        safe = HIDDEN if is_all_secret else masked(name, value)
         text = writer.write(safe)
         if writer.hidden:  # the descriptions of what was written as `...`
             return _WrittenValue(text, uses, lacks=writer.hidden)
-        was_masked = safe is not value
+        was_masked = safe is not value or writer.has_masked
         return _WrittenValue(text, uses, lacks=[SECRET] if was_masked else [])
+
+    def _secrets_of(self, module: str) -> SecretGlobals:
+        original = self._original_of.get(module, module)
+        if original not in self._secrets:
+            is_loaded = original in sys.modules and self._walk.is_users(original)
+            self._secrets[original] = SecretGlobals(vars(sys.modules[original]) if is_loaded else {})
+        return self._secrets[original]
 
     def _reference(self, module: str, value: Any, uses: list[GlobalName], writer: Literals) -> str | None:
         """Return an expression for a module, a function, a class or an object of the user's class.
@@ -193,6 +208,9 @@ class Capture:
         if isinstance(value, ModuleType) or _is_code(value) or _package_member(value):
             return self._name_in_module(module, value, uses)
         cls = type(value)
+        if cls.__name__ == "SecretStr":
+            writer.has_masked = True
+            return writer.call(self._name_in_module(module, cls, uses), args=[HIDDEN], depth=0)
         if not self.is_users(cls):
             return None
         if _has_all_state_in_dict(value) and not has_more_items(vars(value), _MAX_MASKED):

@@ -38,12 +38,22 @@ class Literals:
     Args:
         name_of: Returns the name under which the text can use a class, a function or a module; None for other values.
         most: The most items, or characters of a text in tens, that a value may have; None for no limit.
+        mask: Returns a text without its secrets. It first gets the name of the text's field, or "".
 
     Attributes:
         hidden: The type and the size of each value that was left out.
+        has_masked: Whether `mask` has changed a text.
     """
 
-    def __init__(self, name_of: Callable[[Any], str | None] | None = None, most: int | None = None) -> None:
+    def __init__(
+        self,
+        name_of: Callable[[Any], str | None] | None = None,
+        most: int | None = None,
+        *,
+        mask: Callable[[str, str], str] = lambda name, text: text,
+    ) -> None:
+        self._mask = mask
+        self.has_masked = False
         self._name_of, self._items_left = name_of or _own_name, most
         self.hidden: list[str] = []
 
@@ -62,15 +72,22 @@ class Literals:
     ) -> str:
         """Return a call with values as its arguments."""
         parts = [self.write(item, depth + 1) for item in args]
-        parts += [f"{key}={self.write(item, depth + 1)}" for key, item in named]
+        parts += [f"{key}={self.write(self._masked(key, item), depth + 1)}" for key, item in named]
         return bracketed(f"{function}(", parts, ")", depth)
+
+    def _masked(self, name: str, value: Any) -> Any:
+        if type(value) is not str:
+            return value
+        safe = self._mask(name, value)
+        self.has_masked |= safe != value
+        return safe
 
     def _expression_by_type(self, value: Any, depth: int) -> str:
         """Return an expression for a value, or `...`. Raises `_TooLarge` once the writer has written too many items."""
         cls = type(value)  # compared exactly, since a literal would not make an object of a subclass
         item_count = len(value) // 10 if cls in (str, bytes) else 1  # ten characters count as one item
         self._count_against_limit(item_count, depth)
-        if (text := _scalar_literal(value)) is not None:
+        if (text := _scalar_literal(self._masked("", value))) is not None:
             return text
         if cls is complex:
             return self.call("complex", (value.real, value.imag), depth=depth)

@@ -19,6 +19,7 @@ from .recipe import ClientRecipe, Variable, built
 from .slices import NotRebuildable, Recipes, changes
 
 _MAX_DEPTH, _MAX_ITEMS = 2, 100  #: of the containers and objects in which a client is looked for
+_RESULTS = ("_", "_oh", "Out")  #: IPython keeps results in these
 
 
 class Unbuildable(NamedTuple):
@@ -43,6 +44,15 @@ def recipe_of(value: Any, reading: Reading) -> ClientRecipe | Unbuildable | None
     if reading not in _FINDERS:
         _FINDERS[reading] = _ClientFinder()
     return _FINDERS[reading].find(value, reading)
+
+
+def variable_of(value: Any) -> str:
+    """Return the first of the user's global variables that has a value, as "__main__.gate"; "" if there is none."""
+    for names in _own_namespaces():
+        for name, held in list(names.items()):
+            if held is value and not name.startswith("__") and name not in _RESULTS:
+                return f"{names.get('__name__')}.{name}"
+    return ""
 
 
 class _ClientFinder:
@@ -76,7 +86,7 @@ class _ClientFinder:
     def _places(self, client: Any, depth: int) -> Iterator[_Place]:
         for names in self._namespaces:
             for name, value in list(names.items()):
-                if not name.startswith("__") and name not in ("_", "_oh", "Out"):  # IPython keeps results in those
+                if not name.startswith("__") and name not in _RESULTS:
                     paths = [path for path, part in _parts_of(value, depth) if part is client]
                     yield from (_Place(self._recipes_of(names), name, path) for path in paths[:1])
 
