@@ -28,6 +28,7 @@ from ..core.dag.code.identity.full_digest import FullDigest
 from ..core.dag.code.identity.reading import Reading
 from ..core.dag.code.secrets import is_secret
 from .loop_connections import separate_by_loop
+from .traits import agents_reached
 
 ClientVariables = Mapping[str, str]
 """The environment variables that clients have read, each with its address, or with "" if it is a key."""
@@ -49,13 +50,16 @@ _lock = threading.RLock()
 
 def reduced(recipe: ClientRecipe, reading: Reading) -> tuple[Any, ...]:
     """Return how to pickle a recipe: with its fingerprint, and without its client."""
-    fingerprint = recipe.fingerprint or _fingerprint(recipe, reading)
-    return ClientRecipe, (recipe.steps, recipe.result, recipe.module, recipe.package, recipe.is_shared, fingerprint)
+    fingerprint, is_shared = recipe.fingerprint, recipe.is_shared
+    if not fingerprint:
+        walk = FullDigest(recipe, reading)
+        fingerprint = _fingerprint(recipe, walk)
+        is_shared = is_shared and not agents_reached(walk)
+    return ClientRecipe, (recipe.steps, recipe.result, recipe.module, recipe.package, is_shared, fingerprint)
 
 
-def _fingerprint(recipe: ClientRecipe, reading: Reading) -> bytes:
+def _fingerprint(recipe: ClientRecipe, walk: FullDigest) -> bytes:
     """Return a digest of a recipe with its keys. A class that was defined again counts as another one."""
-    walk = FullDigest(recipe, reading)
     content = walk.digest()
     classes = [part for part in walk.queue if isinstance(part, type) and walk.is_own(part)]
     class_ids = [str(inner._get_or_create_tracker_id(cls)) for cls in classes]
@@ -112,7 +116,7 @@ def _run(recipe: ClientRecipe, own_builtins: Mapping[str, Any]) -> Any:
             raise ClientNotBuilt(f"{text}; give the worker the packages, files and variables that it needs") from None
     client = eval(recipe.result, names)
     for value in (client, *names.values()):  # a tool may use a client that was made here, too
-        if library_of(value):
+        if value is client or library_of(value):
             separate_by_loop(value)
     return client
 

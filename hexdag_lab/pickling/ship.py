@@ -33,8 +33,14 @@ from cloudpickle import cloudpickle as inner
 from ..core.base.errors import SchemaError
 from ..core.base.typed import Typed
 from ..core.dag.code import own_code
-from ..core.dag.code.identity.clients.finding import Unbuildable, recipe_of
-from ..core.dag.code.identity.clients.libraries import has_client, is_client, is_compiled_graph, library_of
+from ..core.dag.code.identity.clients.finding import NO_VARIABLE, Unbuildable, import_of_agent, recipe_of
+from ..core.dag.code.identity.clients.libraries import (
+    has_client,
+    is_client,
+    is_compiled_graph,
+    keeps_conversation,
+    library_of,
+)
 from ..core.dag.code.identity.clients.recipe import ClientRecipe
 from ..core.dag.code.identity.full_digest import FullDigest, hidden_globals, is_dispatcher
 from ..core.dag.code.identity.function_code import code_of
@@ -46,7 +52,7 @@ from ..core.dag.node import Node, NodeSpec
 from . import clients, encrypted_code, limiters, module_files, sent_modules
 from .loop_connections import separate_by_loop
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
-from .traits import Traits, find_traits
+from .traits import Traits, agents_in_modules, find_traits
 
 _HEADER = b"hexdag-code-1\n"
 _SOURCE = b"hexdag-source-1\n"  #: the last bytes of code that has its text; unpickling ends before the text
@@ -212,11 +218,11 @@ def pack_value(value: Any, what: str, *, given: Any = None) -> bytes:
     own -= _with_used_clients(value, own - named)
     try:
         try:
-            body = _pickled(value, own, given)
+            body = _pickled(value, own, given, imports_agents=named == own)
         except Exception:  # pickling runs users' code, which may raise anything
             if named == own:
                 raise
-            body = _pickled(value, named, given)
+            body = _pickled(value, named, given, imports_agents=True)
     except _RefusedClient as error:
         raise SchemaError(f"{what} cannot be sent to a worker: {error}") from None
     except Exception as error:  # as above
@@ -363,7 +369,8 @@ class _Loaded:
         key = ("" if run is None else run.scope, digest, clients.environment_digest() if variables else b"")
         with self._lock:  # otherwise two threads could load the same code, with two copies of its global state
             found = self._found.get(key)
-            if found is None:
+            # Else a retry would continue the failed attempt's conversation, if it came to the same worker.
+            if found is None or (run is not None and (traits_of(data) or Traits()).agent):
                 classes: dict[tuple[str, str], type] = {}
                 with clients.requiring({} if run is None else variables):
                     found = Loaded(*unpack(data, digest, classes, key[0]))
@@ -376,6 +383,12 @@ class _Loaded:
         if run is not None:
             run.on_load(found, data)
         return found
+
+    def copy(self, data: bytes, digest: str) -> Loaded:
+        """Another copy of code that is loaded, with globals of its own."""
+        run = run_code.get()
+        with self._lock:
+            return Loaded(*unpack(data, digest, scope="" if run is None else run.scope))
 
     def forget(self, loaded: Loaded) -> None:
         """Drop some code and all that shares a class with it, so that the next attempts get new copies."""
@@ -397,11 +410,12 @@ class _RefusedClient(PicklingError):
 
 
 class _Pickler(Pickler):
-    def __init__(self, file: io.BytesIO, given: Any) -> None:
+    def __init__(self, file: io.BytesIO, given: Any, *, imports_agents: bool = True) -> None:
         super().__init__(file, protocol=5)
         self._given = given
         self._reading = Reading()
-        self.has_clients = False
+        self._imports_agents = imports_agents  # the last resort for one that an own module makes
+        self.has_clients = self.has_agents = False
         self.refused: Unbuildable | None = None  #: the first model client without a recipe
         self.imported: set[str] = set()  #: the modules that the pickle or its functions may import
         self._variables: list[tuple[str, Any]] = []  # the globals of the functions so far
@@ -445,7 +459,10 @@ class _Pickler(Pickler):
                 self.imported.update(module_files.imported_by(text, obj.package))
             self._variables += obj.variables
             return clients.reduced(obj, self._reading)
+        self.has_agents = self.has_agents or keeps_conversation(obj)
         recipe = recipe_of(obj, self._reading)
+        if recipe is None and self._imports_agents:
+            recipe = import_of_agent(obj, self._reading)
         if isinstance(recipe, ClientRecipe):
             self.has_clients = True
             return clients.build, (recipe,)
@@ -526,10 +543,10 @@ def _rebuild(fn: Any, options: dict[str, Any], name: str) -> Node[..., Any]:
 _registering = threading.Lock()
 
 
-def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
+def _pickled(value: Any, modules: Iterable[str], given: Any, *, imports_agents: bool) -> bytes:
     """The pickle of a value, with the functions and classes of these modules by value, and the files it imports."""
     buffer = io.BytesIO()
-    pickler, running = _Pickler(buffer, given), sent_modules.current.get()
+    pickler, running = _Pickler(buffer, given, imports_agents=imports_agents), sent_modules.current.get()
     with _registering:  # cloudpickle's registry is global
         registered = cloudpickle.list_registry_pickle_by_value()
         new = [sys.modules[name] for name in sorted(modules) if name in sys.modules and name not in registered]
@@ -539,7 +556,7 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
             pickler.dump(value)
         except Exception as error:  # pickling runs users' code
             if pickler.refused is not None:
-                raise _RefusedClient(_refusal(pickler.refused)) from error
+                raise _RefusedClient(_refusal(pickler.refused, pickler.culprit)) from error
             if name := pickler.culprit():
                 raise PicklingError(f"{error} in the variable `{name}`") from error
             raise
@@ -547,23 +564,29 @@ def _pickled(value: Any, modules: Iterable[str], given: Any) -> bytes:
             for module in new:
                 cloudpickle.unregister_pickle_by_value(module)
     files = module_files.collect(pickler.imported, running.files if running else {})
-    about_clients = _about_clients(value) if pickler.has_clients or _with_clients(files) else b""
+    has_clients = pickler.has_clients or bool(_with_clients(files))
+    about_clients = b""
+    if has_clients or pickler.has_agents or agents_in_modules(files):
+        walk = _finished_walk(value, Reading())
+        about_clients = _appendix(json.dumps(find_traits(walk, files)._asdict()).encode(), _TRAITS)
+        about_clients += _appendix(_variables_for(walk) if has_clients else b"", _VARIABLES)
     return buffer.getvalue() + about_clients + _appendix(module_files.dumps(files), _MODULES)
 
 
-def _refusal(client: Unbuildable) -> str:
+def _refusal(client: Unbuildable, culprit: Callable[[], str]) -> str:
+    if client.reason == NO_VARIABLE and (holder := culprit()):  # the user may never have written the client's class
+        text = f"`{holder}` holds a model client ({client.name}) that cannot be made again there"
+        return f"{text}; make it inside the function"
     return (
         f"the model client `{client.name}` cannot be made again there, because {client.reason}; move all that makes "
         "it into a module and import it from there, or make it inside the function"
     )
 
 
-def _about_clients(value: Any) -> bytes:
-    """The appendices with the traits of some code, and with the environment variables that its model clients need."""
-    walk = _finished_walk(value, Reading())
+def _variables_for(walk: FullDigest) -> bytes:
+    """The environment variables that the model clients need which a finished walk has seen, as JSON."""
     variables = clients.variables_of(walk.clients, [part for part in walk.queue if type(part) is ClientRecipe])
-    traits = find_traits(walk)._asdict()
-    return _appendix(json.dumps(traits).encode(), _TRAITS) + _appendix(json.dumps(variables).encode(), _VARIABLES)
+    return json.dumps(variables).encode()
 
 
 def is_own(name: str, module: Any) -> bool:

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+import sys
+from collections.abc import Iterable
+from typing import Any, NamedTuple
 
 from ..core.base.canon import canonical, digest
+from ..core.dag.code.identity.clients.finding import variable_of
+from ..core.dag.code.identity.clients.libraries import held_by, keeps_conversation
 from ..core.dag.code.identity.clients.recipe import ClientRecipe
 from ..core.dag.code.identity.full_digest import FullDigest
 
@@ -14,12 +18,41 @@ class Traits(NamedTuple):
 
     Attributes:
         keys: A digest of the keys that travel with its clients, which its own digest leaves out.
+        agent: The variable, or else the class, of an agent in it that keeps its conversation; "" if it has none.
+        is_agent_copied: Whether loading the code again makes all such agents again.
     """
 
     keys: str = ""
+    agent: str = ""
+    is_agent_copied: bool = False
 
 
-def find_traits(walk: FullDigest) -> Traits:
-    """Return the traits of the code that a finished walk has seen."""
+def find_traits(walk: FullDigest, imported: Iterable[str]) -> Traits:
+    """Return the traits of the code that a finished walk has seen. A worker imports the own modules `imported`."""
     keys = [key for part in walk.queue if type(part) is ClientRecipe for key in part.literal_keys()]
-    return Traits(digest(canonical(keys)).hex())
+    traits = Traits(digest(canonical(keys)).hex())
+    agents = agents_reached(walk)
+    if not agents:
+        return traits
+    # A process has each module and each class once, together with all that these hold.
+    classes = [part for part in walk.queue if isinstance(part, type) and walk.is_own(part)]
+    of_classes = FullDigest(classes, walk.reading)
+    of_classes.digest()
+    single = {id(agent) for agent in (*agents_in_modules(imported), *agents_reached(of_classes))}
+    shared = [agent for agent in agents if id(agent) in single]
+    first = (shared or agents)[0]
+    name = variable_of(first).removeprefix("__main__.") or type(first).__name__
+    return traits._replace(agent=name, is_agent_copied=not shared)
+
+
+def agents_reached(walk: FullDigest) -> list[Any]:
+    """Return the agents that keep a conversation, among all that a finished walk has seen."""
+    inside_clients = [part for client in walk.clients for part in held_by(client)]
+    return list(filter(keeps_conversation, [*walk.queue, *inside_clients]))
+
+
+def agents_in_modules(modules: Iterable[str]) -> list[Any]:
+    """Return the agents that keep a conversation, among the variables of some modules."""
+    namespaces = [getattr(sys.modules.get(name), "__dict__", {}) for name in modules]
+    values = [value for names in namespaces for name, value in list(names.items()) if not name.startswith("__")]
+    return list(filter(keeps_conversation, held_by(values)))

@@ -114,7 +114,7 @@ class ScriptedEndpoint:
         return Handler
 
     def _answer(self, handler: BaseHTTPRequestHandler, body: dict[str, Any]) -> None:
-        prompt = "\n".join(_text(message) for message in body["messages"])
+        prompt = "\n".join(_text(message) for message in body.get("messages", ()))
         self.asked.append(
             ReceivedRequest(prompt, body, {name.lower(): value for name, value in handler.headers.items()})
         )

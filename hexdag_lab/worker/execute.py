@@ -42,6 +42,7 @@ from .failures import failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
 from .maps.outcomes import ItemOutcome
+from .maps.own_agents import with_own_agents
 from .metrics import Metrics
 from .node_calls import recording_calls
 from .process.awaiting import Awaiting
@@ -105,6 +106,7 @@ def execute(
             with printing(tell, cell.copy) as printed, cell.recording(printed):
                 with imports, Watch(task, say, own_process=world.threads is not None) as watch:
                     loaded, params, classes = _prepared(loaded, task, world)
+                loaded = with_own_agents(loaded, code, task, say)
                 with imports, made_of(classes):
                     arguments, restored = _arguments(task, params, upstream, world), _restored(task, world)
                     earlier = {} if task.each is None else earlier_outcomes(task.each, world.fetch)

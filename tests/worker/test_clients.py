@@ -76,7 +76,6 @@ import os
 from typing import TypedDict
 from langchain_core.prompts import ChatPromptTemplate
 from langchain_openai import ChatOpenAI
-from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import START, StateGraph
 from openai import OpenAI
 from pydantic_ai import Agent
@@ -196,7 +195,6 @@ def test_a_client_travels_from_a_kernel_that_keeps_no_history_as_under_nbval(cel
 
 
 REFUSED = [
-    ([*GRAPH[:-1], "it = builder.compile(checkpointer=InMemorySaver())"], "its InMemorySaver keeps state"),
     (["it = OpenAI()", "def tune(c): c.max_retries = 9", "tune(it)"], "the function `tune` changes `it`"),
     (["it = None", "def init():\n    global it\n    it = OpenAI()", "init()"], "the function `init` changes `it`"),
     (["it = OpenAI()", "other = it\nother.max_retries = 9"], "changed through the name `other`"),

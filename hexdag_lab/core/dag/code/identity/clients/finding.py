@@ -13,12 +13,22 @@ from weakref import WeakKeyDictionary
 from ...own_code import is_library_file, is_own
 from ...syntax import ImportStatement, attribute_chain
 from ..reading import Reading
+from .embeddings import recipe_from_fields
 from .history import StatementHistory
-from .libraries import is_client, library_of, memory_in
+from .libraries import (
+    is_client,
+    is_of_framework,
+    keeps_conversation,
+    library_of,
+    may_hold_client,
+    memory_in,
+    pickled_parts,
+)
 from .recipe import ClientRecipe, Variable, built
 from .slices import NotRebuildable, Recipes, changes
 
 _MAX_DEPTH, _MAX_ITEMS = 2, 100  #: of the containers and objects in which a client is looked for
+NO_VARIABLE = "no global variable holds it"
 _RESULTS = ("_", "_oh", "Out")  #: IPython keeps results in these
 
 
@@ -29,6 +39,9 @@ class Unbuildable(NamedTuple):
     reason: str
 
 
+Found = ClientRecipe | Unbuildable | None
+
+
 class _Place(NamedTuple):
     """Where a client is: a variable of a history, and what leads from it to the client, such as "['fast']"."""
 
@@ -37,13 +50,21 @@ class _Place(NamedTuple):
     path: str
 
 
-def recipe_of(value: Any, reading: Reading) -> ClientRecipe | Unbuildable | None:
+def recipe_of(value: Any, reading: Reading) -> Found:
     """Return how to make a model client again, or why that cannot be done; None for any other value."""
-    if not library_of(value):
-        return None
-    if reading not in _FINDERS:
-        _FINDERS[reading] = _ClientFinder()
-    return _FINDERS[reading].find(value, reading)
+    return _finder_for(reading).find(value, reading)
+
+
+def import_of_agent(value: Any, reading: Reading) -> ClientRecipe | None:
+    """Return a recipe that imports a framework's object from the module that makes it, if it cannot be pickled.
+
+    It serves for pickling only: stored digests have such an object by its content."""
+    is_candidate = is_of_framework(value) or keeps_conversation(value)
+    return _finder_for(reading).find_import(value, reading) if is_candidate else None
+
+
+def _finder_for(reading: Reading) -> _ClientFinder:
+    return _FINDERS.get(reading) or _FINDERS.setdefault(reading, _ClientFinder())
 
 
 def variable_of(value: Any) -> str:
@@ -56,32 +77,101 @@ def variable_of(value: Any) -> str:
 
 
 class _ClientFinder:
-    """Finds the recipes for one `Reading`."""
+    """Finds the recipes for one `Reading`.
+
+    Digests depend on the order: a value travels as a plain client, or else as a pickle. Only if both fail is it taken
+    for a *holder*: a vector store, a graph with a saver, or another library's agent with a client inside."""
 
     def __init__(self) -> None:
-        self._found: dict[int, tuple[Any, ClientRecipe | Unbuildable | None]] = {}
+        self._clients: dict[int, tuple[Any, Found]] = {}
+        self._found: dict[int, tuple[Any, Found]] = {}
         self._recipes: dict[int, Recipes] = {}  # by the id of their globals
+        self._holder_recipes: Recipes | None = None
         self._namespaces: list[dict[str, Any]] = []
+        self._main_values = set(map(id, list(getattr(sys.modules.get("__main__"), "__dict__", {}).values())))
 
-    def find(self, value: Any, reading: Reading) -> ClientRecipe | Unbuildable | None:
+    def find(self, value: Any, reading: Reading) -> Found:
+        if not (library_of(value) or is_of_framework(value) or id(value) in self._main_values or id(value) in built):
+            return None
         if id(value) not in self._found:
-            is_wanted = is_client(value, reading)
-            self._found[id(value)] = value, (built.get(id(value)) or self._search(value) if is_wanted else None)
+            found = built.get(id(value)) if _is_other_holder(value) else self._as_client(value, reading)
+            if not isinstance(found, ClientRecipe) and self._is_holder(value, reading):
+                found = self._as_holder(value, reading, found)
+            self._found[id(value)] = value, found
         return self._found[id(value)][1]
 
+    def find_import(self, value: Any, reading: Reading) -> ClientRecipe | None:
+        places = self._nearest_places(value) if self._is_holder(value, reading) else []
+        if not places or places[0].recipes.history.module == "__main__":
+            return None
+        try:
+            self._check_other_modules(places[0], places)
+        except NotRebuildable:
+            return None
+        return _imported(places[0], value)
+
+    def _as_client(self, value: Any, reading: Reading) -> Found:
+        if not library_of(value):
+            return None
+        if id(value) not in self._clients:
+            is_wanted = is_client(value, reading)
+            self._clients[id(value)] = value, (built.get(id(value)) or self._search(value) if is_wanted else None)
+        return self._clients[id(value)][1]
+
+    def _has_recipe(self, value: Any, reading: Reading) -> bool:
+        return isinstance(self._as_client(value, reading), ClientRecipe)
+
+    def _is_holder(self, value: Any, reading: Reading) -> bool:
+        if self._as_client(value, reading) is None and not _is_other_holder(value):
+            return False
+        return pickled_parts(value, reading, lambda part: self._has_recipe(part, reading)) is None
+
+    def _as_holder(self, value: Any, reading: Reading, refusal: Unbuildable | None) -> Found:
+        if self._frees_embeddings(value, reading):
+            return None
+        places = self._nearest_places(value)
+        if not places or places[0].recipes.history.module != "__main__":
+            return refusal
+        place = places[0]
+        self._holder_recipes = self._holder_recipes or Recipes(place.recipes.history, with_state=True)
+        try:
+            return _recipe_at(place._replace(recipes=self._holder_recipes), value)
+        except NotRebuildable as error:
+            return Unbuildable(place.name + place.path, str(error))
+
+    def _frees_embeddings(self, holder: Any, reading: Reading) -> bool:
+        """Give recipes to the embeddings in a holder, if it can be pickled with them. Returns whether it can."""
+        recipes = []
+
+        def has_recipe(part: Any) -> bool:
+            found = self._as_client(part, reading)
+            if isinstance(found, Unbuildable) and part is not holder and (found := recipe_from_fields(part)):
+                recipes.append(found)
+            return isinstance(found, ClientRecipe)
+
+        if pickled_parts(holder, reading, has_recipe) is None:
+            return False
+        self._found.update((id(recipe.client), (recipe.client, recipe)) for recipe in recipes)
+        return True
+
     def _search(self, client: Any) -> ClientRecipe | Unbuildable:
-        self._namespaces = _own_namespaces()
-        for depth in range(_MAX_DEPTH + 1):  # a variable of its own comes before a container
-            if places := list(self._places(client, depth)):
-                break
-        else:
-            return Unbuildable(type(client).__name__, "no global variable holds it")
-        place = min(places, key=_origin_first)
+        places = self._nearest_places(client)
+        if not places:
+            return Unbuildable(type(client).__name__, NO_VARIABLE)
+        place = places[0]
         try:
             self._check_other_modules(place, places)
             return _recipe_at(place, client)
         except NotRebuildable as error:
             return Unbuildable(place.name + place.path, str(error))
+
+    def _nearest_places(self, client: Any) -> list[_Place]:
+        """Return the places of a client, its origin first."""
+        self._namespaces = _own_namespaces()
+        for depth in range(_MAX_DEPTH + 1):  # a variable of its own comes before a container
+            if places := list(self._places(client, depth)):
+                return sorted(places, key=_origin_first)
+        return []
 
     def _places(self, client: Any, depth: int) -> Iterator[_Place]:
         for names in self._namespaces:
@@ -119,19 +209,29 @@ def _recipe_at(place: _Place, client: Any) -> ClientRecipe:
     recipes, name, path = place
     history = recipes.history
     try:
-        if memory := memory_in(client):
+        if not recipes.with_state and (memory := memory_in(client)):
             raise NotRebuildable(f"its {memory} keeps state in this process")
         recipe = recipes.of(name, history.end)
     except NotRebuildable:
         if history.module == "__main__" or history.binding(name, history.end) is None:
             raise
-        # The import runs the whole module, as it did here.
-        return ClientRecipe((f"from {history.module} import {name}",), name + path, "__main__", client=client)
+        return _imported(place, client)
     if not path:
         return recipe
     return ClientRecipe(
         (Variable(name, recipe),), name + path, history.module, is_shared=recipe.is_shared, client=client
     )
+
+
+def _imported(place: _Place, client: Any) -> ClientRecipe:
+    """Return a recipe that imports a client. The import runs the whole module, as it did here."""
+    statement = f"from {place.recipes.history.module} import {place.name}"
+    return ClientRecipe((statement,), place.name + place.path, "__main__", client=client)
+
+
+def _is_other_holder(value: Any) -> bool:
+    """Return whether a value may hold a client without being one."""
+    return not library_of(value) and (is_of_framework(value) or may_hold_client(value))
 
 
 def _origin_first(place: _Place) -> tuple[bool, bool, bool, int]:

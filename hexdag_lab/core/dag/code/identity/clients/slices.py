@@ -18,10 +18,11 @@ from ...references import is_own_code, plain_function
 from ...syntax import Function, ImportStatement, attribute_chain, name_nodes, parsed, root_of, run_at_once
 from ..definition_source import source_of
 from .history import PastStatement, StatementHistory, calls_in, changes_in
-from .libraries import held_by, library_of
+from .libraries import held_by, is_memory, is_of_framework, keeps_conversation, library_of, memories_in
 from .recipe import ClientRecipe, Variable
 
 _MODEL_CALL = re.compile(r"a?(batch|create|embed_\w+|generate|invoke|parse|stream)|post|run(_stream|_sync)?")
+_AGENT_CALL = re.compile(r"call|initiate_chat|a?kickoff\w*|run(_stream)?")
 _EMBEDDING_CALL = re.compile(r"a?(add|from)_(documents|texts)")
 _INTERACTIVE = frozenset({"get_ipython", "getpass", "input"})
 _SDKS = ("anthropic", "openai")  #: their methods are requests, even one that is named `update`
@@ -33,10 +34,12 @@ class NotRebuildable(Exception):
 
 
 class Recipes:
-    """The recipes for the variables of one history. Each version of a variable has one."""
+    """The recipes for the variables of one history. Each version of a variable has one.
 
-    def __init__(self, history: StatementHistory) -> None:
-        self.history = history
+    `with_state`: a saver or a vector store travels with its content, and the agents of a team are made again."""
+
+    def __init__(self, history: StatementHistory, *, with_state: bool = False) -> None:
+        self.history, self.with_state = history, with_state
         self._known: dict[tuple[str, int | None], ClientRecipe] = {}
 
     def of(self, name: str, at: int) -> ClientRecipe:
@@ -81,14 +84,27 @@ class _Slice:
             has_one_version = name not in rebound and names.count(name) == 1
             steps.append((_FIRST if has_one_version else index, name, Variable(name, value)))
         steps.sort(key=lambda step: step[:2])
+        filling = list(self._fill_memories())
         return ClientRecipe(
-            steps=tuple(step for _, _, step in steps),
+            steps=(*(step for _, _, step in steps), *filling),
             result=self._name,
             module=self._history.module,
             package=str(self._names.get("__package__") or ""),
-            is_shared=self._is_shared,
+            is_shared=self._is_shared and not filling,
             client=self._names.get(self._name),
         )
+
+    def _fill_memories(self) -> Iterator[str | Variable]:
+        """Yield the steps that give a memory its content, if the statements make a new one: `InMemorySaver()`."""
+        is_current = self._history.next_binding(self._name, self._at) == self._history.end
+        if not (self._recipes.with_state and is_current):
+            return
+        for path, memory in memories_in(self._names.get(self._name)):
+            if memory is self._names.get(self._name):
+                raise NotRebuildable(f"a part of its {type(memory).__name__} cannot be pickled")
+            variable = f"_{self._name}{path.replace('.', '_')}"
+            yield Variable(variable, memory)
+            yield f"{self._name}{path}.__dict__.update({variable}.__dict__)"
 
     # -- statements
 
@@ -151,6 +167,8 @@ class _Slice:
             owner = self._names.get(root_of(call.func, through_calls=True))
             if _EMBEDDING_CALL.fullmatch(method) or (_MODEL_CALL.fullmatch(method) and library_of(owner)):
                 return True
+            if self._recipes.with_state and _AGENT_CALL.fullmatch(method) and is_of_framework(owner):
+                return True
         return False
 
     def _check_unchanged(self, name: str, statement: PastStatement) -> None:
@@ -198,10 +216,17 @@ class _Slice:
             self._replay(name, at)
             for read in sorted(statement.reads_later) if is_called else ():  # these are read now, and not later
                 self._need(read, at, is_called=True)
-        elif _is_part(value) and not isinstance(statement.tree, ImportStatement) and not self._calls_model(statement):
+        elif self._recipes.with_state and is_memory(value) and history.next_binding(name, at) == history.end:
+            self._variables[name, index] = value  # with all that was added since, as the client sees it
+            self._is_shared = False
+        elif self._is_made_again(statement, value):
             self._need_part(name, index, at)
         else:
             self._need_value(name, index, at)
+
+    def _is_made_again(self, statement: PastStatement, value: Any) -> bool:
+        is_part = _is_part(value) or (self._recipes.with_state and keeps_conversation(value))
+        return is_part and not isinstance(statement.tree, ImportStatement) and not self._calls_model(statement)
 
     def _need_part(self, name: str, index: int, at: int) -> None:
         """Add another client, or a part such as a prompt. With a recipe of its own, it is one object for all users."""

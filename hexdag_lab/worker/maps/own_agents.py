@@ -1,0 +1,40 @@
+"""Keeps the items of a map apart if their code reaches a global agent that remembers its conversation."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from functools import wraps
+from typing import Any
+
+from ...core.runs.attempt import Task
+from ...core.runs.surroundings import RunNotice
+from ...pickling.ship import Loaded, is_async, load, traits_of
+from ..agent_node import Given
+
+
+def with_own_agents(loaded: Loaded, code: bytes, task: Task, warn: Callable[[RunNotice], object]) -> Loaded:
+    """Return the code of a map so that each item loads its own copy, if it has such an agent. Else warn of it."""
+    traits = traits_of(code)
+    if task.each is None or traits is None or not traits.agent:
+        return loaded
+    in_turn = task.each.concurrency == 1  # these items may be meant as one conversation
+    if in_turn or not traits.is_agent_copied or isinstance(loaded.fn, Given):
+        text = f"the items of {task.node!r} share `{traits.agent}`, which keeps its conversation"
+        fix = "if they must not see each other's messages, create it inside the function"
+        warn(RunNotice(f"{task.node} shares {traits.agent}", f"{text}; {fix}"))
+        return loaded
+
+    def own_function() -> Callable[..., Any]:
+        return load.copy(code, task.code.partition(".")[0]).fn
+
+    @wraps(loaded.fn)
+    def call(*positional: Any, **named: Any) -> Any:
+        return own_function()(*positional, **named)
+
+    @wraps(loaded.fn)
+    async def call_async(*positional: Any, **named: Any) -> Any:
+        fn = await asyncio.to_thread(own_function)
+        return await fn(*positional, **named)
+
+    return loaded._replace(fn=call_async if is_async(loaded.fn) else call)
