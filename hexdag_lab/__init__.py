@@ -73,7 +73,7 @@ if TYPE_CHECKING:
     from .plain_files.improve import improve
     from .plain_files.reporting.report import Report
     from .runtime.agents.webhook import Webhook
-    from .worker import Note, RunContext, context, question
+    from .worker import Note, Rejected, RunContext, context, question, tool
     from .worker.scores.score import Score, score
 
 __version__ = "0.6.0"
@@ -86,12 +86,12 @@ __all__ = [
     "InvalidAnswer", "InvalidName", "LLMAgent", "Lab", "LabInUse", "LogOdds", "Majority", "Models",
     "NoRetry", "Node", "NodeSpec",
     "NodeState", "NotAllowed", "NotFinished", "Note", "Operation", "OwnerDecides", "Owners", "Policy",
-    "PoolUnavailable", "PromptWriter", "ProposalHandle", "ProposalState", "Quorum", "Refused", "Report", "Run",
-    "RunContext",
+    "PoolUnavailable", "PromptWriter", "ProposalHandle", "ProposalState", "Quorum", "Refused", "Rejected", "Report",
+    "Run", "RunContext",
     "RunFailed", "RunStatus", "Sandbox", "SchemaError", "Score", "SharedDraft", "StaleBase", "StaleWarning",
     "StoreUnavailable", "Study", "Supermajority", "Tuner", "TypeMismatch", "Unanimous", "UnboundParameter",
     "UnknownNode", "Veto", "Webhook", "WouldBlock", "check", "context", "diff", "from_delayed", "from_functions",
-    "from_hexdag", "history", "improve", "node", "python_source", "question", "score",
+    "from_hexdag", "history", "improve", "node", "python_source", "question", "score", "tool",
 ]  # fmt: skip
 
 _NAMES = {
@@ -136,7 +136,7 @@ _NAMES = {
     ".built_in_agents.feature_finder.agent": "FeatureFinder",
     ".built_in_agents.prompt_writer.agent": "PromptWriter",
     ".built_in_agents.tuner.agent": "Tuner",
-    ".worker": "Note RunContext context question",
+    ".worker": "Note Rejected RunContext context question tool",
     ".worker.scores.score": "Score score",
 }
 _HOME = {name: module for module, names in _NAMES.items() for name in names.split()}

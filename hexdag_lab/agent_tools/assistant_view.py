@@ -12,7 +12,6 @@ from dataclasses import replace
 from typing import Any
 
 from ..core.base.errors import HexdagError
-from ..core.base.frozen import FrozenDict
 from ..core.base.persistent.overlay import Overlay
 from ..core.dag.code.display.hidden import HIDDEN, NOTHING_HIDDEN, Hidden
 from ..core.machine import events as ev
@@ -149,7 +148,7 @@ class AssistantView:
     def why(self, node: str) -> str | None:
         """Why a node does not move; None while it moves or is done."""
         state = self.view.state
-        questions = FrozenDict({id_: self._asking(question) for id_, question in state.questions.items()})
+        questions = Overlay({id_: self._asking(question) for id_, question in state.questions.items()})
         return why(state._replace(questions=questions), node, FIXES)
 
     def story(self, node: str) -> list[str]:

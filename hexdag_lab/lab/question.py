@@ -7,9 +7,10 @@ from collections.abc import Generator
 from typing import Any
 
 from ..agents import Agent, name_of
+from ..core.base.errors import InvalidAnswer
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
-from ..core.runs.question import Question
+from ..core.runs.question import WAS_DONE, Question
 from ..runtime.publish.question_view import QuestionView
 from .connection.connection import Connection, Waits
 from .kernel import public_names
@@ -65,7 +66,9 @@ class QuestionHandle(QuestionView):
         """OPEN, ANSWERED, or CLOSED if its node no longer waits."""
         return self.view.state
 
-    def answer(self, by: Agent | str, value: Any, via: str = "notebook", *, seen: int = 0) -> Voted | None:
+    def answer(
+        self, by: Agent | str, value: Any, via: str = "notebook", *, seen: int = 0, result: Any = ...
+    ) -> Voted | None:
         """Answer the question. The first answer counts.
 
         Args:
@@ -73,6 +76,7 @@ class QuestionHandle(QuestionView):
             value: An option, free text, or the data of its form as a dict, JSON text or an instance.
             via: Where the answer was given, for the audit.
             seen: The `number` of the question that was shown, if it may have been asked again since.
+            result: With "it was done", what the tool is to return, as JSON data.
 
         Returns:
             None, or a remark that the answer is saved until the lab has a leader.
@@ -82,6 +86,11 @@ class QuestionHandle(QuestionView):
             NotAllowed: If `by` was not asked.
             AlreadyDecided: If the question is not open.
         """
+        if result is not ...:
+            if value != WAS_DONE or not self._question.ask.takes_result:
+                text = f"result= goes only with {WAS_DONE!r}, when the lab asks about an action"
+                raise InvalidAnswer(text, rule="invalid-answer", fix="leave it out")
+            value = {WAS_DONE: result}
         message = ms.AnswerQuestion(time.time(), self._id, name_of(by), self.written(value), via, seen)
         answer = self._connection.command(self._run_id, message)
         return Voted(str(answer), waits=True) if isinstance(answer, Waits) else None

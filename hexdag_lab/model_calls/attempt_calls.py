@@ -1,4 +1,4 @@
-"""`AttemptCalls`: has the lab grant and journal the calls of one attempt.
+"""`AttemptCalls`: has the lab grant and journal the steps of one attempt. `waits` has the part for tools.
 
 A call is sent only when the lab has journaled its reservation, and its caller gets the answer only when the lab has
 journaled that. So a kill loses no call, and repeats only those in flight. One report is under way at a time, on a
@@ -10,15 +10,15 @@ from __future__ import annotations
 import json
 import logging
 import os
-import secrets
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent import futures
 from concurrent.futures import Future
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
+from functools import partial
 from hashlib import sha256
 from itertools import count
 from queue import Empty, SimpleQueue
@@ -27,14 +27,26 @@ from typing import Any, NamedTuple
 from ..core.base.errors import HexdagError
 from ..core.base.field_types import encodable
 from ..core.base.secrets import masked_known
-from ..core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallReport, CallSettings, CallText, ModelRoute
+from ..core.runs.model_calls import (
+    CallGrant,
+    CallIntent,
+    CallReceipt,
+    CallReport,
+    CallSettings,
+    CallText,
+    Grants,
+    ModelRoute,
+)
+from ..core.runs.steps import StepPlace
 from ..core.runs.value import Kept
-from .receipts import intent_for, receipt_for
-from .recorder import CallEnd, MadeResponse, RetriesStopped, done_future, recording
+from .receipts import intent_for, name_for_journal, receipt_for
+from .recorder import CallEnd, MadeResponse, RetriesStopped, detached, done_future
 from .request import ModelRequest, schema_order
 from .response import ResponseReader
 from .routes import options_of, route_of
 from .texts import CallTexts, encode_batch, texts_at
+from .tickets import Activity, Decision, Ticket
+from .waits import StepNews, Waits
 
 POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back
 IDLE_SECONDS = 1.0  #: after which the thread ends, until the next call
@@ -43,6 +55,7 @@ SHOW_INTERVAL = 0.25  #: seconds between two glimpses of a streamed answer
 MAX_SHOWN = 1000  #: characters of it
 MAX_REFUSALS = 6  #: of one request; a loop that gives up after fewer tries ends by itself
 OUT_OF_MONEY = 402
+ABANDONED = "a call that waited for money was abandoned"
 _log = logging.getLogger(__name__)
 
 
@@ -56,33 +69,52 @@ class LabLink(NamedTuple):
         complain: Adds a line to the node's log.
         show: Shows the end of a streamed answer, by the id of its call. An empty text removes it.
         warn_of_price: Says that the budget cannot limit a model.
+        wait_in_place: Blocks until a call that waits for money is decided.
     """
 
-    report: Callable[[CallReport], Sequence[CallGrant]]
+    report: Callable[[CallReport], Grants]
     store: Callable[[bytes], Kept]
     fetch: Callable[[Kept], bytes]
     complain: Callable[[str], None]
     show: Callable[[str, str], None]
     warn_of_price: Callable[[str], None]
+    wait_in_place: Callable[[Future[Any]], None]
 
 
-class CallScope:
-    """The `Recorder` of a node, or of one try of an item.
+class CallScope(Activity):
+    """The `Recorder` of a node, of one try of an item, or of the inside of a tool.
 
     Attributes:
-        item: The item's position or key. `item_id` identifies its content.
+        item: The item's position or key. `item_id` identifies its content, and the tool call.
         has_priced_calls: Whether any of its calls has a known price.
         refusals: How often each request was refused, by its digest.
     """
 
-    def __init__(self, attempt: AttemptCalls, item: Any = None, item_id: str = "", failures: int = 0) -> None:
+    def __init__(
+        self,
+        attempt: AttemptCalls,
+        item: Any = None,
+        item_id: str = "",
+        failures: int = 0,
+        *,
+        scope: str | None = None,
+        outer: CallScope | None = None,
+        is_action: bool = False,
+    ) -> None:
+        place = None if scope is None else StepPlace(scope, next(attempt.passes), item, failures)
+        super().__init__(place, outer, is_action=is_action)
         self.attempt, self.item, self.item_id, self.failures = attempt, item, item_id, failures
-        self.refusal, self.has_priced_calls = "", False
+        self.has_priced_calls = False
         self.refusals: dict[str, int] = defaultdict(int)
-        self._counts: dict[str, set[int]] = defaultdict(set)
 
-    def of_item(self, item: Any, item_id: str, failures: int) -> CallScope:
-        return CallScope(self.attempt, item, item_id, failures)
+    def of_item(self, item: Any, item_id: str, failures: int, *, scope: str | None = None) -> CallScope:
+        return CallScope(self.attempt, item, item_id, failures, scope=scope)
+
+    def inside(self, call: str, *, is_action: bool) -> CallScope:
+        """A tool has its own counts, or its replay would shift those of its caller."""
+        assert self.place is not None
+        item_id, scope = f"{self.item_id}/{call}", f"{self.place.scope}/{call}"
+        return CallScope(self.attempt, self.item, item_id, self.failures, scope=scope, outer=self, is_action=is_action)
 
     def begin(self, request: ModelRequest) -> AttemptTicket | None:
         if os.getpid() != self.attempt.pid:  # a fork has no connection to the lab
@@ -94,30 +126,21 @@ class CallScope:
     def complain(self, text: str) -> None:
         self.attempt.link.complain(text)
 
-    def take_count(self, digest: str) -> int:
-        """Return which one among equal requests this is. Each has its own answer, or repeats would be copies."""
-        taken = self._counts[digest]
-        number = next(number for number in count() if number not in taken)
-        taken.add(number)
-        return number
-
-    def free_count(self, digest: str, number: int) -> None:
-        """A call has failed, and the SDK's retry takes its place."""
-        self._counts[digest].discard(number)
+    def key_of(self, digest: str, number: int) -> str:
+        """Identify a request, by its digest and its count among equal ones."""
+        return sha256(json.dumps([self.item_id, digest, number]).encode()).hexdigest()[:24]
 
 
-@dataclass(eq=False)
-class AttemptTicket:
+class AttemptTicket(Ticket):
     """One call. Its caller only uses `decision`, `show` and `end`; the rest belongs to the reporting thread."""
 
-    scope: CallScope
-    request: ModelRequest
-    id: str = field(default_factory=lambda: secrets.token_hex(8))
-    decision: Future[MadeResponse | None] = field(default_factory=Future)
-    intent: CallIntent | None = None
-    place: tuple[str, int] = ("", 0)  # the digest of its request, and its count
-    sent_at: float = 0.0
-    shown_at: float = 0.0
+    def __init__(self, scope: CallScope, request: ModelRequest) -> None:
+        super().__init__(scope)
+        self.scope, self.request = scope, request
+        self.decision = Decision[MadeResponse | None](scope.attempt.link.wait_in_place)
+        self.intent: CallIntent | None = None
+        self.place = "", 0  # the digest of its request, and its count
+        self.sent_at = self.shown_at = 0.0
 
     def show(self, response: ResponseReader) -> None:
         now = time.monotonic()
@@ -128,6 +151,8 @@ class AttemptTicket:
     def end(self, end: CallEnd | None) -> Future[None]:
         if self.decision.done() and (self.decision.exception() or self.decision.result()):  # a replay or a refusal
             return done_future(None)
+        if self.waits_for:  # its caller goes on without an answer
+            self.scope.refusal = self.scope.refusal or ABANDONED
         if self.shown_at:
             self.scope.attempt.show(self, "")
         ended = _Ended(self, end, time.monotonic() - self.sent_at, Future())
@@ -153,7 +178,8 @@ class _AgentIntent(NamedTuple):
     grant: Future[CallGrant]
 
 
-_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | Future[None]  # a future is set after the next report
+_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | StepNews | Future[None]
+"""A future is set after the next report."""
 
 
 class AttemptCalls:
@@ -162,16 +188,27 @@ class AttemptCalls:
     Args:
         is_private: Whether the node has `preview=False`.
         notes_routes: Whether the code is the user's own, so that experiments may call what it calls.
+        may_wait: Whether the attempt belongs to a run, and not to a trial or a study.
 
     Attributes:
         scope: That of the node itself.
+        may_have_acted: Whether it waits for money in place, because to start it again could repeat an effect.
     """
 
     def __init__(
-        self, settings: CallSettings, link: LabLink, *, is_private: bool = False, notes_routes: bool = True
+        self,
+        settings: CallSettings,
+        link: LabLink,
+        *,
+        is_private: bool = False,
+        notes_routes: bool = True,
+        may_wait: bool = False,
     ) -> None:
         self.settings, self.link = settings, link
-        self.scope = CallScope(self)
+        self.passes = count()
+        self.scope = CallScope(self, scope="")
+        self.waits = Waits(self.scope)
+        self.may_wait, self.may_have_acted = may_wait, False
         self.pid = os.getpid()
         self._is_private, self._notes_routes = is_private, notes_routes
         self._news: SimpleQueue[_News] = SimpleQueue()
@@ -188,8 +225,19 @@ class AttemptCalls:
             if self._is_reporting:
                 return
             self._is_reporting = True
-        with recording(None):
+        with detached():
             threading.Thread(target=self._keep_reporting, name="hexdag-calls", daemon=True).start()
+
+    def look_at_waits(self) -> None:
+        """Call this when something has ended that kept the attempt from being idle."""
+        if self.waits.parked:
+            self.put(None)
+
+    def stop(self, why: str) -> None:
+        """End all waits, and let no further step start, except inside the actions that run."""
+        self.waits.why_stopped = self.waits.why_stopped or why
+        if self._is_reporting:
+            self.put(None)
 
     def show(self, ticket: AttemptTicket, text: str) -> None:
         if self.settings.models.text and not self._is_private:
@@ -225,17 +273,22 @@ class AttemptCalls:
             except Exception as error:
                 _log.debug("calls of a model could not be reported", exc_info=True)
                 self._give_up(news, error)
+            self.waits.look()
+            if self.waits.has_news:
+                self._news.put(None)
 
     def _take_news(self) -> list[_News] | None:
         """Return all that has come up; None if this thread is to end."""
         news: list[_News] = []
         with suppress(Empty):
-            news.append(self._news.get(timeout=POLL_INTERVAL if self._waiting else IDLE_SECONDS))
+            news.append(
+                self._news.get(timeout=POLL_INTERVAL if self._waiting or self.waits.is_urgent else IDLE_SECONDS)
+            )
             while True:
                 news.append(self._news.get_nowait())
         news[:0], self._waiting = self._waiting, []
         with self._lock:
-            self._is_reporting = bool(news) or not self._news.empty()
+            self._is_reporting = bool(news or self.waits.parked) or self.waits.is_urgent or not self._news.empty()
             return news if self._is_reporting else None
 
     def _report(self, news: list[_News]) -> None:
@@ -244,18 +297,25 @@ class AttemptCalls:
         of_agents = [each for each in news if isinstance(each, _AgentIntent)]
         receipts = [*self._receipts_for(ended), *(each.receipt for each in replayed)]
         given_up = {each.ticket for each in ended if each.end is None}
-        tickets = [each for each in news if isinstance(each, AttemptTicket) and each not in given_up]
+        for each in ended:
+            self.waits.unpark(each.ticket)
+        asking = [*self.waits.hear(news), *news]
+        tickets = [each for each in asking if isinstance(each, AttemptTicket) and each not in given_up]
         tickets = [ticket for ticket in tickets if not self._refuse_after_refusal(ticket)]
         report = CallReport(
             intents=(*map(self._intent_of, tickets), *(each.intent for each in of_agents)),
             receipts=tuple(receipts),
             unsent=tuple(ticket.id for ticket in given_up),
             routes=tuple(filter(None, (self._new_route(ticket.request) for ticket in tickets))),
+            steps=self.waits.report(news),
         )
-        grants = self.link.report(report) if report != CallReport() else ()
-        for ticket, grant in zip(tickets, grants, strict=False):
+        grants = Grants()
+        if report != CallReport() or self.waits.has_news:
+            grants = self.link.report(replace(report, steps=self.waits.with_idle(report.steps)))
+        self.waits.follow(grants.steps, news)
+        for ticket, grant in zip(tickets, grants.calls, strict=False):
             self._follow(ticket, grant)
-        for asked, grant in zip(of_agents, grants[len(tickets) :], strict=True):
+        for asked, grant in zip(of_agents, grants.calls[len(tickets) :], strict=True):
             asked.grant.set_result(grant)
         _release_callers(news)
 
@@ -263,13 +323,15 @@ class AttemptCalls:
         if ticket.intent is not None:
             return ticket.intent
         request, scope, models = ticket.request, ticket.scope, self.settings.models
-        digest = ""
-        if models.text:
-            ticket.place = (of_request := request.unordered_digest()), scope.take_count(of_request)
-            digest = sha256(json.dumps([scope.item_id, *ticket.place]).encode()).hexdigest()[:24]
+        of_request = request.unordered_digest()
+        ticket.place = of_request, scope.take_count(of_request, partial(scope.key_of, of_request))
+        key = scope.key_of(*ticket.place)
+        digest = key if models.text else ""
         intent = intent_for(ticket.id, request, models)
         scope.has_priced_calls |= intent.amount is not None
-        ticket.intent = replace(intent, digest=digest, item=scope.item, item_failures=scope.failures)
+        ticket.intent = replace(
+            intent, digest=digest, item=scope.item, item_failures=scope.failures, place=scope.place, step=key
+        )
         return ticket.intent
 
     def _new_route(self, request: ModelRequest) -> ModelRoute | None:
@@ -282,6 +344,11 @@ class AttemptCalls:
         return route_of(request)
 
     def _follow(self, ticket: AttemptTicket, grant: CallGrant) -> None:
+        if grant.kind == "refuse" and self.may_wait and self.may_have_acted:
+            ticket.decision.delay()
+            self.waits.park(ticket, "money")
+            return
+        self.waits.unpark(ticket)
         if grant.kind == "send":
             ticket.sent_at = time.monotonic()
             ticket.decision.set_result(None)
@@ -293,6 +360,8 @@ class AttemptCalls:
             self._refuse(ticket, grant.why)
 
     def _refuse(self, ticket: AttemptTicket, why: str) -> None:
+        ticket.close()
+        self.waits.unpark(ticket)
         scope = ticket.scope
         digest = ticket.request.digest()
         scope.refusal = scope.refusal or why
@@ -304,7 +373,13 @@ class AttemptCalls:
 
     def _refuse_after_refusal(self, ticket: AttemptTicket) -> bool:
         """Code that has swallowed a refusal goes on with a wrong value, so its further calls would be paid in vain."""
-        if not ticket.scope.refusal or ticket.intent is not None:
+        may_finish = ticket.scope.is_in_action and not ticket.waits_for
+        if (why := self.waits.why_stopped or ticket.scope.root.why_ended) and not may_finish:
+            self._news.put(_Ended(ticket, None, 0.0, Future()))
+            self.waits.unpark(ticket)
+            ticket.decision.set_exception(RetriesStopped(why))
+            return True
+        if not ticket.scope.refusal or (ticket.intent is not None and not ticket.waits_for):
             return False
         self._refuse(ticket, ticket.scope.refusal)
         return True
@@ -326,6 +401,7 @@ class AttemptCalls:
             self._news.put(ticket)
             return
         self._note_price(ticket.scope, recorded)
+        self.may_have_acted |= bool(recorded.tools)
         receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=self._is_private)
         response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
         self._news.put(_Replayed(ticket, receipt, response))
@@ -347,6 +423,10 @@ class AttemptCalls:
             if receipt is None or end is None:
                 continue
             self._note_price(ticket.scope, receipt)
+            if end.response is not None and end.response.answer.tools:
+                self.may_have_acted = True
+                names = (name_for_journal(tool.name, ticket.request) for tool in end.response.answer.tools.values())
+                receipt = replace(receipt, tools=tuple(names))
             texts.append(CallTexts.of(ticket.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
             receipts.append(replace(receipt, is_replayable=is_whole and not receipt.error, is_private=self._is_private))
@@ -378,6 +458,7 @@ class AttemptCalls:
         self._complain(f"calls of a model could not be recorded: {why}")
         is_blocked = self.settings.has_budget and isinstance(error, HexdagError)
         self._waiting.clear()
+        self.waits.fail(why, news)
         for each in news:
             if isinstance(each, AttemptTicket) and not each.decision.done():
                 self._follow(each, CallGrant("refuse", why=why) if is_blocked else CallGrant("send"))
@@ -397,6 +478,8 @@ class AttemptCalls:
 
 def _release_callers(news: list[_News]) -> None:
     for each in news:
+        if isinstance(each, _Replayed | _Ended):
+            each.ticket.close()
         if isinstance(each, _Replayed):
             each.ticket.decision.set_result(each.response)
         elif isinstance(each, _Ended):

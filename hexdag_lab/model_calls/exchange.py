@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, TypeVar
 from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, done_future
 from .request import ModelRequest
 from .response import ResponseReader
+from .tickets import Decision
 
 T = TypeVar("T")
 
@@ -116,7 +117,7 @@ class TappedCall:
         """The connection has failed, or the caller has gone."""
         cause = "" if error is None or isinstance(error, GeneratorExit) else type(error).__name__
         if self._response is None:
-            return self._end(CallEnd(None, "unreachable" if _is_unreachable(error) else "lost", cause))
+            return self._end(CallEnd(None, "unreachable" if is_unreachable(error) else "lost", cause))
         self._read_rest()
         is_whole = self._response.answer.is_complete or not self._response.is_ok
         return self._end(CallEnd(self._response, "" if is_whole else "lost", cause))
@@ -134,7 +135,7 @@ class TappedCall:
         return self.ticket.end(end)
 
 
-def _is_unreachable(error: BaseException | None) -> bool:
+def is_unreachable(error: BaseException | None) -> bool:
     """requests wraps urllib3's `MaxRetryError`, whose reason may also be a timeout after the request was sent."""
     reason = getattr(_first_argument(error), "reason", None)
     return any(type(each).__name__ in _UNREACHABLE for each in (error, reason, _first_argument(reason)))
@@ -148,8 +149,12 @@ def _first_argument(error: object) -> object:
 
 
 def wait(future: Future[T]) -> T:
-    while not future.done():
-        futures.wait([future], POLL_INTERVAL)
+    is_delayed = future.is_delayed if isinstance(future, Decision) else future
+    either: set[Future[Any]] = {future, is_delayed}
+    while not (future.done() or is_delayed.done()):
+        futures.wait(either, POLL_INTERVAL, futures.FIRST_COMPLETED)
+    if isinstance(future, Decision) and is_delayed.done():
+        future.wait_in_place(future)
     return future.result()
 
 

@@ -6,7 +6,7 @@ import json
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from functools import wraps
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar
@@ -98,30 +98,53 @@ def done_future(value: T) -> Future[T]:
     return future
 
 
-_current = ContextVar[Recorder | None]("hexdag_lab_recorder")
-_of_threads = WeakKeyDictionary[threading.Thread, Recorder]()
+class _Scope(NamedTuple):
+    """Whom some code works for. `steps` belongs to the worker, and has the node or the item."""
+
+    recorder: Recorder | None = None
+    steps: object = None
+
+
+_NO_SCOPE = _Scope()
+_current = ContextVar[_Scope]("hexdag_lab_scope")
+_of_threads = WeakKeyDictionary[threading.Thread, _Scope]()
+
+
+def _current_scope() -> _Scope:
+    return _current.get(None) or _of_threads.get(threading.current_thread(), _NO_SCOPE)
 
 
 def current_recorder() -> Recorder | None:
-    try:
-        return _current.get()
-    except LookupError:
-        return _of_threads.get(threading.current_thread())
+    return _current_scope().recorder
+
+
+def current_steps() -> object:
+    return _current_scope().steps
 
 
 @contextmanager
-def recording(recorder: Recorder | None) -> Iterator[None]:
-    """Give a recorder the calls of this block, and of the tasks, threads and jobs that it starts."""
-    token = _current.set(recorder)
+def in_scope(recorder: Recorder | None, steps: object) -> Iterator[None]:
+    """Give a scope the steps of this block, and of the tasks, threads and jobs that it starts."""
+    token = _current.set(_Scope(recorder, steps))
     try:
         yield
     finally:
         _current.reset(token)
 
 
+def recording(recorder: Recorder | None) -> AbstractContextManager[None]:
+    """Like `in_scope`, for the calls of models alone."""
+    return in_scope(recorder, current_steps())
+
+
+def detached() -> AbstractContextManager[None]:
+    """Start threads in this block that will work for other scopes too."""
+    return in_scope(None, None)
+
+
 def start_recording(recorder: Recorder) -> None:
     """Give a recorder the calls of the present context from now on."""
-    _current.set(recorder)
+    _current.set(_Scope(recorder, current_steps()))
 
 
 def follow_threads() -> None:
@@ -130,22 +153,22 @@ def follow_threads() -> None:
     submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
     @wraps(start)
-    def start_for_recorder(self: threading.Thread) -> None:
-        if (recorder := current_recorder()) is not None:
-            _of_threads[self] = recorder
+    def start_in_scope(self: threading.Thread) -> None:
+        if (scope := _current_scope()).recorder is not None:
+            _of_threads[self] = scope
         start(self)
 
     @wraps(submit)
-    def submit_for_recorder(self: ThreadPoolExecutor, fn: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
-        if (recorder := current_recorder()) is None:
+    def submit_in_scope(self: ThreadPoolExecutor, fn: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
+        if (scope := _current_scope()).recorder is None:
             return submit(self, fn, *args, **kwargs)
-        with recording(None):  # the pool's new thread will work for other nodes too
-            return submit(self, _run_job, recorder, fn, *args, **kwargs)
+        with detached():
+            return submit(self, _run_job, scope, fn, *args, **kwargs)
 
-    threading.Thread.start = start_for_recorder  # type: ignore[method-assign]
-    ThreadPoolExecutor.submit = submit_for_recorder  # type: ignore[assignment]
+    threading.Thread.start = start_in_scope  # type: ignore[method-assign]
+    ThreadPoolExecutor.submit = submit_in_scope  # type: ignore[assignment]
 
 
-def _run_job(recorder: Recorder, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
-    with recording(recorder):
+def _run_job(scope: _Scope, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+    with in_scope(*scope):
         return fn(*args, **kwargs)

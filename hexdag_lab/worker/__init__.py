@@ -8,7 +8,9 @@ pyproject.toml lists the layers.
 from .context import Note, RunContext, context
 from .execute import AttemptOutcome, execute
 from .question_node import question
+from .steps.bound_call import Rejected
+from .steps.tool import tool
 
 Outcome = AttemptOutcome  # its released name
 
-__all__ = ["Note", "Outcome", "RunContext", "context", "execute", "question"]
+__all__ = ["Note", "Outcome", "Rejected", "RunContext", "context", "execute", "question", "tool"]

@@ -1,15 +1,14 @@
 """`hx.context()`: the API for a node while it runs.
 
-There is one `RunContext` for each attempt, in a ContextVar. It identifies the attempt, has the graph as of its
-submission, and lets the node propose changes, wait for decisions, save its state and report progress. Waiting ends the
-attempt and frees the slot. Once there is a decision, the function is called again with `restored` and `decision`.
+There is one `RunContext` for each attempt and each item. It identifies the attempt, has the graph as of its
+submission, and lets the node propose changes, wait for decisions, save its state and report progress. `wait_for` ends
+the attempt and frees the slot. Once there is a decision, the function is called again with `restored` and `decision`.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextvars import ContextVar
 from copy import copy
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
@@ -31,7 +30,7 @@ from ..core.machine.messages import Called, Propose
 from ..core.runs.agent_calls import Call
 from ..core.runs.attempt import Task, content_of
 from ..core.runs.planners import PlannerPast
-from ..core.runs.question import Ask, Question, same_question
+from ..core.runs.question import Ask, Question, find_repeated
 from ..core.runs.run import Bookmark
 from ..model_calls.attempt_calls import CallScope
 from ..model_calls.recorder import current_recorder
@@ -40,6 +39,8 @@ from .failures import MAX_MESSAGE
 from .metrics import LONGEST_NAME, NAMES, Metrics, number_of, numbers_in
 from .planning import decision_in_study, portable_digest, with_current_code
 from .question_values import Asking
+from .steps.scope import StepScope, current_scope
+from .steps.scope import Suspend as Suspend
 
 Say = Callable[[Any], None]
 """Sends a message from a worker to the controller: a message of the core, or one of the records below."""
@@ -109,22 +110,6 @@ class Notes:
 UNCHANGED: Any = object()  #: default of `checkpoint`: there is no new state to save
 
 
-class Suspend(BaseException):
-    """Ends an attempt that waits for a proposal, for an answer to what it `asks`, or for money. A BaseException, so
-    that `except Exception` does not catch it."""
-
-    def __init__(self, proposal: str, asks: Ask | None = None, *, lacks_money: str = "") -> None:
-        self.proposal, self.asks, self.lacks_money = proposal, asks, lacks_money
-        super().__init__(proposal)
-
-
-def stop_if_refused() -> None:
-    """Raise `Suspend` if a call of a model was refused. The code may have swallowed that, and so has a wrong value."""
-    recorder = current_recorder()
-    if recorder is not None and recorder.refusal:
-        raise Suspend("", lacks_money=recorder.refusal)
-
-
 class Skip(BaseException):
     """Ends an attempt without a result: the node is skipped. A BaseException for the same reason."""
 
@@ -166,6 +151,7 @@ class RunContext:
     _say: Say
     _dag: Callable[[str, int], Dag]
     _save: Callable[[Any, Bookmark | None], None]
+    _scope: StepScope = field(repr=False)
     _proposed: int = 0
     _asked: int = 0
     asked: Any = None
@@ -180,13 +166,15 @@ class RunContext:
 
     def __post_init__(self) -> None:
         self._earlier = EarlierCalls(self.task)
+        self._scope.context = self
 
-    def of_item(self, key: Any, values: Mapping[str, Any], failures: int) -> RunContext:
+    def of_item(self, key: Any, values: Mapping[str, Any], failures: int, scope: StepScope) -> RunContext:
         """Return the context of one item of a map, which has failed this many times.
 
         :meta private:"""
         ctx = copy(self)
         ctx.item, ctx.values, ctx._item_failures = key, values, failures
+        ctx._scope, scope.context = scope, ctx
         return ctx
 
     @property
@@ -197,6 +185,7 @@ class RunContext:
         """
         self.goes_on = True
         self.metrics.resume()
+        self._scope.resume()
         return self._restored
 
     @property
@@ -218,6 +207,17 @@ class RunContext:
     def version(self) -> int:
         """The version of the graph that the attempt was submitted from."""
         return self.task.version
+
+    @property
+    def idempotency_key(self) -> str:
+        """Inside an action, a text to send along to an API. It differs for each call, and not between its attempts.
+
+        Raises:
+            HexdagError: Outside of a function that is marked with `tool`.
+        """
+        if call := self._scope_here().call:
+            return call
+        raise HexdagError("only an action has an idempotency_key; mark its function with @hx.tool(idempotent=True)")
 
     @property
     def decision(self) -> str | None:
@@ -266,7 +266,7 @@ class RunContext:
             >>> ctx.wait_for(p)
             'APPLIED'
         """
-        stop_if_refused()
+        self._scope.raise_if_ended()
         if self._past is None:
             self._refuse_in_study("propose a change")
         changeset = Changeset.between(self.dag, change) if isinstance(change, Dag) else change
@@ -343,9 +343,9 @@ class RunContext:
     ) -> Any:  # fmt: skip
         """Ask people or agents for a value.
 
-        If there is no answer yet, this ends the attempt and frees its slot. The node's function is called again once
-        there is one. An answer counts only for a question with the same text, options, form and `to`. Asking the same
-        question twice gets two answers, in order.
+        An item of a map, a thread, a task and a node that may have acted wait here for the answer. Any other node ends
+        its attempt, and its function is called again once there is one. An answer counts only for a question with the
+        same text, options, form and `to`, after the same steps. Asking the same question twice gets two answers.
 
         Args:
             text: The question.
@@ -366,19 +366,45 @@ class RunContext:
         Example:
             >>> target = hx.context().question("Which column?", ["price", "rent"])
         """
-        self._refuse_in_item("question", "ask in a node above or below the map")
         self._refuse_in_study("ask a question")
         self._asked += 1
         asking = Asking.of(text, options, to, form, default, seconds)
         ask = replace(asking.ask, key=_key(key))
         id_ = f"{self.task.run}/{self.task.node}.{ask.key or self._asked}"
-        found = self._earlier.question(ask, id_, resumed=self.goes_on)
-        if found is None:
-            raise Suspend(id_, ask)
-        try:
-            return asking.read(found.value)
-        except SchemaError as error:  # the code has changed since, or a validator of the form refuses it
-            raise Suspend(found.id, replace(ask, why=_text(error)[:MAX_MESSAGE])) from None
+        while True:
+            found = self._answered(ask, id_)
+            try:
+                return asking.read(found.value)
+            except SchemaError as error:  # the code has changed since, or a validator of the form refuses it
+                ask, id_ = replace(ask, why=_text(error)[:MAX_MESSAGE]), found.id
+
+    def _answered(self, ask: Ask, id_: str) -> Question:
+        scope = self._scope_here()
+        if scope.calls is not None and self.task.fence > 0:
+            found = scope.ask(replace(ask, item=scope.calls.item), id_, ends_attempt=self._ends_at_question(scope))
+        else:
+            self._refuse_in_item("question", "a trial waits for nobody")
+            earlier = None if ask.why else self._earlier.question(ask, id_, resumed=self.goes_on)
+            if earlier is None:
+                raise Suspend(id_, ask)
+            found = earlier
+        if scope.outer is None:
+            self._earlier.answered.add(found.number)
+        return found
+
+    def _ends_at_question(self, scope: StepScope) -> bool:
+        """Whether it is safe, or else necessary, to end the attempt and to call the function again."""
+        attempt = scope.attempt
+        assert attempt.calls is not None
+        if self._item_failures is not None or scope.outer is not None or not attempt.is_own_code():
+            return False
+        has_checkpoint = bool(self.saved) or self.task.saved is not None
+        return has_checkpoint or attempt.holds_scarce or not attempt.calls.may_have_acted
+
+    def _scope_here(self) -> StepScope:
+        """Return the pass of this context, or the one inside the tool that runs here."""
+        scope = current_scope()
+        return scope if scope is not None and scope.context is self else self._scope
 
     def skip(self, why: str) -> NoReturn:
         """End this attempt and skip the node, which then has no result.
@@ -400,8 +426,8 @@ class RunContext:
                 before a side effect that must not happen twice.
         """
         self._refuse_in_item("checkpoint", "each finished item is saved by itself")
-        stop_if_refused()
-        has_history = self._proposed or self.task.questions or self.task.proposals
+        self._scope.raise_if_ended()
+        has_history = self._proposed or self._earlier.answered or self.task.questions or self.task.proposals
         self._save(state, self._earlier.bookmark(resumed=self.goes_on) if has_history else None)
         if state is not UNCHANGED:
             self.saved[:] = [state]
@@ -497,9 +523,6 @@ def check_printable(changeset: Changeset) -> None:
             raise SchemaError(f"{text}; compute the value inside the node") from error
 
 
-_current: ContextVar[RunContext] = ContextVar("hexdag_lab_context")
-
-
 def context() -> RunContext:
     """Return the `RunContext` of the running node.
 
@@ -509,15 +532,10 @@ def context() -> RunContext:
     Example:
         >>> hx.context().progress(0.5, "half of the files")
     """
-    try:
-        return _current.get()
-    except LookupError:
-        raise HexdagError("hx.context() only works inside a node while a run executes it") from None
-
-
-def enter(ctx: RunContext) -> None:
-    """Make `ctx` the result of `context()` in the current context."""
-    _current.set(ctx)
+    scope = current_scope()
+    if scope is None or not isinstance(scope.context, RunContext):
+        raise HexdagError("hx.context() only works inside a node while a run executes it")
+    return scope.context
 
 
 # -- `EarlierCalls`: finds the answers and proposals of a node's earlier attempts when its function is called again.
@@ -534,40 +552,20 @@ class EarlierCalls:
 
     def __init__(self, task: Task) -> None:
         self._task = task
-        self._questions: tuple[Question, ...] = task.questions
-        self._answered: set[int] = set()
+        self.answered: set[int] = set()
         self._proposed: set[int] = set()
 
     def bookmark(self, *, resumed: bool) -> Bookmark:
         """The bookmark for a checkpoint that is saved now."""
         start = self._start(resumed)
-        return Bookmark(max({start.answered, *self._answered}), max({start.proposed, *self._proposed}))
+        return Bookmark(max({start.answered, *self.answered}), max({start.proposed, *self._proposed}))
 
     def _start(self, resumed: bool) -> Bookmark:
         return (self._task.bookmark if resumed else None) or Bookmark()
 
     def question(self, ask: Ask, id_: str, *, resumed: bool) -> Question | None:
-        """The answered question that this call repeats, or None if it has to be asked. `id_` is its id if it is new."""
-        start = self._start(resumed).answered
-        found = self._by_key(ask, id_, start) if ask.key else self._by_content(ask, start)
-        if found is not None:
-            self._answered.add(found.number)
-        return found
-
-    def _by_content(self, ask: Ask, start: int) -> Question | None:
-        same = [q for q in self._questions if not q.ask.key and same_question(q.ask, ask)]
-        unused = [q for q in same if q.number not in self._answered]
-        if later := [q for q in unused if q.number > start]:
-            return later[0]
-        # A question at the top of the function is reached on every call, before those that follow the checkpoint.
-        at_the_top = len(same) == 1 and all(number <= start for number in self._answered)
-        return unused[0] if unused and at_the_top else None
-
-    def _by_key(self, ask: Ask, id_: str, start: int) -> Question | None:
-        keyed = [q for q in self._questions if q.ask.key == ask.key or q.id == id_]  # earlier releases: by id
-        same = [q for q in keyed if same_question(q.ask, ask)]
-        unused = [q for q in keyed if q.number > start and q.number not in self._answered]
-        return next(iter(same or [q for q in unused if same_question(q.ask, ask, any_text=True)]), None)
+        """The answered question that this call repeats, for an attempt that cannot ask its lab."""
+        return find_repeated(ask, id_, self._task.questions, used=self.answered, start=self._start(resumed).answered)
 
     def proposal(self, content: bytes, calls: int, *, resumed: bool) -> int:
         """The number of a proposal without a key. `calls` counts the attempt's proposals, this one included."""

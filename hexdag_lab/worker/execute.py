@@ -37,14 +37,15 @@ from .calls import (
     with_positional,
 )
 from .cell.capture import Cell, NoCell
-from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend, enter
+from .context import UNCHANGED, Note, RunContext, Say, Skip, Suspend
 from .failures import failure_of
 from .files.watch import Watch
 from .maps.attempt import MapAttempt, earlier_outcomes
+from .maps.identity import ContentIds
 from .maps.outcomes import ItemOutcome
 from .maps.own_agents import with_own_agents
 from .metrics import Metrics
-from .node_calls import recording_calls
+from .node_calls import calls_of, recording_steps
 from .process.awaiting import Awaiting
 from .process.import_clock import ImportClock, clock
 from .process.shared_loop import off_the_loop
@@ -57,6 +58,7 @@ from .safepoint import Displaced, SafePoints, driven
 from .services import Services as Services
 from .showing import SMALL_PREVIEW, Showing
 from .source import SourceText
+from .steps.scope import AttemptSteps, InputIds, StepScope, current_scope
 from .unnamed_code import offer_helpers
 
 
@@ -125,16 +127,18 @@ def execute(
                         points.reach(_saved(state, world), _with_metrics(bookmark, metrics, world))
 
                 asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
+                scope = _node_scope(task, say, world, loaded, classes, upstream)
                 ctx = RunContext(
-                    task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save,
+                    task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save, scope,
                     asked=asked, returns=loaded.out_model, metrics=metrics,
                 )  # fmt: skip
-                with imports, watch, recording_calls(task, say, world, is_private=loaded.preview is False):
+                with imports, watch, recording_steps(scope, world):
                     if task.each is None:
                         value = _called(loaded, task, arguments, ctx, world, watch)
                     else:
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch)
-                took = seconds()
+                took = max(0.0, seconds() - scope.waited())
+                sampled |= scope.attempt.has_used_dry_run  # such a result never becomes the run's
                 files = watch.files()
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
@@ -144,21 +148,36 @@ def execute(
             return NOTHING
         except Suspend as suspend:
             suspended = ms.Suspended(time.time(), task.node, task.fence, seconds(), suspend.proposal, points.saved)
-            say(replace(suspended, asks=suspend.asks, lacks_money=suspend.lacks_money))
+            say(
+                replace(
+                    suspended,
+                    asks=suspend.asks,
+                    lacks_money=suspend.lacks_money,
+                    step=suspend.step,
+                    gave_up=suspend.gave_up,
+                )
+            )
             return NOTHING
         del value, params, arguments, earlier, ctx  # a node may return an input, and `apart` counts references to it
         outcome = _finished(task, made.apart(), took, showing.preview, say, world, sampled, files, showing.output())
         showing.follow(task.node, say)
         return outcome
-    except Displaced:  # the node runs on another worker now, so reports of this attempt do not count
-        return NOTHING
     except BaseException as error:  # the user's code may raise anything
-        if world.withdrawal is not None and world.withdrawal.has_interrupted:
+        if _is_withdrawn(error, world):
             say(ms.Lost(time.time(), task.node, task.fence, "it was withdrawn"))
+            return NOTHING
+        if isinstance(error, Displaced):  # the node runs on another worker now, so reports of this attempt do not count
             return NOTHING
         failure = replace(failure_of(error), output=cell.kept(world.keep))
         say(ms.Failed(time.time(), task.node, task.fence, seconds(), failure, world.worker))
         return NOTHING
+
+
+def _is_withdrawn(error: BaseException, world: Services) -> bool:
+    """Whether an error is only the way in which the pool has stopped the attempt."""
+    if world.withdrawal is None or not world.withdrawal.is_requested:
+        return False
+    return world.withdrawal.has_interrupted or isinstance(error, Displaced)
 
 
 # -- inputs
@@ -241,7 +260,34 @@ def _earlier_metrics(task: Task, world: Services) -> Metrics:
     return Metrics()
 
 
+def _input_ids(
+    task: Task, loaded: Loaded, classes: Classes, upstream: Mapping[str, AttemptOutcome], world: Services
+) -> InputIds:
+    """Identify the inputs by new copies, because the node may have changed its own. Each item adds its value."""
+    own = {name: value for name, value in task.params.items() if name not in TEXT_PARAMS}
+    with made_of(classes):
+        given = _arguments(task, {}, upstream, world), loaded.values(own, classes)
+    source = None if task.each is None else task.each.source
+    ids = ContentIds()
+    return InputIds(
+        *(ids.of([(name, ids.of(each[name])) for name in sorted(each) if name != source]) for each in given)
+    )
+
+
 # -- the call
+
+
+def _node_scope(
+    task: Task, say: Say, world: Services, loaded: Loaded, classes: Classes, upstream: Mapping[str, AttemptOutcome]
+) -> StepScope:
+    def log(text: str) -> None:
+        say(Note(time.time(), task.node, task.fence, text, attempt=task.attempt))
+
+    is_private = loaded.preview is False
+    calls = None if world.answers is None else calls_of(task, say, world, is_private=is_private)
+    read_ids = partial(_input_ids, task, loaded, classes, upstream, world)
+    attempt = AttemptSteps(task, calls, world.withdrawal, classes, read_ids, log, is_private, task.is_exclusive)
+    return StepScope(attempt, world.broker if calls is None else calls.scope)
 
 
 def _called(
@@ -255,7 +301,6 @@ def _called(
     positional, named = with_positional(loaded.fn, task.positional, arguments)
 
     def call(running: RunningCall) -> Any:
-        enter(ctx)
         if loaded.when is not None and not running.result(call_callback(loaded.when, loaded.fn, arguments)):
             raise Skip(skip_reason(loaded.when))
         return running.result(driven(loaded.fn, loaded.fn(*positional, **named), ctx), of_node=True)
@@ -277,7 +322,6 @@ def _mapped(
     offer_helpers(loaded.fn)
 
     def call(running: RunningCall) -> Any:
-        enter(ctx)
         if loaded.when is not None:
             named = named_arguments(loaded, ctx.task, arguments)
             if not running.result(call_condition_of_map(loaded, ctx.task.node, named)):
@@ -296,7 +340,6 @@ def _rescued(loaded: Loaded, task: Task, arguments: dict[str, Any], ctx: RunCont
         raise SchemaError("the new code of this node has no on_error=, which this attempt was to call")
 
     def call(running: RunningCall) -> Any:
-        enter(ctx)
         return running.result(
             call_callback(on_error, loaded.fn, named_arguments(loaded, task, arguments), task.failure)
         )
@@ -311,6 +354,9 @@ def _in_time(
     running = RunningCall(Awaiting(world.seat or SlotClaim(function_of(task)), task.label or task.node, log))
     if world.withdrawal is not None:
         world.withdrawal.watch(running)
+    waited: Callable[[], float] = float
+    if (scope := current_scope()) is not None:
+        scope.attempt.is_own_code, waited = running.is_here, scope.waited
 
     def on_its_thread(running: RunningCall) -> Any:
         if world.threads is not None:
@@ -320,7 +366,9 @@ def _in_time(
     if task.timeout is None:
         return on_its_thread(running)
     importing = imports.seconds if imports else float
-    return call_with_timeout(task.timeout, on_its_thread, world.stray, importing, helper=world.helper, running=running)
+    return call_with_timeout(
+        task.timeout, on_its_thread, world.stray, importing, helper=world.helper, running=running, waited=waited
+    )
 
 
 # -- results

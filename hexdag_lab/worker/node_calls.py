@@ -1,9 +1,9 @@
-"""Connects an attempt's calls of language models to its lab."""
+"""Connects an attempt's steps to its lab."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from hashlib import sha256
 from itertools import count
@@ -12,22 +12,23 @@ from ..core.base.errors import HexdagError
 from ..core.base.safe_text import safe
 from ..core.machine.messages import CallsReported
 from ..core.runs.attempt import Task
-from ..core.runs.model_calls import CallGrant, CallReport, CallSettings, advise_price
+from ..core.runs.model_calls import CallReport, CallSettings, Grants, advise_price
 from ..core.runs.surroundings import RunNotice
 from ..core.runs.value import Kept
 from ..model_calls import tap
 from ..model_calls.attempt_calls import AttemptCalls, LabLink
-from ..model_calls.recorder import recording
-from .context import CodeBlob, Note, Say, stop_if_refused
+from .context import CodeBlob, Note, Say
 from .services import Services
+from .steps.scope import StepScope
+from .steps.waiting import wait_in_place
 
 
 class _Link:
     def __init__(self, task: Task, say: Say, world: Services) -> None:
         self._task, self._say, self._world = task, say, world
-        self._numbers = count(-1, -1)
+        self._numbers = count()
 
-    def report(self, report: CallReport) -> Sequence[CallGrant]:
+    def report(self, report: CallReport) -> Grants:
         task = self._task
         answers = self._world.answers
         number = next(self._numbers)
@@ -37,8 +38,8 @@ class _Link:
         def say() -> None:
             self._say(CallsReported(time.time(), task.node, task.fence, number, report, self._world.worker, fit))
 
-        grants = answers.ask(task.id, number, say)
-        if not isinstance(grants, tuple):
+        grants = answers.ask(task.id, number, say, Grants)
+        if not isinstance(grants, Grants):
             raise HexdagError("the lab is closed")
         return grants
 
@@ -70,24 +71,33 @@ class _Link:
 def calls_of(task: Task, say: Say, world: Services, *, is_private: bool = False) -> AttemptCalls:
     """Return the calls of an attempt whose lab answers."""
     link = _Link(task, say, world)
-    functions = LabLink(link.report, link.store, link.fetch, link.complain, link.show, link.warn_of_price)
+    functions = LabLink(
+        link.report, link.store, link.fetch, link.complain, link.show, link.warn_of_price, wait_in_place
+    )
     settings = task.calls or CallSettings()
     # A trial runs code that nobody has approved yet.
-    return AttemptCalls(settings, functions, is_private=is_private, notes_routes=task.fence > 0)
+    is_in_run = task.fence > 0 and task.confined is None
+    calls = AttemptCalls(settings, functions, is_private=is_private, notes_routes=task.fence > 0, may_wait=is_in_run)
+    calls.may_have_acted = task.effects
+    return calls
 
 
 @contextmanager
-def recording_calls(task: Task, say: Say, world: Services, *, is_private: bool) -> Iterator[None]:
-    """Record the calls of this block. If one is refused, it ends with `Suspend`, whatever its code makes of that."""
-    if world.answers is None:
-        with recording(world.broker):
+def recording_steps(scope: StepScope, world: Services) -> Iterator[None]:
+    """Record the steps of a node. If one has ended the attempt, so does this block, whatever its code makes of that."""
+    attempt, calls = scope.attempt, scope.attempt.calls
+    if calls is not None and world.answers is not None:
+        tap.install()
+        world.answers.listeners[attempt.task.id] = calls.put
+    if world.withdrawal is not None:
+        world.withdrawal.on_request = attempt.note_withdrawn
+    try:
+        with scope.entered():
             yield
-        return
-    tap.install()
-    calls = calls_of(task, say, world, is_private=is_private)
-    with recording(calls.scope):
-        try:
-            yield
-        finally:
+    finally:
+        attempt.read_input_ids, attempt.is_own_code = None, bool  # they would keep the inputs in memory
+        if calls is not None and world.answers is not None:
+            world.answers.listeners.pop(attempt.task.id, None)
+            calls.may_wait = False
             calls.flush()
-            stop_if_refused()
+        scope.raise_if_ended()

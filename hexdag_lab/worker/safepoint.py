@@ -19,15 +19,16 @@ from ..core.base.errors import HexdagError
 from ..core.machine.messages import Checkpointed
 from ..core.runs.attempt import AttemptId, Task
 from ..core.runs.items import ItemReport
-from ..core.runs.model_calls import CallGrant
+from ..core.runs.model_calls import Grants
 from ..core.runs.run import Bookmark
+from ..core.runs.steps import Wake
 from ..core.runs.value import Kept
 
 RETRY_INTERVAL = 0.5  #: seconds without an answer after which a safe point is reported again
 TIMEOUT = 300.0  #: seconds without an answer after which the attempt fails; long, because the store may be unreachable
 
 
-LeaderAnswer = int | tuple[CallGrant, ...]
+LeaderAnswer = int | Grants | Wake
 """The content of an answer: see `Answer`."""
 
 
@@ -39,21 +40,27 @@ class Answers:
     """The lab's answers to the attempts of this process at their safe points; thread-safe."""
 
     def __init__(self) -> None:
-        self._waiting: dict[tuple[AttemptId, int], list[LeaderAnswer]] = {}
+        self._waiting: dict[tuple[AttemptId, type, int], list[LeaderAnswer]] = {}
+        self.listeners: dict[AttemptId, Callable[[Wake], None]] = {}  #: of the attempts that run
         self._changed = threading.Condition()
         self._ended = False
 
     def give(self, attempt: AttemptId, number: int, content: LeaderAnswer) -> None:
         """Answer an attempt at a safe point. Ignored if it does not wait there."""
+        if isinstance(content, Wake):
+            if (listener := self.listeners.get(attempt)) is not None:
+                listener(content)
+            return
+        kind = Grants if isinstance(content, Grants) else int
         with self._changed:
-            answer = self._waiting.get((attempt, number))
+            answer = self._waiting.get((attempt, kind, number))
             if answer is not None:
                 answer.append(content)
                 self._changed.notify_all()
 
-    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None]) -> LeaderAnswer:
-        """Report a safe point repeatedly until there is an answer, and return that; False if there will be none."""
-        key, deadline = (attempt, number), time.monotonic() + TIMEOUT
+    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None], kind: type = int) -> LeaderAnswer:
+        """Report repeatedly until there is an answer of this kind, and return that; False if there will be none."""
+        key, deadline = (attempt, kind, number), time.monotonic() + TIMEOUT
         with self._changed:
             answer = self._waiting[key] = []
         try:
@@ -65,7 +72,7 @@ class Answers:
         finally:
             with self._changed:
                 del self._waiting[key]
-        what = "its calls" if number < 0 else f"safe point {number}"
+        what = "its calls" if kind is Grants else f"safe point {number}"
         text = f"{attempt[1]}: the lab has not journaled {what} within {TIMEOUT:g} s"
         raise HexdagError(f"{text}; check that it is still running")
 

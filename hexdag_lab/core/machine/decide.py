@@ -28,6 +28,7 @@ from .questions.questions import unanswered
 from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
+from .steps import reports, waits
 from .studies import file_data, money, opening, requests, study
 from .trials import trials
 
@@ -64,6 +65,7 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         _HANDLERS[type(message)](step, message)
     if step.state.ledger.open and _may_lose_calls(step, message):
         grants.charge_lost(step, message)
+    waits.follow_up(step, state, message)
     if state.resting:
         _wake_if_needed(step)
     if step.events:
@@ -76,7 +78,7 @@ def _may_lose_calls(step: Step, message: ms.Message) -> bool:
     """Whether an attempt may have ended. A busy map sends many messages that end none."""
     if isinstance(message, ms.Attach | ms.WorkerSeen):
         return True
-    return not all(isinstance(event, ev.CallsReserved | ev.ModelCalled | ev.ItemsReported) for event in step.events)
+    return not all(isinstance(event, waits.ROUTINE) for event in step.events)
 
 
 def _wake_if_needed(step: Step) -> None:
@@ -201,6 +203,13 @@ def _no_study(step: Step, m: ms.Message) -> None:
     step.reply(Refused(f"{step.state.run} is a run, not a study", rule="study", fix="open one with run.improve(…)"))
 
 
+def _suspended(step: Step, m: ms.Suspended) -> None:
+    if m.gave_up:
+        waits.give_up(step, m)
+    else:
+        attempts.suspended(step, m)
+
+
 def _tick(step: Step, m: ms.Tick) -> None:
     if not step.state.resting:
         attempts.retries_due(step)
@@ -264,7 +273,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.HooksReturned: agent_suspension.hooks_returned,
     ms.Reviewed: advice.record_review,
     ms.Called: agent_suspension.called,
-    ms.CallsReported: grants.on_report,
+    ms.CallsReported: reports.on_report,
     ms.ReserveCall: grants.on_agent_intent,
     ms.SetModels: grants.set_models,
     ms.AskRoom: money.tell_room,
@@ -277,7 +286,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Skipped: attempt_failures.skipped,
     ms.Lost: attempt_failures.lost,
     ms.Unbegun: run_control.unbegun,
-    ms.Suspended: attempts.suspended,
+    ms.Suspended: _suspended,
     ms.Checkpointed: maps.at_safe_point,
     ms.ResultKept: attempts.result_kept,
     ms.PreviewMade: attempts.preview_made,

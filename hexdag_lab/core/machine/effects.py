@@ -8,8 +8,9 @@ from ..dag.changeset import Changeset
 from ..dag.dag import Dag
 from ..runs.attempt import Task
 from ..runs.files import Files
-from ..runs.model_calls import CallGrant
+from ..runs.model_calls import CallGrant, Grants
 from ..runs.reuse import Recipe
+from ..runs.steps import Wake
 from ..runs.value import Kept
 from .messages import Message
 
@@ -35,19 +36,24 @@ class Hold(NamedTuple):
 
 class Answer(NamedTuple):
     """Answer an attempt that waits at the safe point of that number. If it may not continue, its node runs
-    elsewhere. For a map, `go_on` is the number of items that it may start. A report of calls gets `grants`."""
+    elsewhere. For a map, `go_on` is the number of items that it may start. Its steps get a `reply` instead."""
 
     worker: str
     node: str
     fence: int
     number: int
     go_on: int
-    grants: tuple[CallGrant, ...] = ()
+    reply: Grants | Wake | None = None
 
     @property
-    def content(self) -> int | tuple[CallGrant, ...]:
+    def content(self) -> int | Grants | Wake:
         """What the attempt gets."""
-        return self.grants if self.number < 0 else self.go_on
+        return self.go_on if self.reply is None else self.reply
+
+    @property
+    def grants(self) -> tuple[CallGrant, ...]:
+        """Those for calls of models."""
+        return self.reply.calls if isinstance(self.reply, Grants) else ()
 
 
 class Forget(NamedTuple):

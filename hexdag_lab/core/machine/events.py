@@ -40,6 +40,12 @@ from .model_calls.events import CallsReserved as CallsReserved
 from .model_calls.events import ModelCalled as ModelCalled
 from .model_calls.events import ModelsSet as ModelsSet
 from .model_calls.events import StudyCharged as StudyCharged
+from .steps.events import ActionsReleased as ActionsReleased
+from .steps.events import NodeParked as NodeParked
+from .steps.events import NodeUnparked as NodeUnparked
+from .steps.events import StepEnded as StepEnded
+from .steps.events import StepReached as StepReached
+from .steps.events import StepsDropped as StepsDropped
 from .studies.events import ColumnDecided as ColumnDecided
 from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
@@ -362,12 +368,14 @@ class NodeStarted(_OfNode):
     Attributes:
         repeat: How often the pool has started this attempt before.
         why: The reason for the repetition.
+        replays: Whether a node with `effects=True` gets its recorded answers. Up to release 0.6, it did not.
     """
 
     fence: int
     worker: str = ""
     why: str = ""
     repeat: int = 0
+    replays: bool = False
 
 
 @record
@@ -876,6 +884,7 @@ AnyEvent = (
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
     | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet
+    | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
     | AdviceGiven | StudySlept | ExperimenterCharged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
@@ -891,6 +900,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
+    ActionsReleased, NodeParked, NodeUnparked, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,

@@ -45,6 +45,8 @@ from .proposals.evolve_versions import version_committed
 from .proposals.tool_ledger import ToolLedger, accounts_of
 from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, results_sought, tried
 from .state import RunState, Version
+from .steps.evolve_restarts import RESTARTS
+from .steps.evolve_steps import STEPS, without_ended_waits
 from .studies.evolve_studies import STUDIES
 
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
@@ -55,6 +57,10 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
     changed = _EVOLVERS[type(event)](state, event)
     if (follow_up := CALL_FOLLOW_UPS.get(type(event))) is not None:
         changed = follow_up(state, changed, event)
+    if (count_restart := RESTARTS.get(type(event))) is not None:
+        changed = count_restart(state, changed, event)
+    if (changed.steps.parked or changed.steps.given_up) and changed.nodes is not state.nodes:
+        changed = without_ended_waits(changed)
     if changed.moves:
         changed = on_their_way(changed)
     if changed.claims:
@@ -63,7 +69,7 @@ def evolve(state: RunState, event: ev.AnyEvent) -> RunState:
         changed = with_freed(state, changed, event)
     if changed.cleanups:
         changed = cleanup_ready(changed)
-    works = changed.outstanding > 0 and changed.status is RunStatus.RUNNING
+    works = changed.at_work > 0 and changed.status is RunStatus.RUNNING
     if works is (changed.since is None):  # a budget's time does not count while people think
         changed = clocked(changed, event.at, event.at if works else None)
     hookable = event.seq if is_hooked(changed, event) else state.hookable
@@ -406,7 +412,7 @@ def _missing(state: RunState, e: ev.AnswerMissing) -> RunState:
 
 
 def _with_question(state: RunState, question: Question) -> RunState:
-    return state._replace(questions=FrozenDict({**state.questions, question.id: question}))
+    return state._replace(questions=state.questions.set(question.id, question))
 
 
 # -- trials
@@ -485,6 +491,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.VersionCommitted: version_committed,
     **AGENTS,
     **CALLS,
+    **STEPS,
     **HOLDS,
     **PROPOSALS,
     ev.QuestionAsked: _asked,

@@ -127,7 +127,7 @@ def _counts(state: RunState) -> Iterator[str]:
             yield f"{name}: unmet is {rec.unmet}"
         if rec.unsent != sum(not up.passed and not up.submitted for up in ups):
             yield f"{name}: unsent is {rec.unsent}"
-    if (state.since is None) == (state.status is RunStatus.RUNNING and state.outstanding > 0):
+    if (state.since is None) == (state.status is RunStatus.RUNNING and state.at_work > 0):
         yield "the budget's clock must run just while attempts are in the pool and the run is not paused"
     if state.short is not None and state.status is RunStatus.RUNNING:
         yield "the run lacks budget, but is not paused"

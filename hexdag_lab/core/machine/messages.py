@@ -30,6 +30,7 @@ from ..runs.region import Reach
 from ..runs.reuse import Found
 from ..runs.run import Bookmark, Failure, Outcome
 from ..runs.sandbox import Denial, Measure
+from ..runs.steps import StepIntent
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
 from ..studies.plan_parts import HoldoutUses
@@ -526,20 +527,23 @@ class Suspended(_OfAttempt):
     """An attempt ended to wait for a proposal, or for an answer to its question `asks`; the id is that of either.
 
     `saved`: the state that the node gets back when it is called again.
-    `lacks_money`: why a call of a model was refused, if that is what it waits for."""
+    `lacks_money`: why a call of a model was refused, if that is what it waits for.
+    `step`: its question as a step.  `gave_up`: why it has stopped to wait in place."""
 
     seconds: float
     proposal: str
     saved: Kept | None = None
     asks: Ask | None = None
     lacks_money: str = ""
+    step: StepIntent | None = None
+    gave_up: str = ""
 
 
 @record
 class CallsReported(_OfAttempt):
-    """A running attempt announces calls of models, reports those that have ended, and waits for the answer.
+    """A running attempt announces steps, reports those that have ended, and waits for the answer.
 
-    number  counts these reports down from -1, so that they are no safe points
+    number  counts these reports
     fit     in a study, the name of the fresh fit that the attempt belongs to
     room    in a study, all that the run's budget leaves for its calls;  run_holds_money  whether that may yet grow
     """

@@ -30,6 +30,7 @@ from ..votes.policy import Electorate, Policy, Verdict
 from ..votes.trust import Trust
 from .model_calls.ledger import CallLedger
 from .proposals.tool_ledger import ToolLedger
+from .steps.record import StepRecord
 from .studies.state import StudyState
 
 
@@ -150,7 +151,7 @@ class RunState(NamedTuple):
     study        makes this the unlisted run of a study
     fence        the number after which the attempts of its nodes count;  produced  the bytes of all their results
     defined_in   the path of the script, module or notebook that defines its graph; empty if it is not known
-    ledger       its calls of language models
+    ledger       its calls of language models;  steps  what its scopes have done, and what they wait for
     """
 
     run: str = ""
@@ -204,7 +205,7 @@ class RunState(NamedTuple):
     finished: bool = False
     lost: FrozenDict[int] = FrozenDict()
     unstored: tuple[tuple[str, int, int], ...] = ()
-    questions: FrozenDict[Question] = FrozenDict()
+    questions: Overlay[Question] = Overlay({})
     trials: FrozenDict[Trial] = FrozenDict()
     cleanups: FrozenDict[str] = FrozenDict()
     ending: Ending | None = None
@@ -214,6 +215,7 @@ class RunState(NamedTuple):
     defined_in: str = ""
     holds: tuple[AgentHold, ...] = ()
     ledger: CallLedger = CallLedger()
+    steps: StepRecord = StepRecord()
 
     @property
     def started(self) -> bool:
@@ -223,6 +225,11 @@ class RunState(NamedTuple):
     def resting(self) -> bool:
         """Whether nothing is left to do. It wakes when something changes, unless it is `finished`."""
         return self.status in RESTING
+
+    @property
+    def at_work(self) -> int:
+        """The attempts in the pool, without those that only wait for people or money."""
+        return self.outstanding - len(self.steps.parked)
 
     @property
     def over(self) -> bool:
@@ -269,15 +276,13 @@ class RunState(NamedTuple):
 
     def open_questions(self) -> Iterator[Question]:
         """Questions that a node waits for, the first first."""
-        for question in sorted(self.questions.values(), key=lambda q: q.number):
-            rec = self.nodes.get(question.node)
-            if (
-                rec is not None
-                and rec.state is NodeState.SUSPENDED
-                and rec.waits_for == question.id
-                and not question.by
-            ):
-                yield question
+        ids = set(self.steps.waits.values())
+        for id_, names in self.waiters.items():
+            records = filter(None, map(self.nodes.get, names))
+            if any(rec.state is NodeState.SUSPENDED and rec.waits_for == id_ for rec in records):
+                ids.add(id_)
+        asked = filter(None, map(self.questions.get, ids))
+        return iter(sorted((question for question in asked if not question.by), key=lambda question: question.number))
 
     def undecided(self, hold: AgentHold) -> list[Proposal]:
         """The proposals whose decision a hold waits for."""

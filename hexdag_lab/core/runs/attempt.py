@@ -13,6 +13,7 @@ from .items import Each
 from .model_calls import DEFAULT_MODELS, AgentLimits, CallSettings, Models
 from .run import Bookmark, Failure
 from .sandbox import Confined
+from .steps import EarlierSteps
 from .value import Kept
 
 AttemptId = tuple[str, str, int]
@@ -83,6 +84,8 @@ class Task(NamedTuple):
     memory: int = 0  # the bytes that its worker should be allowed; it runs on a smaller one only if there is no other
     each: Each | None = None  # for a map
     calls: CallSettings | None = None  # None: the defaults
+    steps: EarlierSteps | None = None  # None: its node has neither acted nor asked
+    is_exclusive: bool = False  # it holds a lease
 
     @property
     def id(self) -> AttemptId:

@@ -18,6 +18,7 @@ from ..base.frozen import FrozenDict
 from ..base.wording import counted
 from ..base.wording import dollars as dollars
 from ..dag.options import exact
+from .steps import NO_STEPS, StepGrant, StepPlace, StepReport
 from .value import Kept
 
 FREE = Fraction(0)
@@ -143,6 +144,7 @@ class CallIntent:
         tokens: The most that it is expected to take of that agent's `limits`.
         most_tokens: Those behind `amount`, in and out.
         least: If it sets no token limit, about what its prompt costs.
+        place: The pass that makes it; None outside of one. `step` is its key there.
     """
 
     id: str
@@ -159,6 +161,8 @@ class CallIntent:
     limits: AgentLimits = AgentLimits()
     most_tokens: tuple[int, int] = (0, 0)
     least: Fraction | None = None
+    place: StepPlace | None = None
+    step: str = ""
 
 
 @record
@@ -188,6 +192,7 @@ class CallReceipt:
         rates: Dollars for a million tokens, in and out, if the response has shown others than those of `model`.
         cached_tokens: Those of `input_tokens` that were read from the provider's cache.
         reasoning_tokens: Those of `output_tokens` that the model has thought with.
+        tools: The names of the tools that the answer asks for.
     """
 
     id: str
@@ -211,6 +216,7 @@ class CallReceipt:
     rates: tuple[Fraction, Fraction] | None = None
     cached_tokens: int = 0
     reasoning_tokens: int = 0
+    tools: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.price is not None and self.price < 0:
@@ -229,12 +235,14 @@ class CallReport:
     Attributes:
         unsent: The ids of announced calls that were given up before they were sent.
         routes: Those that the attempt has not reported yet.
+        steps: Its tool calls and questions.
     """
 
     intents: tuple[CallIntent, ...] = ()
     receipts: tuple[CallReceipt, ...] = ()
     unsent: tuple[str, ...] = ()
     routes: tuple[ModelRoute, ...] = ()
+    steps: StepReport = NO_STEPS
 
 
 GrantKind = Literal["send", "replay", "wait", "refuse"]
@@ -251,6 +259,13 @@ class CallGrant(NamedTuple):
     kind: GrantKind
     recorded: CallReceipt | None = None
     why: str = ""
+
+
+class Grants(NamedTuple):
+    """The reply to a report: a grant for each of its intents, in their order."""
+
+    calls: tuple[CallGrant, ...] = ()
+    steps: tuple[StepGrant, ...] = ()
 
 
 @record
@@ -291,6 +306,7 @@ class CallReservation:
         failures: How often the node and the item have failed before.
         replays: The id of the call whose answer it gets.
         tokens: Those that are set aside of an agent's limit.
+        place: As in its intent, and so is `step`.
     """
 
     id: str
@@ -304,6 +320,8 @@ class CallReservation:
     failures: tuple[int, int] = (0, 0)
     replays: str = ""
     tokens: int = 0
+    place: StepPlace | None = None
+    step: str = ""
 
 
 check_nested(AgentLimits, CallIntent, CallReceipt, CallReport, CallText, ModelRoute)

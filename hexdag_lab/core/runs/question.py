@@ -6,6 +6,7 @@ Answers travel as JSON text. They are one of some options, or have the form of a
 from __future__ import annotations
 
 import json
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from ..base.codec import record
@@ -13,6 +14,7 @@ from ..base.limits import MOST_ANSWER
 from ..base.wording import shortened
 
 MOST_FAULTS = 5  #: that a refusal names
+WAS_DONE, RUN_AGAIN = "it was done", "run it again"  #: the options of a question about an action
 
 
 @record
@@ -24,6 +26,8 @@ class Ask:
     default  what counts if nobody has answered after `seconds`, as shown to people; None: it waits
     why      why it asks once more: what was wrong with the last answer
     key      the name that the node has given the question, if any
+    item     in a map, the position or key of the item that asks;  needs_person  no agent may answer
+    takes_result  an answer may also be {"it was done": the result of the action}
     """
 
     text: str
@@ -34,6 +38,9 @@ class Ask:
     seconds: float | None = None
     why: str = ""
     key: str = ""
+    item: Any = None
+    needs_person: bool = False
+    takes_result: bool = False
 
 
 @record
@@ -68,6 +75,33 @@ def same_question(one: Ask, other: Ask, *, any_text: bool = False) -> bool:
     )
 
 
+def find_repeated(
+    ask: Ask, id_: str, earlier: Sequence[Question], *, used: Collection[int], start: int
+) -> Question | None:
+    """Return the earlier question that a scope repeats; None if it asks a new one.
+
+    Their order does not identify questions: a node that continues from a checkpoint skips some, and a retry may ask
+    something else. So they are matched by content, and the order only decides between equal ones.
+
+    Args:
+        id_: The id that the question gets if it is new.
+        used: The numbers of the questions that this pass has repeated.
+        start: The number of the last question before the checkpoint from which it continues.
+    """
+    if ask.key:
+        keyed = [q for q in earlier if q.ask.key == ask.key or q.id == id_]  # earlier releases: by id
+        same = [q for q in keyed if same_question(q.ask, ask)]
+        unused = [q for q in keyed if q.number > start and q.number not in used]
+        return next(iter(same or [q for q in unused if same_question(q.ask, ask, any_text=True)]), None)
+    same = [q for q in earlier if not q.ask.key and same_question(q.ask, ask)]
+    unused = [q for q in same if q.number not in used]
+    if later := [q for q in unused if q.number > start]:
+        return later[0]
+    # A question at the top of the function is reached on every call, before those that follow the checkpoint.
+    at_the_top = len(same) == 1 and all(number <= start for number in used)
+    return unused[0] if unused and at_the_top else None
+
+
 def misfit(ask: Ask, text: str) -> str:
     """Why an answer, as JSON text, does not fit a question; empty if it does."""
     if len(text) > MOST_ANSWER:
@@ -76,6 +110,8 @@ def misfit(ask: Ask, text: str) -> str:
         value = json.loads(text)
     except (ValueError, RecursionError) as error:
         return f"it is not JSON: {error}"
+    if ask.takes_result and isinstance(value, dict) and list(value) == [WAS_DONE]:
+        return ""
     if ask.options:
         fits = any(type(option) is type(value) and option == value for option in ask.options)
         return "" if fits else f"{shortened(repr(value), 60)} is none of {', '.join(map(str, ask.options))}"

@@ -53,7 +53,7 @@ NODE_TRANSITIONS: dict[NodeState, frozenset[NodeState]] = {
     N.WAITING: frozenset({N.READY, N.RUNNING, N.SUCCEEDED, N.FAILED, N.BLOCKED, N.CANCELLED, N.SKIPPED}),
     N.READY: frozenset({N.WAITING, N.RUNNING, N.SUSPENDED, N.SUCCEEDED, N.FAILED, N.BLOCKED, N.CANCELLED, N.SKIPPED}),
     N.RUNNING: frozenset({N.READY, N.WAITING, N.SUSPENDED, N.SUCCEEDED, N.FAILED, N.BLOCKED, N.CANCELLED, N.SKIPPED}),
-    N.SUSPENDED: frozenset({N.READY, N.WAITING, N.SUCCEEDED, N.BLOCKED, N.CANCELLED, N.SKIPPED}),
+    N.SUSPENDED: frozenset({N.READY, N.WAITING, N.RUNNING, N.SUCCEEDED, N.FAILED, N.BLOCKED, N.CANCELLED, N.SKIPPED}),
     N.SUCCEEDED: frozenset({N.READY, N.WAITING, N.FAILED, N.BLOCKED, N.SKIPPED}),
     N.FAILED: frozenset({N.READY, N.WAITING, N.SUCCEEDED, N.BLOCKED}),
     N.BLOCKED: frozenset({N.READY, N.WAITING, N.SUCCEEDED, N.SKIPPED}),
@@ -199,6 +199,11 @@ class NodeRecord(NamedTuple):
         """Whether an execution of one of its last submissions has not been counted yet."""
         known, back = (*self.earlier, self.begun), self.fence - fence
         return 0 <= back < len(known) and repeat >= known[-1 - back]
+
+    @property
+    def is_under_way(self) -> bool:
+        """Whether an attempt runs, or waits in place."""
+        return self.state is N.RUNNING or (self.state is N.SUSPENDED and self.submitted)
 
     @property
     def why_stale(self) -> str:

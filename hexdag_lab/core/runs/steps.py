@@ -62,6 +62,7 @@ class StepIntent:
         is_cut: Whether `arguments` has only the beginning of long values.
         code: Identifies the code of the tool.
         inputs: Identifies the inputs of the scope.
+        params: Identifies the parameters of its node; empty if they can reach the tool only as its arguments.
         is_private: Whether its node has `preview=False`.
         is_unreadable: Whether the worker has failed to read the recorded result.
         is_quiet: Whether the other tasks of its scope have had time to repeat their steps.
@@ -79,6 +80,7 @@ class StepIntent:
     is_cut: bool = False
     code: str = ""
     inputs: str = ""
+    params: str = ""
     needs_vote: bool = False
     is_idempotent: bool = False
     is_private: bool = False
@@ -87,6 +89,11 @@ class StepIntent:
     gone_items: tuple[str, ...] = ()
     ask: Ask | None = None
     ends_attempt: bool = False
+
+    def has_inputs_of(self, other: StepIntent) -> bool:
+        """Whether both are about the same case."""
+        has_other_params = self.params and other.params and self.params != other.params
+        return self.inputs == other.inputs and not has_other_params
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)

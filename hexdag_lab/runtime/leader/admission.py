@@ -22,6 +22,7 @@ from ...core.machine.proposals.signatures import Signable
 from ...core.machine.state import RunState
 from ...core.proposals.steer import Move
 from ...core.runs.items import ItemReport
+from ...core.runs.steps import StepEnd
 from ...core.runs.value import Kept
 from ...worker.context import CodeBlob
 from ...worker.failures import with_sources
@@ -54,11 +55,21 @@ def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, 
             return replace(message, saved=shipping.seal(message.saved))
         case ms.Checkpointed(items=ItemReport(outcomes=Kept() as outcomes) as report):
             return replace(message, items=replace(report, outcomes=shipping.seal(outcomes)))
+        case ms.CallsReported() if message.report.steps.ends:
+            steps = message.report.steps
+            ends = tuple(_sealed(end, shipping) for end in steps.ends)
+            return replace(message, report=replace(message.report, steps=replace(steps, ends=ends)))
         case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
             return _signed(replace(message, changeset=shipping.sign(message.changeset)), state, item, keys)
         case ms.Propose() | ms.CastBallot() | ms.AnswerQuestion() | ms.TryOut() | ms.SubmitExperiment():
             return _signed(message, state, item, keys)
     return message
+
+
+def _sealed(end: StepEnd, shipping: Shipping) -> StepEnd:
+    if end.outcome.value is None:
+        return end
+    return replace(end, outcome=replace(end.outcome, value=shipping.seal(end.outcome.value)))
 
 
 def _signed(message: Signable, state: RunState, item: Item, keys: Keys) -> ms.Message | Refused:

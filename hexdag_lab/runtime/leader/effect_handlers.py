@@ -22,7 +22,9 @@ from ...core.machine.events import AnyEvent, NodeKept
 from ...core.machine.state import RunState
 from ...core.runs.attempt import Task
 from ...core.runs.files import Site
+from ...core.runs.model_calls import Grants
 from ...core.runs.run import NodeRecord, NodeState
+from ...core.runs.steps import StepGrant
 from ...ports import ListedBlobs, Pool
 from ...worker.failures import failure_of
 from ..agents.agent_runner import AgentRunner
@@ -90,7 +92,7 @@ class EffectHandlers:
                 case ef.Hold():
                     await self._pool.hold(run, effect.attempts)
                 case ef.Answer():
-                    await self._pool.answer(run, effect)
+                    await self._pool.answer(run, self._checked(effect))
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
                 case ef.Discard():
@@ -99,6 +101,20 @@ class EffectHandlers:
                     await self._look_up(run, effect)
         except Exception:  # a pool is the edge of the world
             _log.exception("run %s: %s could not be done", run, type(effect).__name__)
+
+    def _checked(self, answer: ef.Answer) -> ef.Answer:
+        """A worker unpickles the result of a tool, so that has to carry the lab's key."""
+        if not isinstance(answer.reply, Grants) or not answer.reply.steps:
+            return answer
+        return answer._replace(reply=answer.reply._replace(steps=tuple(map(self._checked_grant, answer.reply.steps))))
+
+    def _checked_grant(self, grant: StepGrant) -> StepGrant:
+        if grant.outcome is not None and grant.outcome.value is not None:
+            try:
+                self._shipping.key.check_value(grant.outcome.value, "the recorded result of a tool")
+            except HexdagError as error:
+                return StepGrant("refuse", why=str(error))
+        return grant
 
     async def _end(self, run: str, state: RunState) -> None:
         """Let the pool delete the data of a resting run, except for results that exist nowhere else."""

@@ -21,6 +21,7 @@ from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, Services
 from ..process.slots import POLL_INTERVAL, SlotClaim, Slots, function_of
 from ..process.withdrawal import Withdrawal
+from ..steps.tool import only_runs_nodes
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 from . import internals
@@ -144,6 +145,8 @@ class AttemptRunner:
         if task.confined is not None:
             return self._confined(task, code, say, surroundings)
         assert world.seat is not None
+        if not labs_here:
+            only_runs_nodes.set()
         scope = f"{self._topic}/{task.run}"
         files = modules_in(code)
         wanted = self._wanted(surroundings)

@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import json
 import time
-from collections.abc import Coroutine, Iterable, Mapping
-from contextlib import closing, suppress
+from collections import deque
+from collections.abc import Coroutine, Mapping
+from contextlib import suppress
 from functools import partial
-from itertools import count
 from typing import Any
 
 from ...core.base.errors import HexdagError
+from ...core.base.field_types import builtin
 from ...core.runs.items import Each, ItemReport
 from ...core.runs.run import is_final, retry_delay
 from ...core.runs.value import Kept
@@ -23,9 +24,11 @@ from ..files.audit_hook import Accesses
 from ..results import stored, values
 from ..safepoint import Displaced, SafePoints
 from ..services import Services
+from ..steps.scope import current_scope
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .identity import ContentIds
 from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
+from .places import Places
 from .reporter import ItemReporter, Pending
 from .source import source_of
 from .threads import Threads
@@ -86,12 +89,18 @@ class MapAttempt:
             accesses.add_files_read(outcome.files)
         self._unreported: EndedItems | None = dict(self._ended)  # the kept ones, until the first report
 
+        node_scope = current_scope()
+        assert node_scope is not None
+        self._steps = node_scope.attempt
+        self._steps.gone_items = self._gone_items(earlier)
         self._threads = Threads()
         self._caller = ItemCaller(
             loaded,
             task.each,
             ctx,
             arguments=lambda item: {**others, parameter: item.value},
+            node_scope=node_scope,
+            on_pass=lambda item, activity: self._places.watch(item.position, activity),
             threads=self._threads,
             accesses=accesses,
             world=world,
@@ -106,8 +115,18 @@ class MapAttempt:
         if self._is_heard:
             scope = ids.of([self._each.code, *[(name, ids.of(others[name])) for name in sorted(others)]])
             item_ids = ids.of_items(values)
-        items = [MapItem(place, self._source.key(place), item_ids[place], value) for place, value in enumerate(values)]
+        keys = self._source.keys
+        records = item_ids if keys is None else [ids.of(builtin(key)) for key in keys]
+        items = [MapItem(at, self._source.key(at), item_ids[at], value, records[at]) for at, value in enumerate(values)]
         return scope, items
+
+    def _gone_items(self, earlier: Mapping[str, ItemOutcome]) -> tuple[str, ...]:
+        """Return the items that have acted and are gone, if there are new ones that could be the same cases."""
+        acted = self._steps.earlier.acted
+        gone = acted.difference(item.scope for item in self._items)
+        has_keys = self._source.keys is not None
+        new = (item for item in self._items if item.scope not in acted and (has_keys or item.id not in earlier))
+        return tuple(sorted(gone)) if gone and next(new, None) is not None else ()
 
     def result(self) -> list[Any] | dict[Any, Any]:
         """Return the results of all items, after `run`.
@@ -125,45 +144,78 @@ class MapAttempt:
     async def run(self) -> None:
         """Run the items that have no outcome yet, until all have one or the lab stops the map."""
         todo = [item for item in self._items if item.position not in self._ended]
-        reporter = ItemReporter(self._send, len(todo), is_costly=self._each.is_costly)
-        if not self._is_heard:
-            reporter.allow_all()
-        with closing(self._threads):
-            await _together(reporter.run(), self._run_all(todo, reporter))
+        calls = self._steps.calls
+        look_at_waits = (lambda: None) if calls is None else calls.look_at_waits
+        self._reporter = ItemReporter(self._send, len(todo), is_costly=self._each.is_costly, on_saved=look_at_waits)
+        self._places = Places(self._at_once, on_change=look_at_waits, on_asking=self._resume)
+        self._has_changed = asyncio.Event()
+        if calls is None:
+            self._reporter.allow_all()
+        else:
+            calls.waits.of_map = self
+        try:
+            await _together(self._reporter.run(), self._run_all(deque(todo)))
+        finally:
+            self._threads.close()
+            if calls is not None:
+                calls.waits.of_map = None
 
-    async def _run_all(self, todo: Iterable[MapItem], reporter: ItemReporter) -> None:
-        places = asyncio.Semaphore(self._at_once)
+    async def _run_all(self, todo: deque[MapItem]) -> None:
         async with asyncio.TaskGroup() as running:
-            for item in todo:
-                await places.acquire()
-                if reporter.is_stopping:
-                    places.release()
-                    break
-                running.create_task(self._run_item(item, reporter, places))
-        reporter.close()
+            while (may_start := bool(todo) and not self._reporter.is_stopping) or self._places.has_items:
+                if may_start:
+                    item = todo.popleft()
+                    await self._places.take(item.position)
+                    running.create_task(self._run_item(item, todo))
+                else:
+                    self._has_changed.clear()
+                    await self._has_changed.wait()
+        if self._steps.signal is not None:  # the lab must not take the end of the attempt for a pause
+            raise self._steps.signal
+        self._reporter.close()
 
-    async def _run_item(self, item: MapItem, reporter: ItemReporter, places: asyncio.Semaphore) -> None:
-        """Run an item to its end. It holds one of the `places`, and gives it up while it waits for a retry."""
-        each = self._each
-        for failures in count():
-            if not await reporter.may_start(item.position):
-                break
+    async def _run_item(self, item: MapItem, todo: deque[MapItem]) -> None:
+        if not await self._run_with_retries(item):
+            todo.appendleft(item)
+        self._places.end(item.position)
+        self._has_changed.set()
+
+    async def _run_with_retries(self, item: MapItem) -> bool:
+        """Return whether an item has ended. It has a place, and gives it up while it waits for a retry."""
+        each, reporter, places = self._each, self._reporter, self._places
+        failures = 0
+        while await reporter.may_start(item.position):
             began = time.perf_counter()
             outcome = await self._caller.call(item, failures)
             failure = None if outcome is None else outcome.failure
             if failure is not None and failures < each.retries and not is_final(failure, each.retry_on):
-                places.release()
-                await reporter.back_off(retry_delay(failure, each.backoff, failures + 1))
-                await places.acquire()
+                failures += 1
+                places.release(item.position)
+                await reporter.back_off(retry_delay(failure, each.backoff, failures))
+                await places.take(item.position)
                 continue
             if failure is not None:
                 outcome = await self._caller.rescue(item, failures, failure)
             if outcome is None:
                 reporter.stop()
-            else:
-                reporter.end(item.position, outcome, time.perf_counter() - began)
-            break
-        places.release()
+                return False
+            reporter.end(item.position, outcome, time.perf_counter() - began)
+            return True
+        return False
+
+    # -- waits
+
+    def is_idle(self) -> bool:
+        return self._places.is_idle() and not self._reporter.has_unsaved_items
+
+    def note_resumed(self) -> None:
+        if self._places.has_waits:
+            self._places.call_soon(self._resume)
+
+    def _resume(self) -> None:
+        if self._steps.signal is None:
+            self._reporter.resume()
+            self._has_changed.set()
 
     # -- reports
 

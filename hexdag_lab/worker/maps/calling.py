@@ -4,28 +4,34 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
 from contextvars import copy_context
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...core.base.errors import UnboundParameter
+from ...core.base.errors import NoRetry, UnboundParameter
 from ...core.base.wording import listed
 from ...core.dag.wiring import no_item_parameter
 from ...core.runs.items import Each
 from ...core.runs.run import Failure
-from ...model_calls.recorder import current_recorder, recording
+from ...model_calls.tickets import Activity
 from ...pickling.ship import Loaded, is_async
 from ..agent_node import Given
 from ..calls import call_callback, named_arguments, validated_input, validated_output, with_positional
-from ..context import RunContext, enter
+from ..context import RunContext
 from ..failures import failure_of
 from ..files.audit_hook import Accesses
 from ..process.timeout import RunningCall, call_with_timeout
 from ..services import Services
+from ..steps.scope import StepScope
+from .identity import UNSTABLE
 from .outcomes import ItemOutcome, MapItem, key_text
 from .threads import Threads
+
+Clock = Callable[[], float]
+"""Returns the seconds for which an item has waited for people or money."""
 
 
 def item_parameter(loaded: Loaded, node: str, source: str, others: Mapping[str, Any]) -> str:
@@ -54,6 +60,7 @@ class ItemCaller:
 
     Args:
         arguments: Returns the arguments of the function for an item.
+        on_pass: Called when an item begins a pass.
         accesses: Those of the attempt, which get the files of each item.
     """
 
@@ -64,13 +71,15 @@ class ItemCaller:
         ctx: RunContext,
         *,
         arguments: Callable[[MapItem], dict[str, Any]],
+        node_scope: StepScope,
+        on_pass: Callable[[MapItem, Activity], None],
         threads: Threads,
         accesses: Accesses,
         world: Services,
     ) -> None:
         self._loaded, self._timeout, self._ctx, self._task = loaded, each.timeout, ctx, ctx.task
         self._arguments, self._threads, self._accesses = arguments, threads, accesses
-        self._world = world
+        self._world, self._node_scope, self._on_pass = world, node_scope, on_pass
 
     async def call(self, item: MapItem, failures: int) -> ItemOutcome | None:
         """Call the function for an item that has failed this many times. Return None if it has to wait for money."""
@@ -109,23 +118,34 @@ class ItemCaller:
         *,
         is_rescue: bool = False,
     ) -> ItemOutcome | None:
-        of_node = current_recorder()
-        label = item.key if type(item.key) in (int, str) else key_text(item.key)
-        # In a sandbox, items have no ids.
-        recorder = of_node and of_node.of_item(label, item.id or str(item.position), failures + is_rescue)
-        with recording(recorder):
-            outcome = await self._call_item(item, failures, call, on_loop)
-        return None if recorder and recorder.refusal else outcome
-
-    async def _call_item(
-        self, item: MapItem, failures: int, call: Callable[[dict[str, Any]], Any], on_loop: bool
-    ) -> ItemOutcome:
+        scope = self._scope_of(item, failures + is_rescue)
         arguments = self._arguments(item)
-        enter(self._ctx.of_item(item.key, arguments, failures))
+        self._ctx.of_item(item.key, arguments, failures, scope)
+        with scope.entered():
+            outcome = await self._call_item(partial(call, arguments), on_loop, scope.waited)
+        if scope.attempt.signal is not None or (scope.recorder is not None and scope.recorder.refusal):
+            return None
+        if scope.error is not None:
+            return ItemOutcome("failed", failure=failure_of(NoRetry(scope.error)))
+        return outcome
+
+    def _scope_of(self, item: MapItem, failures: int) -> StepScope:
+        node = self._node_scope
+        label = item.key if type(item.key) in (int, str) else key_text(item.key)
+        if node.calls is None:  # in a sandbox, items have no ids
+            return StepScope(node.attempt, node.recorder and node.recorder.of_item(label, str(item.position), failures))
+        calls = node.calls.of_item(label, item.id, failures, scope=item.scope)
+        self._on_pass(item, calls)
+        if item.scope.startswith(UNSTABLE):
+            return StepScope(node.attempt, calls, item_content=None)
+        content = "" if item.id.startswith(UNSTABLE) else item.id.partition(".")[0]
+        return StepScope(node.attempt, calls, item_content=content)
+
+    async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: Clock) -> ItemOutcome:
         accesses = Accesses(own_process=False)
         try:
             with accesses:
-                value = await self._result(partial(call, arguments), on_loop)
+                value = await self._result(call, on_loop, waited)
             value = validated_output(self._loaded, self._task, value)
         except BaseException as error:  # the user's code may raise anything
             if _is_cancelled():
@@ -135,20 +155,20 @@ class ItemCaller:
             self._accesses.add(accesses)
         return ItemOutcome("done", value, files=accesses.files_read())
 
-    async def _result(self, call: Callable[[], Any], on_loop: bool) -> Any:
+    async def _result(self, call: Callable[[], Any], on_loop: bool, waited: Clock) -> Any:
         if on_loop:
-            return await self._in_time(call())
+            return await self._in_time(call(), waited)
         running = RunningCall()
         try:
-            value = await self._threads.call(partial(self._on_thread, call, running))
+            value = await self._threads.call(partial(self._on_thread, call, running, waited))
         except asyncio.CancelledError:
             running.withdraw()
             raise
         if inspect.isawaitable(value):
-            return await self._in_time(value)
+            return await self._in_time(value, waited)
         return value
 
-    def _on_thread(self, call: Callable[[], Any], running: RunningCall) -> Any:
+    def _on_thread(self, call: Callable[[], Any], running: RunningCall, waited: Clock) -> Any:
         in_context = copy_context().run
 
         def call_with_limits(running: RunningCall) -> Any:
@@ -158,20 +178,42 @@ class ItemCaller:
 
         if self._timeout is None:
             return call_with_limits(running)
-        return call_with_timeout(self._timeout, call_with_limits, self._world.stray, running=running)
+        return call_with_timeout(self._timeout, call_with_limits, self._world.stray, running=running, waited=waited)
 
-    async def _in_time(self, awaitable: Awaitable[Any]) -> Any:
+    async def _in_time(self, awaitable: Awaitable[Any], waited: Clock) -> Any:
         if self._timeout is None:
             return await awaitable
         try:
-            async with asyncio.timeout(self._timeout) as limit:
-                value = await awaitable
+            async with asyncio.timeout(None) as limit:
+                with _expiring(limit, self._timeout, waited):
+                    value = await awaitable
         except TimeoutError:
             if not limit.expired():  # the user's own
                 raise
         if limit.expired():  # also if the item has swallowed its cancellation
             raise TimeoutError(f"no result after {self._timeout:g} s; it was stopped")
         return value
+
+
+@contextmanager
+def _expiring(limit: asyncio.Timeout, seconds: float, waited: Clock) -> Iterator[None]:
+    """Let a limit expire after some seconds, without those of waits."""
+    loop = asyncio.get_running_loop()
+    end = loop.time() + seconds - waited()
+
+    def look() -> None:
+        nonlocal timer
+        left = end + waited() - loop.time()
+        if left > 0:
+            timer = loop.call_later(left, look)
+        else:
+            limit.reschedule(loop.time())
+
+    timer = loop.call_later(seconds, look)
+    try:
+        yield
+    finally:
+        timer.cancel()
 
 
 def _is_cancelled() -> bool:

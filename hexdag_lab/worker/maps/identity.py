@@ -18,6 +18,7 @@ from ...core.dag.code.identity.content_digest import ContentDigest
 from ...core.dag.code.identity.reading import Reading
 
 ID_LENGTH = 32  #: hexadecimal digits
+UNSTABLE = "?"  #: begins the id of a value that is equal to no other
 
 
 class ContentIds:
@@ -31,7 +32,7 @@ class ContentIds:
         try:
             return self._digest(value).hex()[:ID_LENGTH]
         except Exception:  # pickling runs the code of any class
-            return secrets.token_hex(ID_LENGTH // 2)
+            return UNSTABLE + secrets.token_hex(ID_LENGTH // 2)
 
     def of_items(self, values: Iterable[Any]) -> list[str]:
         """Return an id for each item: its content, and its count among equal ones."""

@@ -27,12 +27,15 @@ _SHORT.maxlevel = 3
 
 
 class MapItem(NamedTuple):
-    """One item of a map. `key` is its key in a dict, or else its position; `id` identifies it across attempts."""
+    """One item of a map. `key` is its key in a dict, or else its position; `id` identifies it across attempts.
+
+    `scope` names the record of its actions: by its key in a dict, or else by its content."""
 
     position: int
     key: Any
     id: str
     value: Any
+    scope: str = ""
 
 
 class ItemOutcome(NamedTuple):

@@ -46,9 +46,12 @@ class ItemReporter:
         send: Sends a report.
         count: How many items the attempt has to run.
         is_costly: Whether every item has to ask before it starts.
+        on_saved: Called after each report.
     """
 
-    def __init__(self, send: SendItems, count: int, *, is_costly: bool) -> None:
+    def __init__(
+        self, send: SendItems, count: int, *, is_costly: bool, on_saved: Callable[[], None] = lambda: None
+    ) -> None:
         self._send = send
         self._unstarted = self._unfinished = count
         self._max_ahead = 0 if is_costly else count // AHEAD_SHARE
@@ -58,7 +61,9 @@ class ItemReporter:
         self._asking: list[tuple[int, asyncio.Future[bool]]] = []
         self._has_news = asyncio.Event()
         self._stopping = asyncio.Event()
-        self._is_closed = self._needs_no_answer = False
+        self._is_closed = self._needs_no_answer = self._is_sending = False
+        self._resumes = 0
+        self._on_saved = on_saved
 
     def allow_all(self) -> None:
         """Let items start without asking, because no lab listens."""
@@ -101,6 +106,15 @@ class ItemReporter:
         with suppress(TimeoutError):
             await asyncio.wait_for(self._stopping.wait(), seconds)
 
+    def resume(self) -> None:
+        """Let items ask to start again, because those that wait in place keep the attempt from ending."""
+        self._resumes += 1
+        self._stopping.clear()
+
+    @property
+    def has_unsaved_items(self) -> bool:
+        return bool(self._ended) or self._is_sending
+
     def close(self) -> None:
         """Call this when no item runs any more. `run` then ends with a last report."""
         self._is_closed = True
@@ -116,6 +130,8 @@ class ItemReporter:
         await self._send(Pending(self._ended, [], self._unstarted, stops=self._unfinished > 0))
 
     async def _report(self) -> None:
+        self._is_sending = True
+        resumes = self._resumes
         ended = self._ended
         asking = self._asking
         were_quick = not self._has_slow_item
@@ -125,7 +141,9 @@ class ItemReporter:
         self._has_news.clear()
         starting = [] if self.is_stopping else [position for position, _ in asking]
         allowed = await self._send(Pending(ended, starting, self._unstarted))
-        if allowed < max(1, len(starting)):
+        self._is_sending = False
+        self._on_saved()
+        if allowed < max(1, len(starting)) and resumes == self._resumes:
             self._stopping.set()
         allowed = min(allowed, len(starting))
         self._unstarted -= allowed

@@ -14,7 +14,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
 
-from ...model_calls.recorder import recording
+from ...model_calls.recorder import detached
 
 T = TypeVar("T")
 _QueuedCall = tuple[Callable[[], Any], Future[tuple[Any, BaseException | None]]]
@@ -51,7 +51,7 @@ class _Thread(threading.Thread):
     def __init__(self) -> None:
         super().__init__(name="hexdag-item", daemon=True)
         self.calls = SimpleQueue[_QueuedCall | None]()
-        with recording(None):  # it will work for other items too
+        with detached():
             self.start()
 
     def run(self) -> None:

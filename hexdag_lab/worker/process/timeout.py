@@ -13,6 +13,7 @@ import inspect
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
@@ -46,6 +47,7 @@ class RunningCall:
         self._cancel: Callable[[], object] | None = None  # while it awaits
         self._on_shared_loop: LoopCall | None = None
         self._is_stopped = False
+        self._coroutine_frame: FrameType | None = None  # while it awaits one
         self._place: tuple[threading.Thread, FrameType] | None = None  # of `run`, while that is under way
         self._lock = threading.Lock()  # keeps `Stopped` inside `run`, and out of the code that drives a loop
 
@@ -70,10 +72,11 @@ class RunningCall:
         While it waits, the attempt shares its slot if the node's function is async: see `SlotClaim.may_share`."""
         if not inspect.isawaitable(value):
             return value
+        self._coroutine_frame = getattr(value, "cr_frame", None)
         try:
             return self._awaited(value, of_node)
         finally:
-            self._cancel = self._on_shared_loop = None
+            self._cancel = self._on_shared_loop = self._coroutine_frame = None
             if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
                 value.close()  # it was stopped before its first line, and would warn of that
 
@@ -103,6 +106,13 @@ class RunningCall:
             self._cancel = partial(task.get_loop().call_soon_threadsafe, task.cancel)
             self._on_shared_loop = None
         return await awaitable
+
+    def is_here(self) -> bool:
+        """Whether the caller is this call's own code, and not a thread or a task that it has started."""
+        if self._place is None or self._place[0] is not threading.current_thread():
+            return False
+        frames = (frame for frame, _ in traceback.walk_stack(None))
+        return asyncio._get_running_loop() is None or self._coroutine_frame in frames
 
     def stalled(self) -> float:
         """The seconds for which other attempts have held up what it awaits."""
@@ -198,9 +208,10 @@ def call_with_timeout(
     *,
     helper: Helper = plain_thread,
     running: RunningCall | None = None,
+    waited: Callable[[], float] = float,
 ) -> Any:
-    """The result of a call. Raises TimeoutError after `seconds`, without those that it has spent `importing`, or in
-    which other attempts have blocked the event loop.
+    """The result of a call. Raises TimeoutError after `seconds`, without those that it has spent `importing`, has
+    `waited` for people or money, or in which other attempts have blocked the event loop.
 
     `stray` is called if the thread has not stopped `GRACE` seconds later. It returns a sentence for the error."""
     results: list[tuple[bool, Any]] = []
@@ -215,7 +226,7 @@ def call_with_timeout(
 
     with helper(run) as thread:
         thread.start()
-        _join(thread, seconds, lambda: importing() + running.stalled())
+        _join(thread, seconds, lambda: importing() + running.stalled(), waited)
         if thread.is_alive():
             raise TimeoutError(f"no result after {seconds:g} s; {_stop(thread, running, stray)}")
     ok, value = results[0]
@@ -224,12 +235,14 @@ def call_with_timeout(
     return value
 
 
-def _join(thread: threading.Thread, seconds: float, excused: Callable[[], float]) -> None:
-    """Wait for a thread for some seconds, and for as many more as `excused` grows meanwhile."""
-    end = time.monotonic() + seconds
+def _join(
+    thread: threading.Thread, seconds: float, excused: Callable[[], float], waited: Callable[[], float] = float
+) -> None:
+    """Wait for a thread for some seconds, and for as many more as `excused` and `waited` grow meanwhile."""
+    end = time.monotonic() + seconds - waited()
     before = excused()
     while thread.is_alive():
-        left = end + min(max(0.0, excused() - before), MAX_EXCUSED) - time.monotonic()
+        left = end + waited() + min(max(0.0, excused() - before), MAX_EXCUSED) - time.monotonic()
         if left <= 0:
             return
         thread.join(min(left, threading.TIMEOUT_MAX))

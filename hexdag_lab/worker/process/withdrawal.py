@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from ...core.runs.attempt import Task
-from .timeout import GRACE, RunningCall
+from .timeout import GRACE, RunningCall, Stopped
 
 
 class Withdrawal:
     """Lets any thread stop one attempt. `free_slot` is called if the attempt still runs `GRACE` seconds later.
 
-    An attempt with side effects is never interrupted, because that could leave them half done."""
+    An attempt with side effects is never interrupted, because that could leave them half done. Nor is an action."""
 
     def __init__(self, task: Task, free_slot: Callable[[], None]) -> None:
         self._may_interrupt = not task.effects and task.confined is None  # the sandbox kills its process
@@ -21,11 +22,14 @@ class Withdrawal:
         self._timer: threading.Timer | None = None
         self._lock = threading.Lock()
         self.is_requested = False
+        self.on_request: Callable[[], None] | None = None
+        self._is_interrupted = False
+        self._actions = 0
 
     @property
     def has_interrupted(self) -> bool:
         """Whether the attempt was told to stop, so that an error is not its own."""
-        return self.is_requested and self._may_interrupt
+        return self._is_interrupted
 
     def watch(self, running: RunningCall) -> None:
         """Call this before each call of the user's code."""
@@ -40,9 +44,34 @@ class Withdrawal:
             if self.is_requested or self._free_slot is None:
                 return
             self.is_requested = True
-            if not self._may_interrupt:
+            on_request = self.on_request
+        if on_request is not None:
+            on_request()
+        if self._may_interrupt:
+            self.interrupt()
+
+    @contextmanager
+    def postponed(self) -> Iterator[None]:
+        """Let an action finish before the attempt is interrupted. Raises `Stopped` if it is too late to start one."""
+        with self._lock:
+            if self._is_interrupted:
+                raise Stopped
+            self._actions += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._actions -= 1
+                if self._is_interrupted and not self._actions and self._running is not None:
+                    self._running.withdraw()
+
+    def interrupt(self) -> None:
+        """Stop the attempt's code once no action runs, also if it has side effects."""
+        with self._lock:
+            if self._is_interrupted or self._free_slot is None:
                 return
-            if self._running is not None:
+            self._is_interrupted = True
+            if self._running is not None and not self._actions:
                 self._running.withdraw()
             self._timer = threading.Timer(GRACE, self._give_up)
             self._timer.daemon = True
@@ -56,6 +85,6 @@ class Withdrawal:
     def end(self) -> None:
         """Call this when the attempt has ended."""
         with self._lock:
-            self._free_slot = self._running = None
+            self._free_slot = self._running = self.on_request = None
             if self._timer is not None:
                 self._timer.cancel()

@@ -22,7 +22,7 @@ def expected_cost(state: RunState, spec: NodeSpec) -> Fraction:
 
 def remaining_cost(state: RunState, spec: NodeSpec, rec: NodeRecord) -> Fraction:
     """Return what an unsettled node has yet to be charged."""
-    if rec.state is not NodeState.RUNNING:
+    if not rec.is_under_way:
         return expected_cost(state, spec)
     cost: Fraction = spec.cost
     return cost * rec.items.unstarted

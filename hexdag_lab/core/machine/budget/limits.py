@@ -10,7 +10,7 @@ from typing import Any
 
 from ...dag.node import NodeSpec
 from ...runs.budget import Budget
-from ...runs.run import SETTLED, NodeRecord, NodeState
+from ...runs.run import SETTLED, NodeRecord
 from ..model_calls.estimates import money_for_refused
 from ..state import RunState, declares_cost
 from .item_costs import remaining_cost
@@ -50,7 +50,7 @@ class Purse:
         self.promised = Fraction(0)  #: the `cost=` of submitted attempts, which are charged when they start
         self._nodes = state.begun
         for name, rec in state.nodes.items():
-            if rec.submitted and rec.state is not NodeState.RUNNING:
+            if rec.submitted and not rec.is_under_way:
                 self.promised += state.dag.entries[name].spec.cost
                 self._nodes += not rec.started
         self._cost = state.paid + state.ledger.held + self.promised

@@ -21,6 +21,7 @@ from ...runs.items import Each
 from ...runs.model_calls import DEFAULT_MODELS, CallSettings
 from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
+from ...runs.steps import EarlierSteps
 from ...runs.value import Kept
 from ...votes.agent import EXECUTOR
 from .. import effects as ef
@@ -78,12 +79,12 @@ def _complete_waves(step: Step) -> None:
 
 def _submit(step: Step) -> None:
     # Refill in larger portions: while the pool has work beyond its slots, half of the lookahead may run down first.
-    if step.state.outstanding > max(step.state.slots, step.state.slots + step.state.lookahead // 2 - 1):
+    if step.state.at_work > max(step.state.slots, step.state.slots + step.state.lookahead // 2 - 1):
         return
     tasks: list[Task] = []
     left = purse(step.state)
     last_wave = current_wave(step.state) if step.state.schedule == "waves" else None
-    while (room := step.state.slots + step.state.lookahead - step.state.outstanding) > 0:
+    while (room := step.state.slots + step.state.lookahead - step.state.at_work) > 0:
         portion = _portion(step, room, left, last_wave)
         if portion.taken == Taken():
             break
@@ -173,6 +174,8 @@ def _hangs_on_doubt(state: RunState, name: str) -> bool:
     ups = [w.up for w in entries[name].wires if not nodes[w.up].passed]
     if any(may_hold_below(seat, up) for seat in holders(state) for up in ups):
         return True
+    if any(up in state.steps.actors or up in state.steps.parked for up in ups):
+        return True
     return any(entries[up].spec.effects or entries[up].spec.each or nodes[up].failures for up in ups)
 
 
@@ -209,7 +212,20 @@ def task_of(state: RunState, name: str) -> Task:
         questions=questions, proposals=_proposals(state, name) if rec.fence > 1 else (),
         bookmark=None if rec.saved is None else rec.bookmark, files=spec.files,
         in_notebook=_has_cells(state.versions), first_fence=state.fence, calls=_call_settings(state),
+        steps=_earlier_steps(state, name), is_exclusive=spec.exclusive is not None,
     )  # fmt: skip
+
+
+def _earlier_steps(state: RunState, name: str) -> EarlierSteps | None:
+    steps = state.steps.of_node(name)
+    own = state.steps.scope(name, "")
+    if not (name in state.steps.actors or steps.has_asked or own.saved):
+        return None
+    return EarlierSteps(
+        saved=frozenset(own.saved.seen if own.saved and own.tools else ()),
+        acted=frozenset(steps.acted) - steps.released,
+        asking=frozenset(entry.intent.place.root for entry in state.steps.waiting_in(name)),
+    )
 
 
 def _call_settings(state: RunState) -> CallSettings | None:
@@ -294,14 +310,15 @@ def started(step: Step, m: ms.Started) -> None:
     if rec is None:
         return _repeated(step, m)
     why = m.why
-    if rec.state is NodeState.RUNNING:
+    if rec.is_under_way:
         if m.repeat <= rec.repeats and (rec.repeats or rec.worker == m.worker):
             return None  # a repeated or late report
         if rec.movable:  # an attempt that the pool repeats does not know the state that was saved since
             return lost(step, ms.Lost(m.at, m.node, m.fence, f"its worker {rec.worker} is gone"))
         why = why or f"its worker {rec.worker} is gone; the pool ran it again"
     where = {"node": m.node, "version": step.state.version, "fence": m.fence, "worker": m.worker}
-    return step.emit(ev.NodeStarted, **where, why=why, repeat=m.repeat)
+    replays = step.state.dag.entries[m.node].spec.effects
+    return step.emit(ev.NodeStarted, **where, why=why, repeat=m.repeat, replays=replays)
 
 
 def _repeated(step: Step, m: ms.Started) -> None:
@@ -384,7 +401,12 @@ def suspended(step: Step, m: ms.Suspended, rec: NodeRecord) -> None:
     step.take_back_below(m.node, f"upstream {m.node} waits for a decision")
     if premature(step, m.node, rec, "it suspended"):
         return
-    waits_for = m.proposal if m.asks is None else ask(step, m.node, m.proposal, m.asks)
+    waits_for = m.proposal
+    if m.asks is not None:
+        waits_for = ask(step, m.node, m.proposal, m.asks, m.step and m.step.place)
+    if m.step is not None:
+        version = step.state.version
+        step.emit(ev.StepReached, node=m.node, version=version, step=m.step, state="waiting", request=waits_for)
     step.emit(ev.NodeSuspended, node=m.node, version=step.state.version, waits_for=waits_for, saved=m.saved)
     if m.asks is not None:
         return

@@ -88,7 +88,7 @@ def pause(step: Step, by: str, short: Budget | None = None) -> None:
 def unbegun(step: Step, m: ms.Unbegun) -> None:
     """An attempt was held before it began. Attempts that are chained to it do not begin either."""
     rec = step.current(m)
-    if rec is None or rec.state is NodeState.RUNNING:  # it had begun or finished, and its worker has died
+    if rec is None or rec.is_under_way:  # it had begun or finished, and its worker has died
         lost(step, ms.Lost(m.at, m.node, m.fence, "its worker is gone"))
         return
     nodes = (m.node, *step.submitted_below([m.node]))

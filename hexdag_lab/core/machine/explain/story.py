@@ -19,6 +19,7 @@ from ...runs.region import clock
 from .. import events as ev
 from ..proposals.tool_voters import visible_to
 from ..state import RunState
+from .step_story import StepEvent, about_step
 
 SHORT = 8  #: hexadecimal digits of a code hash in a sentence
 LONGEST_TEXT = 200  #: characters of a question or an answer in a sentence
@@ -68,6 +69,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return ""
     if isinstance(event, ev.ModelCalled):  # `run.calls` has the others
         return safe_line(_about_lost_call(event)) if event.is_lost else ""
+    if isinstance(event, StepEvent):
+        return safe_line(about_step(event))
     if isinstance(event, ev.CallRefused):
         return safe_line(f"{event.node} lacks the money for a call that may cost {dollars(event.amount)}")
     if isinstance(event, ev.BudgetRaised):

@@ -22,6 +22,7 @@ from ..execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
 from ..execution.holds import held_by
 from ..execution.readiness import current_wave
 from ..state import AgentHold, RunState
+from ..steps.announced import is_decided
 
 LONGEST_TEXT = 120  #: characters of a question
 MOST_NAMES = 5  #: that a sentence lists
@@ -47,17 +48,37 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
         return f"{away}; nodes that are running there continue"
     if rec.state is NodeState.SUCCEEDED and rec.why_stale:
         return f"stale: {rec.why_stale}"
+    if (rec.is_under_way or node in state.steps.given_up) and (waits := _waits_in_place(state, node, fixes)):
+        return waits
     if rec.state in (NodeState.RUNNING, NodeState.SUCCEEDED):
         return rec.reuse.origin or (rec.why if rec.set_by else None)
     if rec.state in ENDED:
         return rec.why
-    if rec.state is NodeState.SUSPENDED:
+    if rec.state is NodeState.SUSPENDED and rec.waits_for:
         return _undecided(state, rec.waits_for)
     if state.status is RunStatus.PAUSED:
         return paused(state, fixes)
     if rec.due is not None:
         return f"{rec.why}; next try in {max(0.0, rec.due - state.at):.0f} s"
     return _held_by_agent(state, node, rec) or _held_up(state, node, rec)
+
+
+def _waits_in_place(state: RunState, node: str, fixes: Mapping[str, str]) -> str:
+    """For a node of which some steps wait: the oldest request, or else the money or the action that they wait for."""
+    steps = state.steps
+    if waiting := [entry for entry in steps.waiting_in(node) if not is_decided(state, entry.request)]:
+        first = waiting[0].intent
+        who = [] if first.place.item is None else [f"item {first.place.item!r}"]
+        if first.kind != "question":
+            who.append(first.name)
+        text = f"{': '.join(who)} {_undecided(state, waiting[0].request)}".lstrip()
+        return text if len(waiting) == 1 else f"{text}; {len(waiting):,} of its steps wait"
+    if node in state.ledger.refused and state.status is RunStatus.PAUSED:
+        return paused(state, fixes)
+    for entry in map(steps.entries.__getitem__, steps.running):
+        if entry.node == node and entry.pass_id[0] != state.nodes[node].fence:
+            return f"waits up to a minute for {entry.intent.name}, which an earlier attempt still runs"
+    return ""
 
 
 def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:
@@ -94,7 +115,7 @@ def _held_up(state: RunState, node: str, rec: NodeRecord) -> str | None:
         return str(claim)
     if not state.slots:
         return "there are no workers yet"
-    return _in_its_lane(state, spec) or ("waits for a free worker" if state.outstanding >= state.slots else None)
+    return _in_its_lane(state, spec) or ("waits for a free worker" if state.at_work >= state.slots else None)
 
 
 def _undecided(state: RunState, id_: str) -> str:

@@ -8,12 +8,11 @@ from fractions import Fraction
 from typing import Any
 
 from ...base.frozen import FrozenDict
-from ...dag.changeset import FROM_SCRATCH
 from ...runs.agent_calls import CallOutcome
 from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
-from ...runs.run import NodeState
 from .. import events as ev
 from ..state import RunState
+from ..steps.evolve_steps import note_model_call
 from .amounts import learn_rates
 from .ledger import CallAccount, CallEntry, RecordedAnswer
 
@@ -99,10 +98,19 @@ def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
     reservation = reservation_of(state, e.call.id)
     key = "" if reservation is None else reservation.key
     state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, reservation if e.is_lost else None, key))
-    if reservation is not None and reservation.key and e.call.is_replayable:
-        answer = RecordedAnswer(e.call.id, reservation.code, reservation.failures)
-        state = state._replace(ledger=state.ledger._replace(answers=state.ledger.answers.set(reservation.key, answer)))
+    if reservation is not None and not e.is_lost:
+        state = _record_answer(state, reservation, e)
     return _add_to_pass(state, e.source, e.call)
+
+
+def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCalled) -> RunState:
+    answers = state.ledger.answers
+    replayed = answers.get(reservation.key) if reservation.replays else None
+    origin = e.call.id if replayed is None else replayed.origin
+    if reservation.key and e.call.is_replayable:
+        answer = RecordedAnswer(e.call.id, reservation.code, reservation.failures, origin)
+        state = state._replace(ledger=state.ledger._replace(answers=answers.set(reservation.key, answer)))
+    return note_model_call(state, reservation, e.call, origin, e.at)
 
 
 def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> RunState:
@@ -198,8 +206,7 @@ def _node_started(before: RunState, state: RunState, e: ev.NodeStarted) -> RunSt
         return state
     spec = state.dag.entries[e.node].spec
     account = state.ledger.account(e.node)
-    if spec.effects or account.was_refused:
-        # The tools of such a node act on the world, so an old answer may no longer be true.
+    if (spec.effects and not e.replays) or account.was_refused:
         sample = account.sample + (not account.was_refused)
         state = _with_account(state, e.node, account._replace(sample=sample, was_refused=False))
     return state if spec.each is not None else _begin_pass(state, e.node)
@@ -211,41 +218,10 @@ def _items_reported(before: RunState, state: RunState, e: ev.ItemsReported) -> R
     return _begin_pass(state, e.node) if keeps_no_item else state
 
 
-def _count_failure(state: RunState, node: str) -> RunState:
-    account = state.ledger.accounts.get(node)
-    if account is None:
-        return state
-    return _with_account(state, node, account._replace(failures=account.failures + 1))
-
-
-def _attempt_failed(before: RunState, state: RunState, e: ev.NodeRetrying | ev.NodeFailed) -> RunState:
-    return state if e.failure is None else _count_failure(state, e.node)
-
-
 def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
-    if state.ledger.refused:  # its new code may ask for less
-        state = _without_refusals(state, [*e.changeset.changed, *e.changeset.removed])
-    if not state.ledger.totals.calls:
+    if not state.ledger.refused:
         return state
-    asked = [name for name, outcome in e.changeset.results.items() if outcome is None and name in before.nodes]
-    asked = sorted(set(asked).difference(e.refreshed))
-    reruns = [name for name in asked if _is_rerun(before, e, name)]
-    for name in asked:
-        if before.nodes[name].items.rescued:
-            state = _count_failure(state, name)
-    for name in sorted(state.dag.below(*reruns).union(reruns)):
-        if (account := state.ledger.accounts.get(name)) is not None:
-            state = _with_account(state, name, account._replace(sample=account.sample + 1))
-    return state
-
-
-def _is_rerun(before: RunState, e: ev.VersionCommitted, name: str) -> bool:
-    """Whether a node runs again for its own sake, and not for new code, new inputs or a failure."""
-    if e.changeset.handling.get(name) == FROM_SCRATCH:
-        return True
-    rec = before.nodes[name]
-    follows_others = bool(before.dag.dependencies(name) & e.changeset.results.keys())
-    return rec.state is NodeState.SUCCEEDED and not (rec.why_stale or rec.items.rescued or follows_others)
+    return _without_refusals(state, [*e.changeset.changed, *e.changeset.removed])  # new code may ask for less
 
 
 def _without_refusals(state: RunState, nodes: Collection[str]) -> RunState:
@@ -263,8 +239,6 @@ CALL_FOLLOW_UPS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
     ev.NodeTried: _declare,
     ev.ItemsReported: _items_reported,
     ev.NodeReused: lambda before, state, e: _begin_pass(state, e.node),
-    ev.NodeRetrying: _attempt_failed,
-    ev.NodeFailed: _attempt_failed,
     ev.VersionCommitted: _version_committed,
     ev.RunResumed: _resumed,
     ev.RunWoken: _resumed,

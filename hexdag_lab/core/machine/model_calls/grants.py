@@ -6,9 +6,9 @@ back, and is refused only when none can.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
-from hashlib import sha256
 from typing import NamedTuple
 
 from ...base.errors import Refused
@@ -21,10 +21,12 @@ from ...runs.model_calls import (
     CallReport,
     CallReservation,
     CallSource,
+    Grants,
     ModelRoute,
     dollars,
 )
 from ...runs.run import NodeState
+from ...runs.steps import StepGrant
 from ...runs.worker import WorkerState
 from .. import effects as ef
 from .. import events as ev
@@ -33,8 +35,11 @@ from ..budget.limits import Purse
 from ..proposals.advice import reviewer_seats
 from ..state import RunState
 from ..step import Step
+from ..steps.passes import ScopePass, code_of, short_digest
+from ..steps.replay_rules import RULES, RestartCounts, restart_between
 from .amounts import amount_of, rest_for, unreserved_beside, with_reserved_price
 from .evolve_calls import reservation_of, reserve
+from .ledger import RecordedAnswer
 
 MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
 AGENT_GRACE = 30.0  #: seconds for an agent's report to arrive
@@ -66,8 +71,8 @@ def limit_of(state: RunState, node: str = "") -> CallLimit | None:
     return CallLimit(budget.cost - promised, f"the run's budget of {dollars(budget.cost)}", studies_hold)
 
 
-def on_report(step: Step, m: ms.CallsReported) -> None:
-    """Answer the report of an attempt in a run. Calls of one that no longer counts are still billed, so they count."""
+def decide_report(step: Step, m: ms.CallsReported) -> list[CallGrant]:
+    """Decide the report of an attempt in a run. Calls of one that no longer counts are still billed, so they count."""
     rec = step.record(m.node)
     source = CallSource(m.node, m.fence, 0 if rec is None else rec.started, m.worker)
     record_ends(step, m.report)
@@ -75,7 +80,7 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     grants = grant_all(step, m.report, source, limit)
     if step.current(m) is not None:
         note_refusal(step, m, grants)
-    answer(step, m, grants)
+    return grants
 
 
 def on_agent_intent(step: Step, m: ms.ReserveCall) -> None:
@@ -94,8 +99,8 @@ def set_models(step: Step, m: ms.SetModels) -> None:
     step.reply(True)
 
 
-def answer(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
-    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=1, grants=tuple(grants)))
+def answer(step: Step, m: ms.CallsReported, grants: list[CallGrant], of_steps: Sequence[StepGrant] = ()) -> None:
+    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=1, reply=Grants(tuple(grants), tuple(of_steps))))
 
 
 def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
@@ -197,15 +202,28 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     source = replace(source, item=intent.item, agent=intent.agent)
     seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
     amount = amount_of(state.ledger, intent)
-    reservation = CallReservation(intent.id, source, intent.model, intent.host, amount, now + seconds)
+    reservation = CallReservation(
+        intent.id, source, intent.model, intent.host, amount, now + seconds, place=intent.place, step=intent.step
+    )
     if not intent.digest:
         return replace(reservation, tokens=intent.tokens)
     reservation = _with_key(state, reservation, intent)
     recorded = state.ledger.answers.get(reservation.key)
     if recorded is None or intent.is_fresh or not state.ledger.models.replay:
         return reservation
-    has_failed_with_it = recorded.code == reservation.code and recorded.failures < reservation.failures
-    return reservation if has_failed_with_it else replace(reservation, amount=FREE, replays=recorded.call)
+    if not _is_replayed(state, recorded, reservation, now):
+        return reservation
+    return replace(reservation, amount=FREE, replays=recorded.call)
+
+
+def _is_replayed(state: RunState, recorded: RecordedAnswer, call: CallReservation, now: float) -> bool:
+    """The answers before a rerun have other keys, and do not get here."""
+    restart = restart_between(RestartCounts(recorded.code, recorded.failures), RestartCounts(call.code, call.failures))
+    if RULES[restart].results == "all":
+        return True
+    if call.place is None or call.source.node not in state.nodes:
+        return False
+    return recorded.origin in ScopePass.at(state, call.source.node, call.place, now).scope.pinned
 
 
 def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent) -> CallReservation:
@@ -213,17 +231,15 @@ def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent)
     if source.experiment:
         # Each key is answered once, so that changed code cannot ask until it likes the answer that others will get.
         fit = source.fit.removesuffix(AGAIN)
-        return replace(reservation, key=_short_digest(source.node, fit, intent.item_failures, intent.digest))
+        return replace(reservation, key=short_digest(source.node, fit, intent.item_failures, intent.digest))
     account = state.ledger.account(source.node)
     code = ""
     if source.node in state.dag:
-        code = _short_digest(state.nodes[source.node].code, state.dag.nodes[source.node].digest.hex())
-    key = _short_digest(source.node, account.sample, intent.digest)
+        code = code_of(state, source.node)
+    key = short_digest(source.node, account.sample, intent.digest)
+    if intent.place is not None and (own := state.steps.of_node(source.node).item_reruns.get(intent.place.root)):
+        key = short_digest(key, own.reruns)
     return replace(reservation, key=key, code=code, failures=(account.failures, intent.item_failures))
-
-
-def _short_digest(*parts: str | int) -> str:
-    return sha256(ascii(parts).encode()).hexdigest()[:24]
 
 
 def _new_routes(state: RunState, used: tuple[ModelRoute, ...]) -> tuple[ModelRoute, ...]:

@@ -40,11 +40,14 @@ class CallEntry(NamedTuple):
 
 
 class RecordedAnswer(NamedTuple):
-    """The latest answer to a request: the id of its call, and the `code` and `failures` of that call's reservation."""
+    """The latest answer to a request: the id of its call, and the `code` and `failures` of that call's reservation.
+
+    `origin` is the id of the call that was really sent for it."""
 
     call: str
     code: str
     failures: tuple[int, int]
+    origin: str
 
 
 class CallAccount(NamedTuple):

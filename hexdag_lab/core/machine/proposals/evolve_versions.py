@@ -64,7 +64,7 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
             )
             nodes = nodes.set(name, _with_outcome(rec, outcome, e.version, dag.entries[name].spec.may_fail))
     for name, why in _made_stale(state, dag, e, reopened).items():
-        if nodes[name].state in (NodeState.RUNNING, NodeState.SUCCEEDED):
+        if nodes[name].is_under_way or nodes[name].state is NodeState.SUCCEEDED:
             nodes = nodes.set(name, nodes[name]._replace(stale=why))
     inputs = inputs_after(state.inputs, e.changeset)
     from_cells = _is_from_cells(state, e)

@@ -87,7 +87,8 @@ def lost(state: RunState, made: Plan, at: float) -> float:
 
 def busy(state: RunState, name: str) -> bool:
     """Whether a node runs or has its result."""
-    return state.nodes[name].state in (NodeState.SUCCEEDED, NodeState.RUNNING)
+    rec = state.nodes[name]
+    return rec.state is NodeState.SUCCEEDED or rec.is_under_way
 
 
 def _cost(state: RunState, rebased: Changeset, made: Plan) -> Fraction:

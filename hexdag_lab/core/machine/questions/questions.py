@@ -1,7 +1,7 @@
 """Decisions about questions: a node asks for a value, and the first answer that fits counts.
 
-A question comes with the end of the attempt that asks it, so its node waits without a worker. It is open as long as its
-node waits for it. Once it is answered, the node is called again and finds the answer.
+A question is open as long as a step waits for it in place, or its node waits for it without an attempt. `steps` decides
+whether a scope that starts again gets an earlier answer.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from itertools import count
 from ...base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
 from ...runs.question import Ask, Question, misfit, same_question
 from ...runs.run import NodeState
+from ...runs.steps import StepPlace
 from ...votes.agent import Role
 from ...votes.ballot import BY_DEFAULT
 from .. import effects as ef
@@ -19,30 +20,44 @@ from .. import messages as ms
 from ..proposals import signatures
 from ..state import RunState
 from ..step import Step
+from ..steps.passes import ScopePass
 
 ANSWERED = "ANSWERED"  #: the answer to a node that asked a question, in place of a proposal's state
 DEADLINE = "the deadline"  #: who has answered, if the default is used
 
 
-def ask(step: Step, node: str, id_: str, asks: Ask) -> str:
-    """Record a node's question and return its id. The event that the node waits has to follow."""
-    id_ = id_ if asks.why else _free_id(step.state, node, id_, asks)
+def ask(step: Step, node: str, id_: str, asks: Ask, place: StepPlace | None = None) -> str:
+    """Record a node's question and return its id. The event that something waits for it has to follow."""
+    if not asks.why:
+        taken = set(step.state.nodes[node].decisions)
+        if place is not None:
+            taken.update(_ids_in_use(ScopePass.at(step.state, node, place, step.at)))
+        id_ = _free_id(step.state, id_, asks, taken)
+    open_question(step, node, id_, asks)
+    return id_
+
+
+def open_question(step: Step, node: str, id_: str, asks: Ask) -> None:
+    """Record a question under this id, and ask the agents that may answer it."""
     step.emit(ev.QuestionAsked, node=node, version=step.state.version, question=id_, ask=asks)
     asked = step.state.questions[id_]
     for seat in step.state.seats.values():
         if _is_asked(step.state, asked, seat.id):
             step.act(ef.AskAnswer(id_, seat.id))
-    return id_
 
 
-def _free_id(state: RunState, node: str, wanted: str, asks: Ask) -> str:
+def _ids_in_use(current: ScopePass) -> list[str]:
+    """A question whose answer the rules have dropped is asked again under its id."""
+    entries = (current.state.steps.entries[id_] for id_ in current.scope.requests.values())
+    return [entry.request for entry in entries if entry.state == "dropped" or current.counts(entry)]
+
+
+def _free_id(state: RunState, wanted: str, asks: Ask, taken: set[str]) -> str:
     """The id that the node wants, or the next free one.
 
     An id never passes to a different question, because somebody may be about to answer the old one."""
     stem, id_, numbers = wanted if asks.key else wanted.rpartition(".")[0], wanted, count(2)
-    while id_ in state.nodes[node].decisions or (
-        id_ in state.questions and not same_question(state.questions[id_].ask, asks)
-    ):
+    while id_ in taken or (id_ in state.questions and not same_question(state.questions[id_].ask, asks)):
         id_ = f"{stem}.{next(numbers)}"
     return id_
 
@@ -85,6 +100,8 @@ def _barred(state: RunState, question: Question, who: str) -> NotAllowed | None:
         return NotAllowed(
             f"{who!r} is not a member of this run, so may not answer", rule="stranger", fix="lab.add_agent(…)"
         )
+    if question.ask.needs_person and not seat.human:
+        return NotAllowed(f"only a person may answer {question.id}, not {who}", rule="person", fix=f"ask {state.owner}")
     if seat.role is Role.ORCHESTRATOR or to:
         return None
     return NotAllowed(f"{who} is an {seat.role}, so may not answer", rule=seat.role.value, fix="ask an orchestrator")
@@ -146,7 +163,8 @@ def _due(step: Step, id_: str, at: float) -> None:
 def deadlines(step: Step) -> None:
     """Use the defaults of all questions whose deadline has passed."""
     for question in step.state.open_questions():
-        _due(step, question.id, step.at)
+        if question.due is not None:
+            _due(step, question.id, step.at)
 
 
 def missing(step: Step, m: ms.AnswererAbsent) -> None:

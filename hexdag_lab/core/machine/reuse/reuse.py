@@ -88,6 +88,8 @@ def _index(step: Step, dag: Dag, name: str, rec: NodeRecord) -> None:
         return
     if rec.items.rescued:  # what `on_error` returns is never cached
         return
+    if name in step.state.steps.actors or step.state.steps.of_node(name).has_asked:  # a new run has to act again
+        return
     if key := made.key:
         code = dag.nodes[name].code
         scheme = 2 if code.own or code.digest != made.code else 1

@@ -1,0 +1,28 @@
+"""The sentences of `run.story` about actions and waits. They name no arguments: `run.steps` has those."""
+
+from __future__ import annotations
+
+from ...base.wording import counted
+from .. import events as ev
+
+StepEvent = ev.StepReached | ev.StepEnded | ev.StepsDropped | ev.ActionsReleased | ev.NodeParked | ev.NodeUnparked
+
+
+def about_step(event: StepEvent) -> str:
+    """Return an event in one line; empty for the many that only `run.steps` shows."""
+    match event:
+        case ev.StepReached(state="running") if event.approved_by:
+            return f"{event.node} runs {event.step.name}, approved by {', '.join(event.approved_by)}"
+        case ev.StepEnded() if event.outcome.state == "unknown":
+            return f"{event.node} does not know whether {event.tool} was done: {event.outcome.error}"
+        case ev.StepsDropped():
+            return f"{event.node} has withdrawn {counted(len(event.steps), 'step')}: {event.why}"
+        case ev.ActionsReleased():
+            return f"{event.by} lets {event.node} act, although it may repeat earlier work"
+        case ev.NodeParked() if event.gave_up:
+            return f"{event.node} has given up its attempt, because {event.gave_up}; its requests stay open"
+        case ev.NodeParked():
+            return f"{event.node} waits in place"
+        case ev.NodeUnparked():
+            return f"{event.node} goes on"
+    return ""

@@ -1,0 +1,96 @@
+"""`AnnouncedStep`: what the decisions about tool calls and about questions have in common."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from ...runs.question import Ask
+from ...runs.steps import StepGrant, StepIntent
+from .. import events as ev
+from ..proposals.apply_proposal import MOVED, end
+from ..questions.questions import open_question
+from ..state import RunState
+from ..step import Step
+from .passes import ScopePass
+from .record import StepEntry, StepState
+
+PARK = StepGrant("park")
+AGAIN = StepGrant("again")
+REPLACED = StepGrant("stop", why="its attempt was replaced")
+ONLY_REPLAY = StepGrant("refuse", why="its node has finished, and the pool only computes that result again")
+
+
+class AnnouncedStep:
+    """A step that a running attempt has announced."""
+
+    def __init__(self, step: Step, node: str, intent: StepIntent) -> None:
+        self.step, self.node, self.intent = step, node, intent
+        self.current = ScopePass.at(step.state, node, intent.place, step.at)
+
+    @property
+    def may_only_replay(self) -> bool:
+        """Whether the node has its result, and the pool only computes that again."""
+        return not self.step.state.nodes[self.node].submitted
+
+    def record(self, state: StepState, **fields: Any) -> StepGrant:
+        """Journal what the step does, and return the grant for that."""
+        intent = replace(self.intent, gone_items=(), is_quiet=False)
+        version = self.step.state.version
+        self.step.emit(ev.StepReached, node=self.node, version=version, step=intent, state=state, **fields)
+        return grant_for(self.step.state, self.step.state.steps.entries[intent.id])
+
+    def wait_for(self, request: str) -> StepGrant:
+        """Let the step wait for a request that is open already."""
+        if self.step.state.steps.waits.get(self.intent.id) == request:
+            return PARK
+        return self.record("waiting", request=request)
+
+    def hold_back(self, *, is_in_doubt: bool) -> StepGrant | None:
+        """Call this before people are asked. Return a grant if they are not to be asked yet.
+
+        Tasks of a scope repeat their steps in any order. So a step that is missing now may come in a moment."""
+        if self.may_only_replay:
+            return ONLY_REPLAY
+        unclaimed = self.current.unclaimed()
+        if (is_in_doubt or unclaimed) and not self.intent.is_quiet:
+            return AGAIN
+        drop(self.step, self.node, unclaimed, "its code has taken other steps since")
+        return None
+
+    def open_question(self, ask: Ask) -> str:
+        """Open a question under an id that no other has had, and return that id."""
+        id_ = f"{self.step.state.run}/{self.node}.q{self.step.state.seq + 1}"
+        open_question(self.step, self.node, id_, ask)
+        return id_
+
+
+def grant_for(state: RunState, entry: StepEntry) -> StepGrant:
+    """Return the grant for a step that is in the journal."""
+    if entry.state == "waiting":
+        return PARK
+    if entry.state == "running":
+        return StepGrant("run", call=entry.call)
+    if entry.state in ("dropped", "unknown"):
+        return StepGrant("refuse", why="the lab has given this step up")
+    if entry.intent.kind == "question":
+        return StepGrant("replay", question=state.questions[entry.request])
+    return StepGrant("replay", entry.outcome)
+
+
+def is_decided(state: RunState, request: str) -> bool:
+    if request in state.questions:
+        return bool(state.questions[request].by)
+    return state.proposals[request].terminal
+
+
+def drop(step: Step, node: str, entries: Sequence[StepEntry], why: str) -> None:
+    """Give up some steps of a node. Their questions are closed by that, and their proposals are withdrawn."""
+    if not entries:
+        return
+    ids = tuple(entry.id for entry in entries)
+    step.emit(ev.StepsDropped, node=node, version=step.state.version, steps=ids, why=why)
+    for entry in entries:
+        if entry.request in step.state.open:
+            end(step, ev.ProposalWithdrawn, entry.request, why, MOVED)

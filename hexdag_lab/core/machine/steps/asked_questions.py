@@ -1,0 +1,71 @@
+"""Decides a question of the user's code: an earlier answer stands, or people are asked."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...runs.question import Question, find_repeated
+from ...runs.steps import StepGrant
+from ..questions.questions import answered, ask
+from .announced import AnnouncedStep
+from .record import StepEntry
+
+
+class AnnouncedQuestion(AnnouncedStep):
+    """A question in a run."""
+
+    def decide(self) -> StepGrant:
+        state, asks = self.step.state, self.intent.ask
+        assert asks is not None
+        if (own := state.steps.waits.get(self.intent.id)) is not None:
+            return self._follow(state.questions[own])
+        if asks.why:  # the code cannot use the answer that it got
+            return self._ask(is_again=False)
+        entries = self._earlier_entries()
+        found = self._find(entries)
+        if found is not None and (found.id not in entries or self.current.stands(entries[found.id])):
+            return self._follow(found)
+        return self._ask(is_again=not all(map(self.current.stands, entries.values())), diverges=found is not None)
+
+    def _earlier_entries(self) -> dict[str, StepEntry]:
+        """Return the scope's questions that are open or answered, and that the rules keep."""
+        state, current = self.step.state, self.current
+        entries = (entry for entry in current.requests() if entry.intent.kind == "question" and current.counts(entry))
+        alive = (entry for entry in entries if entry.id in state.steps.waits or state.questions[entry.request].by)
+        return {entry.request: entry for entry in alive if entry.pass_id >= current.scope.diverged_in}
+
+    def _find(self, entries: dict[str, StepEntry]) -> Question | None:
+        state, intent = self.step.state, self.intent
+        assert intent.ask is not None
+        owned = [entry for entry in entries.values() if self.current.owns(entry)]
+        taken = {entry.request for entry in owned if entry.state == "waiting"}  # another task waits for that answer
+        questions = [state.questions[id_] for id_ in entries if id_ not in taken]
+        if not intent.place.scope:  # release 0.6 and earlier have recorded no steps
+            questions += [each for each in answered(state, self.node) if each.id not in self.current.scope.requests]
+        questions.sort(key=lambda question: question.number)
+        used = {state.questions[entry.request].number for entry in owned}
+        start = state.nodes[self.node].bookmark.answered if intent.place.is_resumed else 0
+        return find_repeated(intent.ask, intent.name, questions, used=used, start=start)
+
+    def _follow(self, question: Question) -> StepGrant:
+        self.intent = replace(self.intent, ends_attempt=False)
+        if not question.by:
+            return self.wait_for(question.id)
+        earlier = self.current.request(question.id)
+        replays = earlier.id if earlier is not None and earlier.state == "done" else ""
+        return self.record("done", request=question.id, replays=replays)
+
+    def _ask(self, *, is_again: bool, diverges: bool = False) -> StepGrant:
+        """`is_again`: a restart has cost the scope an answer. A further one would do the same, for ever."""
+        if (held := self.hold_back(is_in_doubt=diverges)) is not None:
+            return held
+        if self.intent.ends_attempt and not is_again and self.current.scope.diverged_in != self.current.scope.pass_id:
+            return StepGrant("suspend")
+        self.intent = replace(self.intent, ends_attempt=False)
+        asks = self.intent.ask
+        assert asks is not None
+        if self.intent.place.scope and not asks.why:
+            id_ = self.open_question(asks)
+        else:
+            id_ = ask(self.step, self.node, self.intent.name, asks, self.intent.place)
+        return self.record("waiting", request=id_, diverges=diverges)

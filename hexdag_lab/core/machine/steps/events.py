@@ -1,0 +1,87 @@
+"""The events about tool calls, and about attempts that wait in place."""
+
+from __future__ import annotations
+
+from ...base.codec import record
+from ...runs.steps import StepIntent, StepOutcome
+from ..event import Event
+from .record import StepState
+
+
+@record
+class StepReached(Event):
+    """A scope has reached a tool call or a question. A step that waits has a further event when it goes on.
+
+    Attributes:
+        state: "running" if the tool starts now, "waiting" if people decide, and else how the step has ended.
+        request: The id of its proposal or question.
+        replays: The id of the step whose result it gets.
+        outcome: What people have decided in place of a result.
+        call: The idempotency key of an action that starts.
+        supersedes: The ids of the earlier actions without which people have let the scope go on.
+        diverges: Whether the scope has come here without repeating the steps that had led here.
+    """
+
+    node: str
+    version: int
+    step: StepIntent
+    state: StepState
+    request: str = ""
+    replays: str = ""
+    outcome: StepOutcome | None = None
+    call: str = ""
+    approved_by: tuple[str, ...] = ()
+    supersedes: tuple[str, ...] = ()
+    diverges: bool = False
+
+
+@record
+class StepEnded(Event):
+    """A tool has ended, or its worker is gone. A late outcome replaces an unknown one, also after the run's end."""
+
+    node: str
+    version: int
+    step: str
+    tool: str
+    outcome: StepOutcome
+
+
+@record
+class StepsDropped(Event):
+    """Some steps were given up before anything ran. Their requests are withdrawn."""
+
+    node: str
+    version: int
+    steps: tuple[str, ...]
+    why: str
+
+
+@record
+class ActionsReleased(Event):
+    """A person has said that a node does not repeat the work of some gone items, or of other nodes."""
+
+    node: str
+    version: int
+    released: tuple[str, ...]
+    by: str
+
+
+@record
+class NodeParked(Event):
+    """All work of a node waits for people or money.
+
+    Attributes:
+        gave_up: Why its attempt has ended; empty if that waits in place.
+    """
+
+    node: str
+    version: int
+    gave_up: str = ""
+
+
+@record
+class NodeUnparked(Event):
+    """A node that has waited goes on: in place, or in a new attempt."""
+
+    node: str
+    version: int

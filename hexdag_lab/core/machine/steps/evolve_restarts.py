@@ -1,0 +1,114 @@
+"""Counts why scopes start again: a part of `evolve`. `replay_rules` says what follows from the counts.
+
+Each function gets the state before an event, and the state after it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import Any, Literal
+
+from ...dag.changeset import FROM_SCRATCH
+from ...runs.run import NodeState
+from .. import events as ev
+from ..state import RunState
+from .evolve_steps import drop_waits_of_ended
+from .record import Progress
+
+Count = Literal["edits", "retries", "reruns", "action_reruns", "cleanups"]
+
+
+def _count(state: RunState, nodes: Iterable[str], count: Count) -> RunState:
+    steps = state.steps
+    for node in nodes:
+        if node in steps.nodes:
+            stamp = steps.nodes[node].stamp
+            steps = steps.with_node(node, stamp=replace(stamp, **{count: getattr(stamp, count) + 1}))
+    return state._replace(steps=steps)
+
+
+def _count_failure(state: RunState, node: str) -> RunState:
+    if node in state.steps.nodes:
+        stamp = state.steps.nodes[node].stamp
+        stamp = replace(stamp, failures=(stamp.failures[0] + 1, 0))
+        state = state._replace(steps=state.steps.with_node(node, stamp=stamp))
+    return _count_in_ledger(state, node, failures=1)
+
+
+def _count_in_ledger(state: RunState, node: str, *, failures: int = 0, samples: int = 0) -> RunState:
+    """The answers that earlier releases have recorded are found by the ledger's own counts."""
+    account = state.ledger.accounts.get(node)
+    if account is None:
+        return state
+    account = account._replace(failures=account.failures + failures, sample=account.sample + samples)
+    return state._replace(ledger=state.ledger._replace(accounts=state.ledger.accounts.set(node, account)))
+
+
+def _node_retrying(before: RunState, state: RunState, e: ev.NodeRetrying) -> RunState:
+    return state if e.failure is None else _count_failure(state, e.node)
+
+
+def _node_failed(before: RunState, state: RunState, e: ev.NodeFailed) -> RunState:
+    state = _count_failure(state, e.node)
+    return _count(state, state.dag.above(e.node), "cleanups") if e.node in state.cleanups else state
+
+
+def _node_succeeded(before: RunState, state: RunState, e: ev.NodeSucceeded) -> RunState:
+    if e.node not in state.cleanups:
+        return state
+    # Its own actions count too: to replay them would leave standing what the next pass builds.
+    return _count(state, {e.node, *state.dag.above(e.node)}, "cleanups")
+
+
+def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
+    asked = {name for name, outcome in e.changeset.results.items() if outcome is None and name in before.nodes}
+    asked.difference_update(e.refreshed)
+    reruns = {name for name in asked if _is_rerun(before, e, name)}
+    retries = {name for name in asked - reruns if _is_retry(before, name)}
+    for name in sorted(asked):
+        if before.nodes[name].items.rescued:
+            state = _count_failure(state, name)
+    fresh = sorted(state.dag.below(*reruns).union(reruns))
+    if state.ledger.totals.calls:
+        for name in fresh:
+            state = _count_in_ledger(state, name, samples=1)
+    state = _count(state, fresh, "reruns")
+    state = _count(state, retries, "retries")
+    return _count(state, {*e.restarted, *e.rerun, *e.changeset.added} - retries, "edits")
+
+
+def _is_rerun(before: RunState, e: ev.VersionCommitted, name: str) -> bool:
+    """Whether a node runs again for its own sake, and not for new code, new inputs or a failure."""
+    if e.changeset.handling.get(name) == FROM_SCRATCH:
+        return True
+    rec = before.nodes[name]
+    follows_others = bool(before.dag.dependencies(name) & e.changeset.results.keys())
+    return rec.state is NodeState.SUCCEEDED and not (rec.why_stale or rec.items.rescued or follows_others)
+
+
+def _is_retry(before: RunState, name: str) -> bool:
+    rec = before.nodes[name]
+    return rec.state in (NodeState.FAILED, NodeState.CANCELLED) or (rec.items.rescued > 0 and not rec.why_stale)
+
+
+def _node_checkpointed(before: RunState, state: RunState, e: ev.NodeCheckpointed) -> RunState:
+    scope = state.steps.of_node(e.node).scopes.get("")
+    if e.saved is None or scope is None:
+        return state
+    if scope.pass_id[0] == e.fence:
+        scope = scope._replace(saved=scope.progress)
+    elif before.nodes[e.node].saved is None:  # it has started from the top, and has taken no step yet
+        scope = scope._replace(saved=Progress())
+    return state._replace(steps=state.steps.with_scope(e.node, "", scope))
+
+
+RESTARTS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
+    ev.NodeRetrying: _node_retrying,
+    ev.NodeFailed: _node_failed,
+    ev.NodeSucceeded: _node_succeeded,
+    ev.VersionCommitted: _version_committed,
+    ev.NodeCheckpointed: _node_checkpointed,
+    ev.RunEnding: lambda before, state, e: drop_waits_of_ended(state),
+    ev.RunFinished: lambda before, state, e: drop_waits_of_ended(state),
+}

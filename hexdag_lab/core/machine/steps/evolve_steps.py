@@ -1,0 +1,219 @@
+"""How events change a run's `StepRecord`: a part of `evolve`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import Any
+
+from ...runs.model_calls import CallReceipt, CallReservation
+from ...runs.run import SETTLED, NodeState
+from .. import events as ev
+from ..execution.readiness import recounted, with_downs
+from ..state import RunState
+from .passes import ScopePass
+from .record import Progress, ScopeRecord, StepEntry, StepRecord
+
+
+def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
+    current = ScopePass.at(state, e.node, e.step.place, e.at)
+    entry = _entry_of(current, e)
+    steps = state.steps.with_entry(entry)
+    taken_over = current.request(entry.key)
+    if taken_over is not None and taken_over.id != entry.id and taken_over.state == "waiting":
+        steps = steps.with_entry(replace(taken_over, state="dropped"))
+    for id_ in e.supersedes:
+        steps = steps.with_entry(replace(steps.entries[id_], is_superseded=True))
+
+    scope = _with_step(current.scope, entry, is_new=entry.id not in state.steps.entries)
+    if e.supersedes:
+        scope = scope._replace(expected=())
+    if e.diverges:
+        scope = scope._replace(diverged_in=scope.pass_id)
+    steps = steps.with_scope(e.node, e.step.place.scope, scope)
+    if entry.request:
+        steps = steps.with_node(e.node, has_asked=True)
+    return state._replace(steps=note_actor(steps, entry))
+
+
+def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
+    scope, entries = current.scope, current.state.steps.entries
+    key = e.request if e.step.kind == "question" else e.step.key
+    before, asked_by = scope.progress.recent, scope.progress.asked_by
+    if e.step.kind == "read_only":
+        before = ()
+    elif (waiting := entries.get(e.step.id)) is not None:  # what has ended during its wait has not led to it
+        before, asked_by = waiting.before, waiting.asked_by
+    elif (reached := current.request(key) or current.tool(key)) is not None and current.owns(reached):
+        others = (mark for mark in before if mark[0] != key)  # its code could not use the first outcome
+        before = tuple(dict.fromkeys((*reached.before, *others)))
+    entry = StepEntry(
+        e.node,
+        e.step,
+        key,
+        e.state,
+        origin=e.step.id,
+        outcome=e.outcome,
+        request=e.request,
+        call=e.call,
+        approved_by=e.approved_by,
+        stamp=scope.stamp,
+        pass_id=scope.pass_id,
+        before=before,
+        asked_by=asked_by,
+        previous=scope.tools.get(key, ""),
+        worker=current.state.nodes[e.node].worker,
+        version=e.version,
+        seq=e.seq,
+        at=e.at,
+    )
+    if not e.replays:
+        return entry
+    old = entries[e.replays]
+    outcome = e.outcome or old.outcome
+    return replace(entry, origin=old.origin, outcome=outcome, call=old.call, approved_by=old.approved_by)
+
+
+def _with_step(scope: ScopeRecord, entry: StepEntry, *, is_new: bool) -> ScopeRecord:
+    if entry.intent.kind == "question" or entry.state in ("waiting", "rejected"):
+        scope = scope._replace(requests=scope.requests.set(entry.key, entry.id))
+    else:
+        scope = scope._replace(tools=scope.tools.set(entry.key, entry.id))
+        if entry.key in scope.requests:  # a yes is used once
+            scope = scope._replace(requests=scope.requests.delete(entry.key))
+    progress = scope.progress
+    if is_new:
+        progress = progress._replace(steps=(*progress.steps, entry.id))
+    if entry.state != "waiting":
+        progress = progress._replace(seen=progress.seen.set(entry.key, entry.origin))
+    if entry.state == "rejected":
+        rejected = progress.rejected.updated({entry.intent.digest: entry.id})
+        progress = progress._replace(rejected=rejected, rejected_in_a_row=progress.rejected_in_a_row + 1)
+    elif entry.approved_by:
+        progress = progress._replace(rejected_in_a_row=0)
+    return scope._replace(progress=_after(progress, entry))
+
+
+def _after(progress: Progress, entry: StepEntry) -> Progress:
+    """A step that has ended leads to the next ones. An action or an answer stands for all that has led to it."""
+    if entry.state not in ("done", "raised", "rejected"):
+        return progress
+    covered = set() if entry.state == "raised" else set(entry.before)
+    recent = (mark for mark in progress.recent if mark not in covered and mark[0] != entry.key)
+    return progress._replace(recent=(*recent, (entry.key, entry.origin)))
+
+
+def note_actor(steps: StepRecord, entry: StepEntry) -> StepRecord:
+    """Return the record that knows that a node or an item has acted, if this step says so."""
+    acted, root = steps.of_node(entry.node).acted, entry.intent.place.root
+    if not entry.may_have_acted or root in acted:
+        return steps
+    if entry.node not in steps.actors:
+        steps = steps._replace(actors=steps.actors.updated({entry.node: entry.version}))
+    return steps.with_node(entry.node, acted=acted.set(root, entry.version))
+
+
+def _step_ended(state: RunState, e: ev.StepEnded) -> RunState:
+    entry = replace(state.steps.entries[e.step], state=e.outcome.state, outcome=e.outcome)
+    steps = state.steps.with_entry(entry)
+    name = entry.intent.place.scope
+    scope = steps.scope(entry.node, name)
+    if scope.pass_id == entry.pass_id:
+        steps = steps.with_scope(entry.node, name, scope._replace(progress=_after(scope.progress, entry)))
+    rec = state.nodes.get(entry.node)
+    if rec is not None and rec.lost and entry.state == "done" and entry.intent.kind == "action":
+        state = state._replace(nodes=state.nodes.set(entry.node, rec._replace(lost=0)))  # it makes progress
+    return state._replace(steps=steps)
+
+
+def _drop(state: RunState, ids: Iterable[str]) -> RunState:
+    steps = state.steps
+    for id_ in ids:
+        entry = steps.entries[id_]
+        steps = steps.with_entry(replace(entry, state="dropped"))
+        name = entry.intent.place.scope
+        scope = steps.scope(entry.node, name)
+        if scope.tools.get(entry.key) == id_:  # it was allowed to start, and has not
+            tools = scope.tools.update({entry.key: entry.previous or None})
+            steps = steps.with_scope(entry.node, name, scope._replace(tools=tools))
+    return state._replace(steps=steps)
+
+
+def _actions_released(state: RunState, e: ev.ActionsReleased) -> RunState:
+    released = state.steps.of_node(e.node).released.union(e.released)
+    return state._replace(steps=state.steps.with_node(e.node, released=released))
+
+
+def note_model_call(state: RunState, call: CallReservation, receipt: CallReceipt, origin: str, at: float) -> RunState:
+    """Return the state with a model call that has ended among the steps of its pass."""
+    source = call.source
+    rec = state.nodes.get(source.node)
+    if call.place is None or rec is None or (rec.fence, rec.worker) != (source.fence, source.worker):
+        return state
+    current = ScopePass.at(state, source.node, call.place, at)
+    if current.is_outdated:
+        return state
+    progress = current.scope.progress
+    progress = progress._replace(steps=(*progress.steps, receipt.id))
+    if not receipt.error:
+        progress = progress._replace(
+            seen=progress.seen.set(call.step, origin),
+            recent=(*progress.recent, (call.step, origin)),
+            asked_by=origin if len(receipt.tools) > 1 else "",
+        )
+    return current.stored(current.scope._replace(progress=progress))
+
+
+# -- waiting in place
+
+
+def _node_parked(state: RunState, e: ev.NodeParked) -> RunState:
+    steps = state.steps
+    rec = state.nodes[e.node]._replace(state=NodeState.SUSPENDED, submitted=not e.gave_up)
+    state = state._replace(nodes=state.nodes.set(e.node, rec))
+    if not e.gave_up:
+        return state._replace(steps=steps._replace(parked=steps.parked | {e.node}))
+    state = state._replace(steps=steps._replace(given_up=steps.given_up | {e.node}), outstanding=state.outstanding - 1)
+    return recounted(state, state.dag.dependents(e.node))
+
+
+def _node_unparked(state: RunState, e: ev.NodeUnparked) -> RunState:
+    rec = state.nodes[e.node]
+    if rec.submitted:
+        return state._replace(nodes=state.nodes.set(e.node, rec._replace(state=NodeState.RUNNING)))
+    state = state._replace(nodes=state.nodes.set(e.node, rec._replace(state=NodeState.READY)))
+    return recounted(state, with_downs(state.dag, [e.node]))
+
+
+def without_ended_waits(state: RunState) -> RunState:
+    """Return the state in which only those nodes are listed as waiting that still do. Many events end a wait."""
+
+    def waiting(names: frozenset[str], *, is_submitted: bool) -> frozenset[str]:
+        records = ((name, state.nodes.get(name)) for name in names)
+        wanted = NodeState.SUSPENDED, is_submitted
+        return frozenset(name for name, rec in records if rec is not None and (rec.state, rec.submitted) == wanted)
+
+    parked = waiting(state.steps.parked, is_submitted=True)
+    given_up = waiting(state.steps.given_up, is_submitted=False)
+    return state._replace(steps=state.steps._replace(parked=parked, given_up=given_up))
+
+
+STEPS: dict[type, Callable[[RunState, Any], RunState]] = {
+    ev.StepReached: _step_reached,
+    ev.StepEnded: _step_ended,
+    ev.StepsDropped: lambda state, e: _drop(state, e.steps),
+    ev.ActionsReleased: _actions_released,
+    ev.NodeParked: _node_parked,
+    ev.NodeUnparked: _node_unparked,
+}
+
+
+def drop_waits_of_ended(state: RunState) -> RunState:
+    """A run that ends has withdrawn its proposals. That is no rejection of their calls."""
+    entries = (state.steps.entries[id_] for id_ in state.steps.waits)
+    return _drop(state, [entry.id for entry in entries if has_ended(state, entry.node)])
+
+
+def has_ended(state: RunState, node: str) -> bool:
+    """Whether a node will reach no further step."""
+    return node not in state.nodes or state.nodes[node].state in SETTLED

@@ -1,0 +1,183 @@
+"""`ScopePass`: one pass of a scope, and what the earlier ones mean for it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from hashlib import sha256
+from typing import NamedTuple
+
+from ...runs.steps import StepPlace
+from ..state import RunState
+from .record import NEW_SCOPE, Mark, PassId, Progress, ScopeRecord, StepEntry
+from .replay_rules import RULES, UNCHANGED, Keeps, Restart, RestartCounts, restart_between
+
+
+def short_digest(*parts: str | int) -> str:
+    return sha256(ascii(parts).encode()).hexdigest()[:24]
+
+
+def code_of(state: RunState, node: str) -> str:
+    """Identify the code and the parameters of a node's latest attempt."""
+    return short_digest(state.nodes[node].code, state.dag.nodes[node].digest.hex())
+
+
+def pass_id_of(state: RunState, node: str, place: StepPlace) -> PassId:
+    rec = state.nodes[node]
+    return rec.fence, rec.repeats, place.number
+
+
+def stamp_of(state: RunState, node: str, place: StepPlace) -> RestartCounts:
+    steps = state.steps.of_node(node)
+    stamp = replace(steps.stamp, code=code_of(state, node), failures=(steps.stamp.failures[0], place.failures))
+    if (own := steps.item_reruns.get(place.root)) is None:
+        return stamp
+    return replace(stamp, reruns=stamp.reruns + own.reruns, action_reruns=stamp.action_reruns + own.action_reruns)
+
+
+class ScopePass(NamedTuple):
+    """A pass of the latest attempt of a node. `scope` is the record as it is once that pass has begun."""
+
+    state: RunState
+    node: str
+    place: StepPlace
+    scope: ScopeRecord
+
+    @classmethod
+    def at(cls, state: RunState, node: str, place: StepPlace, now: float) -> ScopePass:
+        found = cls(state, node, place, state.steps.scope(node, place.scope))
+        if found.scope.pass_id < pass_id_of(state, node, place):
+            found = found._begin(now)
+        if place.is_resumed and not found.scope.is_resumed:
+            found = found._resume()
+        return found
+
+    def _begin(self, now: float) -> ScopePass:
+        scope = self.scope._replace(
+            item=self.place.item,
+            pass_id=pass_id_of(self.state, self.node, self.place),
+            stamp=stamp_of(self.state, self.node, self.place),
+            began=now,
+            progress=Progress(),
+            is_resumed=False,
+        )
+        begun = self._replace(scope=scope)
+        if self.scope is NEW_SCOPE:
+            return begun
+        actions = list(begun.actions())
+        answers = [entry for entry in begun.requests() if begun.keeps(entry) == "all"]
+        expected = tuple(entry.key for entry in actions if not entry.is_superseded)
+        return begun._replace(scope=scope._replace(expected=expected, pinned=begun._leading_to([*actions, *answers])))
+
+    def _resume(self) -> ScopePass:
+        saved, own = self.scope.saved or Progress(), self.scope.progress
+        progress = saved._replace(steps=saved.steps + own.steps, seen=saved.seen.update(dict(own.seen.items())))
+        return self._replace(scope=self.scope._replace(progress=progress, is_resumed=True))
+
+    def _leading_to(self, entries: list[StepEntry]) -> frozenset[str]:
+        origins = set[str]()
+        while entries:
+            for key, origin in entries.pop().before:
+                if origin not in origins:
+                    origins.add(origin)
+                    entries += filter(None, [self.request(key)])
+        return frozenset(origins)
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether a later pass has begun, so that the step comes from a thread that was left behind."""
+        return self.scope.pass_id != pass_id_of(self.state, self.node, self.place)
+
+    def stored(self, scope: ScopeRecord) -> RunState:
+        """Return the state with another record of this scope."""
+        return self.state._replace(steps=self.state.steps.with_scope(self.node, self.place.scope, scope))
+
+    # -- the record
+
+    def tool(self, key: str) -> StepEntry | None:
+        return self.state.steps.entries.get(self.scope.tools.get(key, ""))
+
+    def request(self, key: str) -> StepEntry | None:
+        entry = self.state.steps.entries.get(self.scope.requests.get(key, ""))
+        return None if entry is None or entry.state == "dropped" else entry
+
+    def requests(self) -> Iterator[StepEntry]:
+        return filter(None, map(self.request, self.scope.requests))
+
+    def actions(self) -> list[StepEntry]:
+        """Return the actions that count, in their order."""
+        entries = filter(None, map(self.tool, self.scope.tools))
+        found = [entry for entry in entries if entry.may_have_acted and self.counts(entry)]
+        return sorted(found, key=lambda entry: entry.seq)
+
+    def owns(self, entry: StepEntry) -> bool:
+        return entry.pass_id == self.scope.pass_id
+
+    # -- the rules
+
+    def restart_since(self, entry: StepEntry) -> Restart:
+        return restart_between(entry.stamp, self.scope.stamp)
+
+    def keeps(self, entry: StepEntry) -> Keeps:
+        """Return the cell of `RULES` for an earlier step."""
+        rule = RULES[self.restart_since(entry)]
+        if entry.state == "rejected" or entry.id in self.state.steps.waits:
+            return rule.votes
+        if entry.intent.kind == "question":
+            return rule.answers
+        if entry.state == "raised" and (entry.intent.kind == "action" or rule.results == "all"):
+            return rule.errors
+        return rule.actions if entry.intent.kind == "action" else rule.results
+
+    def counts(self, entry: StepEntry) -> bool:
+        """Whether the rules keep an earlier step."""
+        keeps = self.keeps(entry)
+        return keeps == "all" or (keeps == "pinned" and entry.origin in self.scope.pinned)
+
+    def stands(self, entry: StepEntry) -> bool:
+        """Whether what people have said to a step, or will say, holds for this pass."""
+        if self.owns(entry):
+            return True
+        return self.counts(entry) and entry.pass_id >= self.scope.diverged_in and self.has_repeated(entry)
+
+    def has_repeated(self, entry: StepEntry) -> bool:
+        """Whether this pass has had the very results that had led to an earlier step."""
+        seen = self.scope.progress.seen
+        return all(seen.get(key) == origin for key, origin in self._causes(entry))
+
+    def has_skipped(self, entry: StepEntry) -> bool:
+        """Whether unchanged code has come to a step without those before it, as from a checkpoint of its own."""
+        if self.restart_since(entry) not in UNCHANGED:
+            return False
+        causes = self._causes(entry)
+        models = self.state.ledger.models
+        if not (models.replay and models.text):  # fresh answers lead to other requests
+            causes = causes[:1]
+        return any(key not in self.scope.progress.seen for key, _ in causes)
+
+    def _causes(self, entry: StepEntry) -> list[Mark]:
+        if not self.is_side_by_side(entry):
+            return list(entry.before)
+        return [mark for mark in entry.before if not self.is_side_by_side(self.state.steps.entries.get(mark[1]))]
+
+    def is_side_by_side(self, entry: StepEntry | None) -> bool:
+        """Whether the latest answer of a model has asked for a step among others. Those come in any order."""
+        asked_by = self.scope.progress.asked_by
+        return entry is not None and bool(asked_by) and entry.asked_by == asked_by
+
+    def left_out(self) -> list[StepEntry]:
+        """Return the earlier actions that this pass has not reached. With any, a new action is off the record."""
+        missing = (key for key in self.scope.expected if not self._has_reached(key))
+        entries = filter(None, map(self.tool, missing))
+        return [entry for entry in entries if entry.may_have_acted and not self.is_side_by_side(entry)]
+
+    def _has_reached(self, key: str) -> bool:
+        if key in self.scope.progress.seen:
+            return True
+        request = self.request(key)
+        return request is not None and self.owns(request)
+
+    def unclaimed(self) -> list[StepEntry]:
+        """Return the open requests of earlier passes that this one has not reached."""
+        waiting = (entry for entry in self.requests() if entry.id in self.state.steps.waits)
+        return [entry for entry in waiting if not self.owns(entry) and not self.is_side_by_side(entry)]

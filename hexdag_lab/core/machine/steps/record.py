@@ -1,0 +1,188 @@
+"""`StepRecord`: the part of a run's state that has the steps of its scopes. The ledger has the model calls' figures."""
+
+from __future__ import annotations
+
+from typing import Any, Literal, NamedTuple
+
+from ...base.codec import record
+from ...base.frozen import FrozenDict
+from ...base.persistent.overlay import Overlay
+from ...runs.steps import StepIntent, StepOutcome
+from .replay_rules import RestartCounts
+
+StepState = Literal["waiting", "running", "done", "raised", "unknown", "rejected", "dropped"]
+MAY_HAVE_ACTED = ("running", "done", "unknown")
+
+PassId = tuple[int, int, int]
+"""The fence of the attempt, how often the pool has repeated that, and the number of the pass. Later ones are larger."""
+
+Mark = tuple[str, str]
+"""A step that has ended: its key, and the id of the step that first had its result. Equal marks mean a replay."""
+
+
+@record
+class StepEntry:
+    """A tool call or a question in one pass.
+
+    Attributes:
+        key: That of its intent. For a question, the id of that.
+        origin: The id of the step that first had its result: its own, unless it is a replay.
+        request: The id of the proposal or question that it waits for, or that has decided it.
+        call: The idempotency key of an action.
+        before: The steps that have led to it, back to the action or answer before.
+        asked_by: The answer of a model that has asked for it, if that has asked for several tools.
+        previous: The id of the step that had its key in the record before.
+        is_superseded: Whether people have let its scope go on without it.
+        at: When its state was decided, in unix seconds.
+    """
+
+    node: str
+    intent: StepIntent
+    key: str
+    state: StepState
+    origin: str
+    outcome: StepOutcome | None = None
+    request: str = ""
+    call: str = ""
+    approved_by: tuple[str, ...] = ()
+    stamp: RestartCounts = RestartCounts()
+    pass_id: PassId = (0, 0, 0)
+    before: tuple[Mark, ...] = ()
+    asked_by: str = ""
+    previous: str = ""
+    is_superseded: bool = False
+    worker: str = ""
+    version: int = 0
+    seq: int = 0
+    at: float = 0.0
+
+    @property
+    def id(self) -> str:
+        return self.intent.id
+
+    @property
+    def is_replay(self) -> bool:
+        return self.origin != self.id
+
+    @property
+    def may_have_acted(self) -> bool:
+        return self.intent.kind == "action" and self.state in MAY_HAVE_ACTED
+
+
+class Progress(NamedTuple):
+    """How far a pass has come.
+
+    Attributes:
+        steps: The ids of its steps, in order. Those of model calls are in the ledger.
+        seen: The origin of each step that it has taken, by key.
+        recent: What will have led to its next step: see `StepEntry.before`. `asked_by` is as there.
+        rejected: The ids of its rejected calls, by their digests.
+        rejected_in_a_row: How many calls were rejected since its last approved one.
+    """
+
+    steps: tuple[str, ...] = ()
+    seen: Overlay[str] = Overlay({})
+    recent: tuple[Mark, ...] = ()
+    asked_by: str = ""
+    rejected: FrozenDict[str] = FrozenDict()
+    rejected_in_a_row: int = 0
+
+
+class ScopeRecord(NamedTuple):
+    """One scope, and its latest pass.
+
+    Attributes:
+        item: The position or key that its item had in that pass.
+        tools: By key, the id of the latest tool call that has run or was replayed.
+        requests: By key, the id of the latest question, and of each call that waits or was rejected.
+        expected: The keys of the actions that the pass has to repeat before it is on the record.
+        pinned: The origins of the steps that had led to an action or an answer when the pass began.
+        saved: The progress at the node's checkpoint. `is_resumed` is whether the pass continues from there.
+        diverged_in: The latest pass that has gone on without repeating a step. No older yes stands.
+    """
+
+    item: Any = None
+    tools: Overlay[str] = Overlay({})
+    requests: Overlay[str] = Overlay({})
+    pass_id: PassId = (0, 0, 0)
+    stamp: RestartCounts = RestartCounts()
+    began: float = 0.0
+    progress: Progress = Progress()
+    expected: tuple[str, ...] = ()
+    pinned: frozenset[str] = frozenset()
+    saved: Progress | None = None
+    is_resumed: bool = False
+    diverged_in: PassId = (0, 0, 0)
+
+
+class NodeSteps(NamedTuple):
+    """The steps of one node.
+
+    Attributes:
+        stamp: Its counts. `item_reruns` adds those of single items, by scope.
+        acted: The node's own scope, or its items, if they have acted: the version in which they first did.
+        released: The gone items and the other nodes whose actions people have declared to be different work.
+        has_asked: Whether people have decided any of its steps.
+    """
+
+    scopes: Overlay[ScopeRecord] = Overlay({})
+    stamp: RestartCounts = RestartCounts()
+    item_reruns: FrozenDict[RestartCounts] = FrozenDict()
+    acted: Overlay[int] = Overlay({})
+    released: frozenset[str] = frozenset()
+    has_asked: bool = False
+
+
+NEW_NODE = NodeSteps()
+NEW_SCOPE = ScopeRecord()
+
+
+class StepRecord(NamedTuple):
+    """All steps of a run.
+
+    Attributes:
+        entries: The tool calls and questions of all passes, by id.
+        waits: By the id of a step, the request whose decision it has not used yet.
+        running: By the id of an action without an outcome, its node.
+        actors: The nodes that have acted, with the version in which they first did.
+        parked: The nodes whose attempts wait in place, and do nothing else.
+        given_up: The nodes that wait without an attempt, until any of their requests is decided.
+    """
+
+    entries: Overlay[StepEntry] = Overlay({})
+    nodes: Overlay[NodeSteps] = Overlay({})
+    waits: FrozenDict[str] = FrozenDict()
+    running: FrozenDict[str] = FrozenDict()
+    actors: FrozenDict[int] = FrozenDict()
+    parked: frozenset[str] = frozenset()
+    given_up: frozenset[str] = frozenset()
+
+    def of_node(self, node: str) -> NodeSteps:
+        return self.nodes.get(node, NEW_NODE)
+
+    def scope(self, node: str, scope: str) -> ScopeRecord:
+        return self.of_node(node).scopes.get(scope, NEW_SCOPE)
+
+    def waiting_in(self, node: str) -> list[StepEntry]:
+        """Return the steps of a node that wait for people, the oldest first."""
+        found = (self.entries[id_] for id_ in self.waits)
+        return sorted((entry for entry in found if entry.node == node), key=lambda entry: entry.seq)
+
+    def with_node(self, node: str, **changes: Any) -> StepRecord:
+        return self._replace(nodes=self.nodes.set(node, self.of_node(node)._replace(**changes)))
+
+    def with_scope(self, node: str, name: str, scope: ScopeRecord) -> StepRecord:
+        return self.with_node(node, scopes=self.of_node(node).scopes.set(name, scope))
+
+    def with_entry(self, entry: StepEntry) -> StepRecord:
+        """Return the record with a new or changed entry, and with its lists up to date."""
+        waits, running = self.waits, self.running
+        if entry.state == "waiting" and not entry.intent.ends_attempt:
+            waits = waits.updated({entry.id: entry.request})
+        elif entry.id in waits:
+            waits = waits.without({entry.id})
+        if entry.state == "running" and entry.intent.kind == "action":
+            running = running.updated({entry.id: entry.node})
+        elif entry.id in running:
+            running = running.without({entry.id})
+        return self._replace(entries=self.entries.set(entry.id, entry), waits=waits, running=running)

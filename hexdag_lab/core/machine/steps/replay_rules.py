@@ -1,0 +1,94 @@
+"""What is replayed when a scope starts again. `RULES` is the only place that says so."""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import Literal, NamedTuple
+
+from ...base.codec import record
+
+
+@record
+class RestartCounts:
+    """How often a scope has started again, and why. Each step has the counts of its time as its *stamp*.
+
+    Attributes:
+        code: Identifies the code of its node.
+        failures: How often the node has failed, and how often the item has since.
+        edits: How often the node has started again for new code or new inputs.
+        retries: How often `run.retry` has started it again. `reruns` and `action_reruns` count `run.rerun`.
+        cleanups: How often a clean-up may have undone its actions.
+    """
+
+    code: str = ""
+    failures: tuple[int, int] = (0, 0)
+    edits: int = 0
+    retries: int = 0
+    reruns: int = 0
+    action_reruns: int = 0
+    cleanups: int = 0
+
+
+class Restart(Enum):
+    """Why a scope starts again."""
+
+    CRASH = auto()  # also a move, or a wait
+    FAILURE = auto()
+    RETRY = auto()
+    EDIT_DURING_WAIT = auto()  # it goes on with the new code, and was not asked to run again
+    EDIT = auto()
+    EDIT_AFTER_FAILURE = auto()
+    RERUN = auto()
+    RERUN_ACTIONS = auto()
+
+
+UNCHANGED = frozenset({Restart.CRASH, Restart.FAILURE, Restart.RETRY})  #: after these, the same steps are expected
+
+Keeps = Literal["all", "pinned", "none"]
+"""A step is *pinned* if it has led to a finished action, or to an answer that stands."""
+
+
+class Rule(NamedTuple):
+    """Which of the earlier steps count.
+
+    Attributes:
+        results: Those of model calls and read-only tools.
+        errors: The exceptions that tools have raised.
+        actions: Those that have finished, or whose outcome is unknown.
+        answers: People's answers to questions.
+        votes: Rejections, and requests whose decision the scope has not used yet.
+    """
+
+    results: Keeps
+    errors: Keeps
+    actions: Keeps
+    answers: Keeps
+    votes: Keeps
+
+
+RULES = {
+    Restart.CRASH: Rule(results="all", errors="all", actions="all", answers="all", votes="all"),
+    Restart.FAILURE: Rule(results="pinned", errors="pinned", actions="all", answers="all", votes="all"),
+    Restart.RETRY: Rule(results="pinned", errors="pinned", actions="all", answers="pinned", votes="pinned"),
+    Restart.EDIT_DURING_WAIT: Rule(results="all", errors="all", actions="all", answers="all", votes="all"),
+    Restart.EDIT: Rule(results="all", errors="all", actions="all", answers="none", votes="all"),
+    Restart.EDIT_AFTER_FAILURE: Rule(results="all", errors="pinned", actions="all", answers="none", votes="all"),
+    Restart.RERUN: Rule(results="none", errors="pinned", actions="all", answers="none", votes="none"),
+    Restart.RERUN_ACTIONS: Rule(results="none", errors="none", actions="none", answers="none", votes="none"),
+}
+
+
+def restart_between(then: RestartCounts, now: RestartCounts) -> Restart:
+    """Return the most that has happened to a scope since it took a step."""
+    if then.action_reruns != now.action_reruns:
+        return Restart.RERUN_ACTIONS
+    if then.reruns != now.reruns:
+        return Restart.RERUN
+    has_failed = then.failures < now.failures
+    if (then.code, then.edits) != (now.code, now.edits):
+        if has_failed:
+            return Restart.EDIT_AFTER_FAILURE
+        return Restart.EDIT if then.edits != now.edits else Restart.EDIT_DURING_WAIT
+    if then.retries != now.retries:
+        return Restart.RETRY
+    return Restart.FAILURE if has_failed else Restart.CRASH

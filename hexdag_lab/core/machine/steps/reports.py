@@ -1,0 +1,76 @@
+"""Answers an attempt's report of its steps. Outcomes always count; only the current attempt may start anything."""
+
+from __future__ import annotations
+
+from ...runs.run import NodeState
+from ...runs.steps import NO_STEPS, StepGrant, StepIntent, StepReport
+from .. import messages as ms
+from ..model_calls import grants
+from ..step import Step
+from . import waits
+from .announced import AGAIN, REPLACED, drop, grant_for
+from .asked_questions import AnnouncedQuestion
+from .passes import pass_id_of
+from .tool_calls import AnnouncedCall, decide_in_trial
+
+
+def on_report(step: Step, m: ms.CallsReported) -> None:
+    report = m.report.steps
+    _record_ends(step, m)
+    of_models = grants.decide_report(step, m)
+    of_steps = [_decide(step, m, intent) for intent in report.intents]
+    grants.answer(step, m, of_models, of_steps)
+    if (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m):
+        _end_passes(step, m.node, report)
+        waits.wake_decided(step, report.waiting)
+        waits.note_idle(step, m.node, is_idle=report.is_idle)
+
+
+def _record_ends(step: Step, m: ms.CallsReported) -> None:
+    """A report is repeated until it is answered, so what is known is skipped."""
+    report = m.report.steps
+    for end in report.ends:
+        entry = step.state.steps.entries.get(end.id)
+        if entry is not None and entry.state in ("running", "unknown") and entry.outcome != end.outcome:
+            waits.end_step(step, entry, end.outcome)
+    entries = filter(None, map(step.state.steps.entries.get, report.dropped))
+    unused = [entry for entry in entries if entry.state in ("waiting", "running", "unknown")]
+    if unused and not _is_running(step, m):  # its requests stay open for the next attempt
+        unused = [entry for entry in unused if entry.state != "waiting"]
+    drop(step, m.node, unused, "its caller no longer waits for it")
+
+
+def _is_running(step: Step, m: ms.CallsReported) -> bool:
+    """If a worker is cut off, the pool starts the same attempt on another one, and the first may live on."""
+    rec = step.current(m)
+    return rec is not None and rec.is_under_way and rec.worker == m.worker and not rec.unmet
+
+
+def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
+    if m.fence < 0:
+        return decide_in_trial(step.state, m.node, intent)
+    # An action that is left to finish may still read.
+    replaced = StepGrant("run") if intent.kind == "read_only" else REPLACED
+    rec = step.record(m.node)
+    if rec is None or rec.fence != m.fence or step.state.resting:
+        return replaced
+    if rec.submitted and (rec.unmet or not rec.is_under_way):  # its start, or its input, is not in the journal yet
+        return AGAIN
+    if rec.worker != m.worker or not (rec.submitted or rec.state is NodeState.SUCCEEDED):
+        return replaced
+    known = step.state.steps.entries.get(intent.id)
+    if known is not None and known.state != "waiting":
+        return grant_for(step.state, known)
+    kind = AnnouncedQuestion if intent.kind == "question" else AnnouncedCall
+    announced = kind(step, m.node, intent)
+    if announced.current.is_outdated:
+        return StepGrant("refuse", why="its item has started again")
+    return announced.decide()
+
+
+def _end_passes(step: Step, node: str, report: StepReport) -> None:
+    for place in report.ended_passes:
+        ended = pass_id_of(step.state, node, place)
+        waiting = step.state.steps.waiting_in(node)
+        left = [entry for entry in waiting if entry.intent.place.root == place.root and entry.pass_id <= ended]
+        drop(step, node, left, "its item has ended without it")

@@ -1,0 +1,236 @@
+"""Decides a tool call: it runs, it is replayed, or people are asked.
+
+In doubt, a person decides. No action is repeated in silence, and none is skipped.
+"""
+
+from __future__ import annotations
+
+import json
+from hashlib import sha256
+
+from ...proposals.proposal import ProposalState
+from ...proposals.tool_call import ProposedCall
+from ...runs.question import RUN_AGAIN, WAS_DONE, Ask, Question
+from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, call_text
+from ...runs.value import Kept
+from ..proposals.tool_votes import approvers, open_tool_vote, rejection_text
+from ..state import RunState
+from .announced import AGAIN, ONLY_REPLAY, AnnouncedStep, drop
+from .other_scopes import ask_about_other_scopes
+from .record import StepEntry
+from .replay_rules import UNCHANGED
+
+FINISH_SECONDS = 60.0  #: that a pass waits for an action of the one before
+MAX_REJECTIONS = 3  #: in a row, after which only people are asked
+MAX_DONE_BEFORE = 50  #: earlier actions that a card lists
+
+
+def decide_in_trial(state: RunState, node: str, intent: StepIntent) -> StepGrant:
+    """A trial gets what the run has recorded, and leaves no record. It runs no action."""
+    steps = state.steps
+    recorded = steps.entries.get(steps.scope(node, intent.place.scope).tools.get(intent.key, ""))
+    if recorded is not None and _has_value(recorded, intent) and intent.has_inputs_of(recorded.intent):
+        is_undone = recorded.is_superseded or recorded.stamp.cleanups != steps.of_node(node).stamp.cleanups
+        if not is_undone and (recorded.may_have_acted or recorded.intent.code == intent.code):
+            return StepGrant("replay", recorded.outcome)
+    return StepGrant("dry_run" if intent.kind == "action" else "run")
+
+
+def _has_value(recorded: StepEntry, intent: StepIntent) -> bool:
+    return recorded.outcome is not None and recorded.outcome.value is not None and not intent.is_unreadable
+
+
+class AnnouncedCall(AnnouncedStep):
+    """A tool call in a run."""
+
+    def decide(self) -> StepGrant:
+        recorded = self.current.tool(self.intent.key)
+        if recorded is not None and not self.current.counts(recorded):
+            recorded = None
+        if self.intent.kind == "read_only":
+            if recorded is not None and self.step.state.ledger.models.replay and self._is_still_true(recorded):
+                return self._replay(recorded)
+            return self.record("running")
+        if self._waits_for_earlier_action():
+            return AGAIN
+        asked = self._standing_request()
+        if asked is not None and asked.request in self.step.state.proposals:
+            return self._follow_vote(asked)
+        if recorded is not None and recorded.may_have_acted:
+            return self._repeat(recorded, asked)
+        if recorded is not None and self._is_same_error(recorded):
+            return self._replay(recorded)
+        return ask_about_other_scopes(self) or self._begin()
+
+    def _is_still_true(self, recorded: StepEntry) -> bool:
+        has_same_code = self.current.restart_since(recorded) in UNCHANGED or recorded.intent.code == self.intent.code
+        return has_same_code and self.intent.has_inputs_of(recorded.intent) and _has_value(recorded, self.intent)
+
+    def _is_same_error(self, recorded: StepEntry) -> bool:
+        return recorded.state == "raised" and self._is_still_true(recorded)
+
+    def _waits_for_earlier_action(self) -> bool:
+        """A stop lets an action finish, and its outcome may decide this call."""
+        if not self.current.scope.expected or self.step.at >= self.current.scope.began + FINISH_SECONDS:
+            return False
+        steps = self.step.state.steps
+        running = (steps.entries[id_] for id_, node in steps.running.items() if node == self.node)
+        in_scope = (entry for entry in running if entry.intent.place.scope == self.intent.place.scope)
+        return any(not self.current.owns(entry) for entry in in_scope)
+
+    def _standing_request(self) -> StepEntry | None:
+        asked = self.current.request(self.intent.key)
+        if asked is None or asked.intent.digest != self.intent.digest or not self.intent.has_inputs_of(asked.intent):
+            return None
+        return asked if self.current.stands(asked) else None
+
+    def _replay(self, recorded: StepEntry) -> StepGrant:
+        self._drop_old_request()
+        return self.record(recorded.state, replays=recorded.id, diverges=not self.current.has_repeated(recorded))
+
+    def _drop_old_request(self) -> None:
+        old = self.current.request(self.intent.key)
+        if old is not None and old.id in self.step.state.steps.waits and old.request in self.step.state.open:
+            drop(self.step, self.node, [old], "its code has taken other steps since")
+
+    # -- an action that is in the record
+
+    def _repeat(self, recorded: StepEntry, asked: StepEntry | None) -> StepGrant:
+        other_doubt = self._why_maybe_another(recorded)
+        doubt = other_doubt or self._why_no_result(recorded)
+        if not doubt:
+            return self._replay(recorded)
+        is_same_call = not other_doubt and recorded.intent.digest == self.intent.digest
+        if is_same_call and self.intent.is_idempotent:
+            return self._run(recorded.call, approved_by=recorded.approved_by)
+        question = None if asked is None else self.step.state.questions[asked.request]
+        if question is None or not question.ask.takes_result:
+            return self._ask_whether_done(recorded, doubt)
+        if not question.by:
+            return self.wait_for(question.id)
+        if question.value != json.dumps(RUN_AGAIN):
+            return self._take_as_done(recorded, question)
+        if is_same_call:
+            approved_by = tuple(dict.fromkeys((*recorded.approved_by, question.by)))
+            return self._run(recorded.call, approved_by=approved_by, request=question.id)
+        left_out = self.current.left_out() if recorded.is_superseded else []  # they had followed in its place
+        if self.intent.needs_vote:
+            return self._put_to_vote(left_out)
+        supersedes = tuple(entry.id for entry in left_out)
+        return self._run(self.intent.id, approved_by=(question.by,), request=question.id, supersedes=supersedes)
+
+    def _why_maybe_another(self, recorded: StepEntry) -> str:
+        """Say why an equal action may be one that is still to be done; empty if it is not."""
+        if not self.intent.has_inputs_of(recorded.intent):
+            return "An equal call has run before, but the inputs have changed since"
+        if recorded.is_superseded:
+            return "An equal call has run before, but other actions have followed in its place"
+        if recorded.stamp.cleanups != self.current.scope.stamp.cleanups:
+            return "An equal call has run before, but a clean-up has run since"
+        if self.current.has_skipped(recorded):
+            return "An equal call has run before, but the code has not repeated the steps that led to it"
+        return ""
+
+    def _why_no_result(self, recorded: StepEntry) -> str:
+        if recorded.outcome is None:
+            return "It has started in an earlier attempt, which has not reported its end"
+        if recorded.state == "unknown":
+            return f"It has started, and its outcome is unknown: {recorded.outcome.error}"
+        if recorded.outcome.value is None:
+            return f"It has run, but its result was not stored: {recorded.outcome.error}"
+        return "It has run, but its result cannot be read" if self.intent.is_unreadable else ""
+
+    def _ask_whether_done(self, recorded: StepEntry, doubt: str) -> StepGrant:
+        if (held := self.hold_back(is_in_doubt=self.current.has_skipped(recorded))) is not None:
+            return held
+        self._drop_old_request()
+        call = call_text(self.intent.name, self.intent.arguments, MAX_ARGUMENTS)
+        text = f"Was {call} done? {doubt}."
+        ask = Ask(text, (WAS_DONE, RUN_AGAIN), item=self.intent.place.item, needs_person=True, takes_result=True)
+        return self.record("waiting", request=self.open_question(ask), diverges=not self.current.has_repeated(recorded))
+
+    def _take_as_done(self, recorded: StepEntry, question: Question) -> StepGrant:
+        answer = json.loads(question.value or "null")
+        outcome = None
+        if isinstance(answer, dict):
+            outcome = _outcome_with(answer[WAS_DONE])
+        elif recorded.state != "done" or not _has_value(recorded, self.intent):
+            outcome = _outcome_with(f"{self.intent.name} was done, but its result was lost.")
+        return self.record("done", request=question.id, replays=recorded.id, outcome=outcome)
+
+    # -- a new action
+
+    def _begin(self) -> StepGrant:
+        rejected = self.current.scope.progress.rejected.get(self.intent.digest)
+        if rejected is not None:
+            return self._follow_vote(self.step.state.steps.entries[rejected])
+        left_out = self.current.left_out()
+        if left_out or self.intent.needs_vote:
+            return self._put_to_vote(left_out)
+        return self._run(self._call_key())
+
+    def _call_key(self) -> str:
+        """The retry of a call that has raised is the same call, so it keeps its idempotency key."""
+        old = self.current.tool(self.intent.key)
+        if old is None or old.state != "raised" or old.stamp.action_reruns != self.current.scope.stamp.action_reruns:
+            return self.intent.id
+        return old.call or self.intent.id
+
+    def _run(self, call: str, **fields: object) -> StepGrant:
+        if self.may_only_replay:
+            return ONLY_REPLAY
+        self._drop_old_request()
+        return self.record("running", call=call, **fields)
+
+    def _put_to_vote(self, left_out: list[StepEntry]) -> StepGrant:
+        intent = self.intent
+        was_asked = self.current.request(intent.key) is not None
+        if (held := self.hold_back(is_in_doubt=bool(left_out) or was_asked)) is not None:
+            return held
+        if not intent.arguments:  # without `text`, they are sent only when people have to read them
+            return AGAIN
+        if intent.is_cut:
+            text = f"{intent.name} needs a vote, but its arguments are too long to be read"
+            return StepGrant("refuse", why=f"{text} (over {MAX_ARGUMENTS:,} characters); pass a path or an id instead")
+        self._drop_old_request()
+        done_before = self.current.actions()[-MAX_DONE_BEFORE:] if left_out else []
+        call = ProposedCall(
+            self.node,
+            intent.place.item,
+            intent.place.scope,
+            intent.name,
+            intent.arguments,
+            intent.digest,
+            intent.code,
+            needs_person=self._why_person(left_out),
+            done_before=tuple(str(entry.intent) for entry in done_before),
+            is_private=intent.is_private,
+        )
+        self.record("waiting", request=open_tool_vote(self.step, call))
+        return self._follow_vote(self.step.state.steps.entries[intent.id])
+
+    def _why_person(self, left_out: list[StepEntry]) -> str:
+        if left_out:
+            return f"it is off the record: {left_out[0].intent} was done before, and has not been repeated"
+        if self.current.scope.progress.rejected_in_a_row >= MAX_REJECTIONS:
+            return f"the last {MAX_REJECTIONS} calls were rejected"
+        return ""
+
+    def _follow_vote(self, asked: StepEntry) -> StepGrant:
+        proposal = self.step.state.proposals[asked.request]
+        if asked.state == "rejected":
+            return self.record("rejected", request=proposal.id, replays=asked.id)
+        if not proposal.terminal:
+            return self.wait_for(proposal.id)
+        if proposal.state is not ProposalState.APPLIED:
+            outcome = StepOutcome("rejected", error=rejection_text(proposal))
+            return self.record("rejected", request=proposal.id, outcome=outcome)
+        assert proposal.call is not None
+        left_out = self.current.left_out() if proposal.call.done_before else []
+        supersedes = tuple(entry.id for entry in left_out)
+        return self._run(self._call_key(), request=proposal.id, approved_by=approvers(proposal), supersedes=supersedes)
+
+
+def _outcome_with(value: object) -> StepOutcome:
+    data = json.dumps(value).encode()
+    return StepOutcome("done", Kept("json", len(data), sha256(data).hexdigest(), data))

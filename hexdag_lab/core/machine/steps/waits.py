@@ -1,0 +1,156 @@
+"""Keeps track of steps that wait or run while things happen around them: decisions, lost workers, ended nodes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+
+from ...dag.changeset import Changeset
+from ...runs.run import NodeRecord
+from ...runs.steps import StepOutcome, Wake
+from ...runs.worker import WorkerState
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..execution.attempt_failures import of_current_attempt
+from ..execution.run_control import move_now
+from ..state import RunState
+from ..step import Step
+from .announced import drop, is_decided
+from .evolve_steps import has_ended
+from .record import StepEntry
+
+#: a busy map has many of these, and none of them ends an attempt or a wait
+ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded)
+_DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn)
+
+
+def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
+    """Call this after each message."""
+    if step.state.steps.running and isinstance(m, ms.Attach | ms.WorkerSeen | ms.Started | ms.Lost | ms.Unbegun):
+        _end_lost_actions(step, before, m)
+    if not (step.state.steps.waits or before.ledger.refused or before.steps.given_up):
+        return
+    events = [event for event in step.events if not isinstance(event, ROUTINE)]
+    if not events:
+        return
+    steps = step.state.steps
+    nodes = sorted({steps.entries[id_].node for id_ in steps.waits})
+    for node in nodes:
+        if has_ended(step.state, node):
+            drop(step, node, steps.waiting_in(node), f"{node} has ended without it")
+    for event in events:
+        if isinstance(event, ev.VersionCommitted):
+            _restart_edited(step, event.changeset, {*nodes, *before.steps.parked, *before.steps.given_up})
+    decided = {event.proposal for event in events if isinstance(event, _DECISIONS)}
+    decided.update(event.question for event in events if isinstance(event, ev.QuestionAnswered))
+    wake_decided(step, [id_ for id_, request in step.state.steps.waits.items() if request in decided])
+    if any(isinstance(event, ev.RunResumed) for event in events):
+        for node in sorted({*nodes, *before.ledger.refused}):
+            _wake(step, node, Wake(has_resumed=True))
+
+
+def wake_decided(step: Step, ids: Iterable[str]) -> None:
+    """Tell those of some waiting steps to go on that need not wait any longer."""
+    steps = step.state.steps
+    by_node = defaultdict[str, list[str]](list)
+    for entry in filter(None, map(steps.entries.get, ids)):
+        if entry.id not in steps.waits or is_decided(step.state, entry.request):
+            by_node[entry.node].append(entry.id)
+    for node, decided in by_node.items():
+        _wake(step, node, Wake(tuple(decided)))
+
+
+def _wake(step: Step, node: str, wake: Wake) -> None:
+    steps = step.state.steps
+    if node in steps.parked or node in steps.given_up:  # at once, so that nobody takes the run for stuck
+        step.emit(ev.NodeUnparked, node=node, version=step.state.version)
+    rec = step.record(node)
+    if rec is not None and rec.is_under_way:
+        step.act(ef.Answer(rec.worker, node, rec.fence, number=0, go_on=1, reply=wake))
+
+
+def note_idle(step: Step, node: str, *, is_idle: bool) -> None:
+    """An attempt has said whether all its work waits."""
+    state = step.state
+    is_parked = node in state.steps.parked
+    if is_parked and not is_idle:
+        step.emit(ev.NodeUnparked, node=node, version=state.version)
+    if is_parked or not is_idle or not _has_to_wait(state, node):
+        return
+    if node in state.moves:
+        move_now(step, node, state.moves[node].to, "while it waits")
+        return
+    step.take_back_below(node, f"upstream {node} waits for a decision")
+    step.emit(ev.NodeParked, node=node, version=state.version)
+
+
+def _has_to_wait(state: RunState, node: str) -> bool:
+    """A decision may have crossed the report that the attempt waits for it."""
+    rec = state.nodes[node]
+    own = [entry for entry in state.steps.waiting_in(node) if entry.pass_id[:2] == (rec.fence, rec.repeats)]
+    if node in state.ledger.refused:
+        return True
+    return bool(own) and not any(is_decided(state, entry.request) for entry in own)
+
+
+@of_current_attempt
+def give_up(step: Step, m: ms.Suspended, rec: NodeRecord) -> None:
+    """An attempt that waited in place has ended. Its requests stay open."""
+    has_to_wait = _has_to_wait(step.state, m.node)
+    _end_attempt(step, m.node, m.gave_up)
+    if not has_to_wait or m.node in step.state.ledger.refused:  # a pause keeps it from being submitted
+        step.emit(ev.NodeUnparked, node=m.node, version=step.state.version)
+
+
+def _end_attempt(step: Step, node: str, why: str) -> None:
+    step.take_back_below(node, f"upstream {node} waits for a decision")
+    step.recall([node])
+    step.emit(ev.NodeParked, node=node, version=step.state.version, gave_up=why)
+
+
+def _restart_edited(step: Step, change: Changeset, waiting: set[str]) -> None:
+    """A node that runs may finish with its old code. One that waits would keep that for days."""
+    for node in sorted(waiting.intersection(change.changed, step.state.nodes)):
+        if change.nodes[node].old == change.nodes[node].after:
+            continue
+        if step.state.nodes[node].is_under_way:
+            _end_attempt(step, node, "its code has changed")
+        if node in step.state.steps.given_up:
+            step.emit(ev.NodeUnparked, node=node, version=step.state.version)
+
+
+# -- outcomes
+
+
+def end_step(step: Step, entry: StepEntry, outcome: StepOutcome) -> None:
+    """Journal the outcome of a tool. A late one answers the question whether it was done."""
+    version = step.state.version
+    step.emit(ev.StepEnded, node=entry.node, version=version, step=entry.id, tool=entry.intent.name, outcome=outcome)
+    asking = step.state.steps.scope(entry.node, entry.intent.place.scope).requests.get(entry.key)
+    if asking in step.state.steps.waits:
+        _wake(step, entry.node, Wake((asking,)))
+
+
+def _end_lost_actions(step: Step, before: RunState, m: ms.Message) -> None:
+    for id_ in step.state.steps.running:
+        entry = step.state.steps.entries[id_]
+        if why := _why_lost(entry, before, m):
+            end_step(step, entry, StepOutcome("unknown", error=why))
+
+
+def _why_lost(entry: StepEntry, before: RunState, m: ms.Message) -> str:
+    """Say why an action will report no outcome; empty if it may."""
+    gone = f"its worker {entry.worker} is gone"
+    fence, repeat, _ = entry.pass_id
+    match m:
+        case ms.Attach():
+            return "the lab has stopped while it ran"
+        case ms.WorkerSeen(state=WorkerState.FAILED | WorkerState.GONE) if m.worker == entry.worker:
+            return gone
+        case ms.Started() if (m.node, m.fence) == (entry.node, fence) and m.repeat > repeat:
+            return gone
+        case ms.Lost() | ms.Unbegun() if (m.node, m.fence) == (entry.node, fence):
+            rec = before.nodes.get(m.node)
+            return gone if rec is not None and rec.submitted and rec.fence == fence else ""
+    return ""

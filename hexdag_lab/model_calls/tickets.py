@@ -1,0 +1,149 @@
+"""`Ticket`: a step between its announcement and its end. `Activity`: the tickets of one pass of a scope."""
+
+from __future__ import annotations
+
+import secrets
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable
+from concurrent.futures import Future
+from itertools import count
+from typing import Any, Literal, Protocol, TypeVar
+
+from ..core.runs.steps import StepGrant, StepIntent, StepPlace
+
+T = TypeVar("T")
+
+WaitKind = Literal["", "people", "money"]
+
+
+class Decision(Future[T]):
+    """What the lab says to a step. That takes milliseconds, or days.
+
+    Attributes:
+        is_delayed: Done once it is clear that the caller has to wait long.
+        wait_in_place: Blocks for such a wait, and lets other work go on meanwhile.
+    """
+
+    def __init__(self, wait_in_place: Callable[[Future[Any]], None]) -> None:
+        super().__init__()
+        self.is_delayed = Future[None]()
+        self.wait_in_place = wait_in_place
+
+    def delay(self) -> None:
+        if not self.is_delayed.done():
+            self.is_delayed.set_result(None)
+
+
+class WaitListener(Protocol):
+    """Follows the waits of an item. It is called on the reporting thread."""
+
+    def note_wait(self, kind: WaitKind) -> None:
+        """All its steps wait for this now; empty if they no longer do."""
+
+    def may_go_on(self) -> bool:
+        """People have decided. Return whether there is room for the item; if not, this is asked again."""
+
+
+class Activity:
+    """One pass of a scope.
+
+    Attributes:
+        place: None if its steps are no part of the record, as in a study.
+        root: The pass of its node or item, which is itself unless it is inside a tool.
+        tickets: Its steps that have not ended.
+        is_in_action: Whether it is inside an action, which a stop lets finish.
+        why_ended: Of a root: why it may take no further step.
+    """
+
+    def __init__(self, place: StepPlace | None, outer: Activity | None = None, *, is_action: bool = False) -> None:
+        self.place = place
+        self.root: Activity = self if outer is None else outer.root
+        self.is_in_action: bool = is_action or (outer is not None and outer.is_in_action)
+        self.tickets = set[Ticket]()
+        self.listener: WaitListener | None = None
+        self.why_ended = self._refusal = ""
+        self.saved_keys = frozenset[str]()  #: those before the checkpoint from which it continues
+        self._counts = defaultdict[str, set[int]](set)
+        self._lock = threading.Lock()
+        self._clock: tuple[float, float | None] = 0.0, None  # seconds of waits that are over, and the start of one
+
+    @property
+    def refusal(self) -> str:
+        """Why a call of its node or item has got no money."""
+        return self.root._refusal
+
+    @refusal.setter
+    def refusal(self, why: str) -> None:
+        self.root._refusal = why
+
+    def take_count(self, digest: str, key_of: Callable[[int], str]) -> int:
+        """Return which one among equal steps this is. Each has its own result, or repeats would be copies."""
+        with self._lock:
+            taken = self._counts[digest]
+            free = (number for number in count() if number not in taken)
+            while True:
+                taken.add(number := next(free))
+                if not self.saved_keys or key_of(number) not in self.saved_keys:
+                    return number
+
+    def free_count(self, digest: str, number: int) -> None:
+        """A step has come to nothing, and the next equal one takes its place."""
+        with self._lock:
+            self._counts[digest].discard(number)
+
+    def wait_kind(self) -> WaitKind:
+        """Return what all its steps wait for; empty if one does not wait."""
+        kinds = {ticket.wait_kind() for ticket in list(self.tickets)}
+        if not kinds or "" in kinds:
+            return ""
+        return "money" if "money" in kinds else "people"
+
+    def note_wait(self, kind: WaitKind) -> None:
+        self._clock = self.waited(), time.monotonic() if kind else None
+        if self.listener is not None:
+            self.listener.note_wait(kind)
+
+    def waited(self) -> float:
+        """Return the seconds in which all its steps have waited. They do not count for a timeout."""
+        seconds, since = self._clock
+        return seconds if since is None else seconds + time.monotonic() - since
+
+
+class Ticket:
+    """A step of any kind.
+
+    Attributes:
+        waits_for: What it is parked for.
+        inside: The pass inside its tool, while that runs.
+    """
+
+    def __init__(self, activity: Activity, id_: str = "") -> None:
+        self.activity = activity
+        self.id = id_ or secrets.token_hex(8)
+        self.waits_for: WaitKind = ""
+        self.inside: Activity | None = None
+        activity.tickets.add(self)
+
+    def wait_kind(self) -> WaitKind:
+        return self.waits_for if self.inside is None else self.inside.wait_kind()
+
+    def close(self) -> None:
+        self.activity.tickets.discard(self)
+
+
+class StepTicket(Ticket):
+    """A tool call or a question.
+
+    Attributes:
+        arguments: The text that is sent in place of none, if people have to read it.
+        has_request: Whether people were asked, and their decision is not used yet.
+        held_at: When the lab first held it back.
+    """
+
+    def __init__(self, activity: Activity, intent: StepIntent, decision: Decision[StepGrant], arguments: str) -> None:
+        super().__init__(activity, intent.id)
+        self.intent, self.decision, self.arguments = intent, decision, arguments
+        self.has_request = False
+        self.held_at: float | None = None

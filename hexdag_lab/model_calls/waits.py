@@ -1,0 +1,215 @@
+"""`Waits`: the part of an attempt's reports that is about tools and questions, and the steps that wait in place.
+
+It works on the reporting thread of `AttemptCalls`. A parked step costs nothing until the lab wakes it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future
+from dataclasses import replace
+from typing import NamedTuple, Protocol
+
+from ..core.runs.steps import NO_STEPS, StepEnd, StepGrant, StepOutcome, StepPlace, StepReport, Wake
+from .tickets import Activity, StepTicket, Ticket, WaitKind
+
+REMIND_INTERVAL = 5.0  #: seconds between two questions whether a `Wake` was lost
+QUIET_SECONDS = 0.3  #: without a new step, after which the tasks of a scope are taken to have repeated all they will
+MAX_HOLD = 10.0  #: seconds after which a scope counts as quiet although it is not
+
+
+class ToolEnded(NamedTuple):
+    """A tool has run. `recorded` gets why the lab has not journaled that; empty if it has."""
+
+    ticket: StepTicket
+    outcome: StepOutcome
+    recorded: Future[str]
+
+
+class Abandoned(NamedTuple):
+    """The caller of a step has gone, and nothing has run."""
+
+    ticket: StepTicket
+
+
+StepNews = StepTicket | ToolEnded | Abandoned | StepPlace | Wake | None
+"""A place is that of a pass that has ended. None only asks for a look at the waits."""
+
+
+class MapWaits(Protocol):
+    """What a map knows of the waits of its items."""
+
+    def is_idle(self) -> bool:
+        """Whether all items that run wait, and no other can start."""
+
+    def note_resumed(self) -> None:
+        """The run has resumed."""
+
+
+class Waits:
+    """The waits of one attempt. `node` is the pass of its node.
+
+    Attributes:
+        of_map: None unless the attempt runs the items of a map.
+        on_idle: Called when `is_idle` changes, which is whether all work of the attempt waits.
+        why_stopped: Any thread may set it. No step starts afterwards, and the requests stay open.
+    """
+
+    def __init__(self, node: Activity) -> None:
+        self._node = node
+        self.of_map: MapWaits | None = None
+        self.on_idle: Callable[[bool], None] = lambda is_idle: None
+        self.why_stopped = ""
+        self.is_idle = self._is_known_as_idle = False
+        self.parked: dict[str, Ticket] = {}
+        self._woken: dict[str, StepTicket] = {}  # they wait for room in their map
+        self._held: dict[str, StepTicket] = {}  # they are announced again
+        self._announced: list[StepTicket] = []
+        self._idle: dict[Activity, WaitKind] = {}
+        self._moved_at: dict[Activity, float] = {}  # of the passes that have a held step
+        self._reminded_at = time.monotonic()
+        self._is_reminding = False
+
+    @property
+    def is_urgent(self) -> bool:
+        """Whether there is something to look at soon, even without news."""
+        return bool(self._held or self._woken)
+
+    @property
+    def has_news(self) -> bool:
+        return self.is_idle != self._is_known_as_idle
+
+    def park(self, ticket: Ticket, kind: WaitKind) -> None:
+        ticket.waits_for = kind
+        self.parked[ticket.id] = ticket
+
+    def unpark(self, ticket: Ticket) -> None:
+        ticket.waits_for = ""
+        for tickets in (self.parked, self._woken, self._held):
+            tickets.pop(ticket.id, None)
+
+    def hear(self, news: Sequence[object]) -> list[Ticket]:
+        """Call this first for each report. Return the calls that are to ask for their money again."""
+        now = time.monotonic()
+        wakes = [each for each in news if isinstance(each, Wake)]
+        for wake in wakes:
+            self._is_known_as_idle = False
+            woken = map(self.parked.get, wake.steps)
+            self._woken |= {ticket.id: ticket for ticket in woken if isinstance(ticket, StepTicket)}
+        for each in news if self._moved_at else ():
+            if isinstance(each, Ticket) and each.activity in self._moved_at:
+                self._moved_at[each.activity] = now
+        has_resumed = any(wake.has_resumed for wake in wakes)
+        if has_resumed and self.of_map is not None:
+            self.of_map.note_resumed()
+        self._is_reminding = now - self._reminded_at >= REMIND_INTERVAL
+        if self._is_reminding:
+            self._reminded_at = now
+        if not (has_resumed or self._is_reminding or self.why_stopped):
+            return []
+        return [ticket for ticket in self.parked.values() if ticket.waits_for == "money"]
+
+    def report(self, news: Sequence[object]) -> StepReport:
+        """Return what there is to say. `follow` or `fail` has to come next."""
+        abandoned = [each.ticket for each in news if isinstance(each, Abandoned)]
+        dropped = tuple(ticket.id for ticket in abandoned if not (self.why_stopped and ticket.has_request))
+        for ticket in abandoned:
+            self._decide(ticket, StepGrant("refuse", why="the node or item that has started it has ended"))
+        new = [each for each in news if isinstance(each, StepTicket) and not each.decision.done()]
+        self._announced = self._take_ready() + new
+        if self.why_stopped:
+            self._decide_all(StepGrant("stop", why=self.why_stopped))
+        self.look()
+        waiting = (id_ for id_, ticket in self.parked.items() if ticket.waits_for == "people")
+        report = StepReport(
+            intents=tuple(ticket.intent for ticket in self._announced),
+            ends=tuple(StepEnd(each.ticket.id, each.outcome) for each in news if isinstance(each, ToolEnded)),
+            dropped=dropped,
+            waiting=tuple(waiting) if self._is_reminding else (),
+            ended_passes=tuple(each for each in news if isinstance(each, StepPlace)),
+        )
+        return NO_STEPS if report == NO_STEPS else report
+
+    def with_idle(self, report: StepReport) -> StepReport:
+        """Complete a report that is sent."""
+        self._is_known_as_idle = self.is_idle
+        return replace(report, is_idle=True) if self.is_idle else report
+
+    def _take_ready(self) -> list[StepTicket]:
+        ready = list(self._held.values())
+        for ticket in self._woken.values():
+            listener = ticket.activity.root.listener
+            if listener is None or listener.may_go_on():
+                ready.append(ticket)
+        for ticket in ready:
+            self.unpark(ticket)
+        return ready
+
+    def follow(self, grants: Sequence[StepGrant], news: Sequence[object]) -> None:
+        """The lab has journaled a report."""
+        announced, self._announced = self._announced, []
+        for ticket, grant in zip(announced, grants, strict=True):
+            if grant.kind == "park":
+                ticket.has_request = True
+                ticket.decision.delay()
+                self.park(ticket, "people")
+            elif grant.kind == "again":
+                self._hold(ticket)
+            else:
+                ticket.has_request &= grant.kind == "stop"
+                self._decide(ticket, grant)
+        if not self._held:
+            self._moved_at.clear()
+        _release_tools(news, "")
+
+    def _hold(self, ticket: StepTicket) -> None:
+        now = time.monotonic()
+        ticket.held_at = ticket.held_at or now
+        moved_at = max(ticket.held_at, self._moved_at.setdefault(ticket.activity, now))
+        if now - moved_at >= QUIET_SECONDS or now - ticket.held_at >= MAX_HOLD:
+            ticket.intent = replace(ticket.intent, is_quiet=True, arguments=ticket.arguments)
+        ticket.decision.delay()
+        self._held[ticket.id] = ticket
+
+    def fail(self, why: str, news: Sequence[object]) -> None:
+        """The lab has not answered. Unlike a call of a model, no tool goes on without it."""
+        tickets = [*self._announced, *(each for each in news if isinstance(each, StepTicket))]
+        self._announced = []
+        for ticket in tickets:
+            self._decide(ticket, StepGrant("refuse", why=why))
+        _release_tools(news, why)
+
+    def _decide_all(self, grant: StepGrant) -> None:
+        """An action that runs may still read."""
+        tickets = [*self._announced, *(each for each in self.parked.values() if isinstance(each, StepTicket))]
+        self._announced = [each for each in tickets if each.activity.is_in_action and each.intent.kind == "read_only"]
+        for ticket in tickets:
+            if ticket not in self._announced:
+                self._decide(ticket, grant)
+
+    def _decide(self, ticket: StepTicket, grant: StepGrant) -> None:
+        self.unpark(ticket)
+        if not ticket.decision.done():
+            ticket.decision.set_result(grant)
+
+    def look(self) -> None:
+        """Tell the items and the attempt whose waits have begun or ended."""
+        if not (self.parked or self._idle):
+            return
+        roots = {ticket.activity.root for ticket in self.parked.values()}
+        before = self._idle
+        self._idle = {root: kind for root in roots if (kind := root.wait_kind())}
+        for root in before.keys() | self._idle.keys():
+            if before.get(root) != self._idle.get(root):
+                root.note_wait(self._idle.get(root, ""))
+        is_idle = self._node in self._idle if self.of_map is None else self.of_map.is_idle()
+        if is_idle != self.is_idle and not self.why_stopped:
+            self.is_idle = is_idle
+            self.on_idle(is_idle)
+
+
+def _release_tools(news: Sequence[object], why_not: str) -> None:
+    for each in news:
+        if isinstance(each, ToolEnded) and not each.recorded.done():
+            each.recorded.set_result(why_not)

@@ -1,0 +1,154 @@
+"""`Places`: limits how many items of a map run at once. An item that waits for people gives its place to another."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from typing import NamedTuple
+
+from ...model_calls.tickets import Activity, WaitKind
+
+MAX_ASKING = 100  #: items; then no further one starts
+STUCK_SECONDS = 5.0  #: in which no item takes a step or ends, before one goes on without a place
+
+
+class Places:
+    """The places of one attempt, by the positions of its items. Thread-safe; create it on the map's event loop.
+
+    Args:
+        on_change: Called when the waits need another look.
+        on_asking: Called on the loop when an item has begun to wait for people.
+    """
+
+    def __init__(self, count: int, on_change: Callable[[], None], on_asking: Callable[[], None]) -> None:
+        self._count, self._on_change, self._on_asking = count, on_change, on_asking
+        self._loop = asyncio.get_running_loop()
+        self._started: dict[int, Activity | None] = {}  # the items that have not ended, with their passes
+        self._holders = set[int]()
+        self._waiting: dict[int, WaitKind] = {}
+        self._returning = set[int]()  # people have decided, and they come before new items
+        self._queue = deque[tuple[int, asyncio.Future[None]]]()
+        self._moved_at = time.monotonic()
+        self._lock = threading.RLock()
+
+    @property
+    def has_items(self) -> bool:
+        return bool(self._started)
+
+    @property
+    def has_waits(self) -> bool:
+        return bool(self._waiting)
+
+    def is_idle(self) -> bool:
+        with self._lock:
+            may_start = bool(self._queue) and self._has_room()
+            return 0 < len(self._waiting) == len(self._started) and not self._returning and not may_start
+
+    def _has_room(self) -> bool:
+        if len(self._holders) + len(self._returning) >= self._count:
+            return False
+        asking = len(self._waiting.keys() - self._holders)
+        # Those that run may ask too. But a large `concurrency` must not lose its places to that.
+        return asking < MAX_ASKING and asking + len(self._holders) < max(MAX_ASKING, 2 * self._count)
+
+    def call_soon(self, function: Callable[[], None]) -> None:
+        with suppress(RuntimeError):  # the loop is closed, so the map has ended
+            self._loop.call_soon_threadsafe(function)
+
+    # -- on the loop
+
+    async def take(self, position: int) -> None:
+        """Wait for a place. `end` has to follow."""
+        turn = self._loop.create_future()
+        with self._lock:
+            self._queue.append((position, turn))
+            self._hand_out()
+        await turn
+
+    def _hand_out(self) -> None:
+        with self._lock:
+            while self._queue and self._has_room():
+                position, turn = self._queue.popleft()
+                if not turn.cancelled():
+                    self._started[position] = None
+                    self._holders.add(position)
+                    turn.set_result(None)
+
+    def watch(self, position: int, activity: Activity) -> None:
+        """An item begins a pass."""
+        with self._lock:
+            self._waiting.pop(position, None)
+            self._returning.discard(position)
+            self._started[position] = activity
+        activity.listener = _ItemListener(self, position, activity)
+
+    def release(self, position: int) -> None:
+        """An item has ended a pass, and needs no place until it takes one again."""
+        with self._lock:
+            self._started[position] = None
+            self._holders.discard(position)
+            self._returning.discard(position)
+            self._waiting.pop(position, None)
+            self._moved_at = time.monotonic()
+            self._hand_out()
+        self._on_change()
+
+    def end(self, position: int) -> None:
+        with self._lock:
+            self.release(position)
+            del self._started[position]
+
+    # -- on the reporting thread
+
+    def note_wait(self, position: int, activity: Activity, kind: WaitKind) -> None:
+        with self._lock:
+            if self._started.get(position) is not activity:
+                return
+            self._moved_at = time.monotonic()
+            self._returning.discard(position)
+            self._holders.add(position)
+            self._waiting.pop(position, None)
+            if kind:
+                self._waiting[position] = kind
+            if kind == "people" and self._count > 1:  # one at a time also means one after the other
+                self._holders.discard(position)
+        self.call_soon(self._hand_out)
+        if kind == "people":
+            self.call_soon(self._on_asking)
+
+    def may_go_on(self, position: int) -> bool:
+        with self._lock:
+            if position in self._holders or position not in self._waiting:
+                return True
+            if len(self._holders) >= self._count and not self._is_stuck():
+                self._returning.add(position)
+                return False
+            self._moved_at = time.monotonic()
+            self._returning.discard(position)
+            self._holders.add(position)
+            return True
+
+    def _is_stuck(self) -> bool:
+        """The items with places may wait for money, or for a lock that an item without a place holds."""
+        working = [self._started[position] for position in self._holders if position not in self._waiting]
+        if not working:
+            return all(self._waiting[position] == "money" for position in self._holders)
+        if any(activity is not None and activity.tickets for activity in working):
+            self._moved_at = time.monotonic()
+        return time.monotonic() - self._moved_at >= STUCK_SECONDS
+
+
+class _ItemListener(NamedTuple):
+    places: Places
+    position: int
+    activity: Activity
+
+    def note_wait(self, kind: WaitKind) -> None:
+        self.places.note_wait(self.position, self.activity, kind)
+
+    def may_go_on(self) -> bool:
+        return self.places.may_go_on(self.position)

@@ -1,0 +1,173 @@
+"""`BoundCall`: a tool with its options and the arguments of one call. It knows nothing of the lab."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, NamedTuple
+
+from ...core.base.errors import SchemaError
+from .arguments import Undescribable, describe, digest_of, is_injected
+
+SELF = "self"  #: the name under which the object of a bound method counts
+#: The method through which an MCP client calls all tools, and the names that it has for the tool and its arguments.
+_MCP_METHOD, _MCP_NAMES, _MCP_ARGUMENTS = "call_tool", ("tool_name", "name"), ("arguments", "tool_args")
+
+
+class Rejected(str):
+    """What a tool returns in place of running, if the vote has rejected its call: a text with the voters' reasons.
+
+    Example:
+        >>> if isinstance(receipt := refund("A-17", 900), hx.Rejected):
+        ...     return f"not paid: {receipt}"
+    """
+
+    __slots__ = ()
+
+
+class ToolOptions(NamedTuple):
+    """The arguments of `hx.tool`."""
+
+    read_only: bool = False
+    idempotent: bool = False
+    approve: bool | Callable[..., Any] = False
+    rejected: Callable[[str], Any] | None = None
+    key: Callable[..., Any] | None = None
+    dry_run: Callable[..., Any] | None = None
+
+
+class CallIdentity(NamedTuple):
+    """What a call is known by.
+
+    Attributes:
+        arguments: All that count, described.
+        digest: Of the tool and those arguments. `identity` is the same, unless the tool has a `key=`.
+        has_hidden_inputs: Whether the tool is likely to learn its case from somewhere else than these arguments.
+    """
+
+    name: str
+    arguments: dict[str, Any]
+    digest: str
+    identity: str
+    has_hidden_inputs: bool
+
+
+def without_partial(function: Callable[..., Any]) -> Callable[..., Any]:
+    return without_partial(function.func) if isinstance(function, partial) else function
+
+
+def name_of(function: Callable[..., Any]) -> str:
+    plain = without_partial(function)
+    return str(getattr(function, "__name__", None) or getattr(plain, "__name__", type(plain).__name__))
+
+
+def owner_of(function: Callable[..., Any]) -> Any:
+    """Return the object of a bound method, or a callable object itself; None for a function."""
+    if not (inspect.isroutine(function) or hasattr(function, "__name__")):
+        return function
+    owner = getattr(function, "__self__", None)
+    return None if inspect.ismodule(owner) else owner
+
+
+class BoundCall:
+    """Raises the `TypeError` of a call with wrong arguments."""
+
+    def __init__(
+        self,
+        function: Callable[..., Any],
+        name: str,
+        options: ToolOptions,
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+    ) -> None:
+        self.name, self.options = name, options
+        self.run = partial(function, *args, **kwargs)
+        self._given = args, kwargs
+        while isinstance(function, partial):
+            args, kwargs = (*function.args, *args), {**function.keywords, **kwargs}
+            function = function.func
+        self.function = function
+        signature = inspect.signature(function)
+        try:
+            bound = signature.bind(*args, **kwargs)
+        except TypeError as error:
+            raise TypeError(f"{name}(): {error}") from None
+        bound.apply_defaults()
+        self._parameters = signature.parameters
+        self._values = dict(bound.arguments)
+        if (owner := owner_of(function)) is not None:
+            self._values = {SELF: owner, **self._values}
+
+    def _flat(self) -> dict[str, Any]:
+        """Return the arguments, with the items of `**kwargs` as arguments of their own."""
+        values = dict(self._values)
+        for name, parameter in self._parameters.items():
+            if parameter.kind is parameter.VAR_KEYWORD and values.keys().isdisjoint(values[name]):
+                values |= values.pop(name)
+        return values
+
+    def _call_with_some(self, callback: Callable[..., Any]) -> Any:
+        parameters = inspect.signature(callback).parameters
+        if any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values()):
+            return callback(**self._flat())
+        values = {**self._values, **self._flat()}
+        return callback(**{name: values[name] for name in parameters if name in values})
+
+    def needs_vote(self, log: Callable[[str], None]) -> bool:
+        approve = self.options.approve
+        if not callable(approve):
+            return approve
+        try:
+            return bool(self._call_with_some(approve))
+        except Exception as error:  # the user's function, on arguments that a model has made up
+            log(f"{self.name} needs a vote, because its approve= has raised {type(error).__name__}")
+            return True
+
+    def dry_run(self) -> Any:
+        """Call the stand-in with those arguments that it names, or else with all of them."""
+        stand_in = self.options.dry_run
+        assert stand_in is not None
+        if inspect.signature(stand_in).parameters.keys() <= self._flat().keys():
+            return self._call_with_some(stand_in)
+        args, kwargs = self._given
+        return stand_in(*args, **kwargs)
+
+    def identify(self) -> CallIdentity:
+        """Raises `SchemaError` if an argument cannot be compared."""
+        values = self._flat()
+        counted = {name: value for name, value in values.items() if not is_injected(self._parameters.get(name), value)}
+        has_injected = len(counted) < len(values)
+        name, counted = self._as_mcp_call(counted) if has_injected else (self.name, counted)
+        described = {each: self._describe(each, value) for each, value in counted.items()}
+        kinds = sorted(type(value).__name__ for value in counted.values() if hasattr(value, "__dict__"))
+        digest = identity = digest_of(name, described, kinds)
+        if self.options.key is not None:
+            identity = digest_of(name, self._describe_key(self._call_with_some(self.options.key)))
+        is_opaque = has_injected or not counted or self.options.key is not None
+        return CallIdentity(name, described, digest, identity, is_opaque)
+
+    def _as_mcp_call(self, counted: dict[str, Any]) -> tuple[str, dict[str, Any]]:
+        """Return the name and the arguments of the server's tool, if this is the method that calls it."""
+        names = [counted[name] for name in _MCP_NAMES if name in counted]
+        given = [counted[name] or {} for name in _MCP_ARGUMENTS if name in counted]
+        if self.name != _MCP_METHOD or not names or not given or not isinstance(given[0], Mapping):
+            return self.name, counted
+        return str(names[0]), dict(given[0])
+
+    def _describe(self, name: str, value: Any) -> Any:
+        try:
+            return describe(value, is_strict=self.options.key is None)
+        except Undescribable as part:
+            if self.options.key is not None:
+                return f"<{type(value).__name__}>"
+            others = ", ".join(each for each in self._flat() if each != name)
+            text = f"{self.name}: its argument {name!r} has a {part}, so an equal call could not be recognised"
+            example = f"hx.tool(key=lambda {others}: [{others}])".replace("lambda :", "lambda:")
+            raise SchemaError(f"{text}; say what identifies a call with key=, as in {example}") from None
+
+    def _describe_key(self, key: Any) -> Any:
+        try:
+            return describe(key)
+        except Undescribable as part:
+            raise SchemaError(f"{self.name}: its key= has returned a {part}; return texts and numbers") from None

@@ -1,0 +1,232 @@
+"""`Invocation`: one call of a tool in a scope, from its announcement to its outcome.
+
+It is written once, as a coroutine. For a sync tool nothing in it suspends, so it ends in its first step.
+"""
+
+from __future__ import annotations
+
+import inspect
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import nullcontext
+from functools import partial
+from typing import Any, TypeVar
+
+from ...core.base.errors import HexdagError, NotAllowed, SchemaError
+from ...core.runs.steps import StepGrant, StepOutcome, call_text
+from ...model_calls.attempt_calls import CallScope
+from ...model_calls.exchange import wait, wait_async
+from ...model_calls.recorder import in_scope
+from ...model_calls.tickets import StepTicket
+from ...model_calls.waits import ToolEnded
+from ...pickling.pickler import made_of
+from .arguments import digest_of, text_of
+from .bound_call import BoundCall, Rejected
+from .outcomes import Ending, ending_of, error_line, outcome_of
+from .scope import StepScope
+from .tool_code import ToolCode, closure_of, read_code
+
+T = TypeVar("T")
+
+MAX_RUNS = 3  #: of an idempotent tool that keeps losing its answer; then its caller gets the error
+MAX_REJECTIONS = 20  #: of one call in one pass; a model that still repeats it will do so for ever
+
+
+class Invocation:
+    """Raises if the call cannot be a step of this scope."""
+
+    def __init__(self, call: BoundCall, scope: StepScope, *, is_async: bool) -> None:
+        self._call, self._scope, self._attempt, self._is_async = call, scope, scope.attempt, is_async
+        self._is_action = not call.options.read_only
+        scope.raise_if_ended()
+        try:
+            self._identity = call.identify()
+            self._check_place()
+        except HexdagError as error:  # most frameworks show it only to the model
+            self._attempt.log(str(error))
+            raise
+        self._name = self._identity.name
+        self._arguments, self._is_cut = text_of(self._identity.arguments, self._attempt.secrets)
+
+    def _check_place(self) -> None:
+        scope, name, function = self._scope, self._call.name, self._call.function
+        if self._is_action and scope.outer is not None and not scope.call:
+            text = f"{scope.tool} is read_only, so it may run again, but it calls the action {name}"
+            raise NotAllowed(text, rule="step", fix=f"remove read_only=True from {scope.tool}")
+        if self._is_action and scope.item_content is None:
+            text = f"{name} has not run, because its item cannot be pickled, and would not be recognised after a crash"
+            scope.fail(NotAllowed(text, rule="step", fix="give the map a dict, whose keys name the items"))
+        if not _is_same_tool(scope.tools.setdefault(self._identity.identity, function), function):
+            text = f"two different tools are named {name}, and were called with equal arguments"
+            raise SchemaError(f"{text}; rename one of them, or tell them apart with key=")
+
+    def run_blocking(self) -> Ending:
+        try:
+            self.run().send(None)
+        except StopIteration as end:
+            ending: Ending = end.value
+            return ending
+        raise AssertionError("a sync tool has awaited")
+
+    async def run(self) -> Ending:
+        calls = self._scope.calls
+        if calls is None:  # a sandbox
+            return await (self._dry_run() if self._is_action else self._ending_of(self._call.run))
+        calls.attempt.may_have_acted = True
+        identity = self._identity.identity
+        key_of = partial(digest_of, identity)
+        number = calls.take_count(identity, key_of)
+        try:
+            return await self._until_decided(calls, key_of(number))
+        except BaseException:  # it has no outcome, so the caller's next try is the same call
+            calls.free_count(identity, number)
+            raise
+
+    async def _until_decided(self, calls: CallScope, key: str) -> Ending:
+        runs, is_unreadable = 0, False
+        while True:
+            ticket = self._announce(calls, key, is_unreadable=is_unreadable)
+            grant = await self._grant_for(ticket)
+            if grant.kind == "run":
+                runs += 1
+                ending = await self._run_once(calls, ticket, grant.call)
+                if not (self._is_action and ending.has_lost_its_answer):
+                    return ending
+                if self._call.options.idempotent and runs == MAX_RUNS:
+                    ending.result()
+                continue
+            self._scope.close(ticket)
+            if grant.outcome is None:
+                return await self._dry_run()
+            if grant.outcome.state == "rejected":
+                return await self._rejection(grant.outcome.error)
+            with made_of(self._attempt.classes):
+                recorded = ending_of(grant.outcome, calls.attempt.link.fetch)
+            if recorded is not None:
+                return recorded
+            is_unreadable = True
+
+    def _announce(self, calls: CallScope, key: str, *, is_unreadable: bool) -> StepTicket:
+        needs_vote = self._call.needs_vote(self._attempt.log)
+        is_shown = needs_vote or calls.attempt.settings.models.text
+        return self._scope.announce(
+            kind="action" if self._is_action else "read_only",
+            name=self._name,
+            key=key,
+            digest=self._identity.digest,
+            arguments=self._arguments if is_shown else "",
+            withheld=self._arguments,
+            is_cut=self._is_cut,
+            code=self._code().digest,
+            params=self._params(),
+            inputs=digest_of(self._attempt.input_ids.values, self._scope.item_content),
+            needs_vote=needs_vote,
+            is_idempotent=self._call.options.idempotent,
+            is_unreadable=is_unreadable,
+            gone_items=self._attempt.gone_items if self._is_action else (),
+        )
+
+    def _code(self) -> ToolCode:
+        """Taken at the tool's first call in the attempt, before it has changed its globals."""
+        function, known = self._call.function, self._attempt.tool_codes
+        key = self._call.name, getattr(function, "__code__", type(function))
+        if key not in known:
+            known[key] = read_code(function, with_data=not self._is_action)
+        return known[key]
+
+    def _params(self) -> str:
+        """A new parameter is an edit, such as a new prompt. But it may also be the customer in injected `deps`."""
+        may_see_them = self._identity.has_hidden_inputs or self._code().reads_state
+        return self._attempt.input_ids.params if may_see_them else ""
+
+    async def _wait(self, future: Future[T]) -> T:
+        return await wait_async(future) if self._is_async else wait(future)
+
+    async def _grant_for(self, ticket: StepTicket) -> StepGrant:
+        try:
+            grant = await self._wait(ticket.decision)
+            self._scope.obey(grant, f"{self._name} has not run")
+            self._scope.raise_if_ended()
+            if self._scope.root.is_over:
+                raise NotAllowed(f"{self._name} has not run, because its node or item has ended", rule="step")
+        except BaseException:
+            self._scope.abandon(ticket)
+            raise
+        return grant
+
+    async def _run_once(self, calls: CallScope, ticket: StepTicket, call: str) -> Ending:
+        """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
+        recorder = ticket.inside = calls.inside(call or ticket.intent.key, is_action=self._is_action)
+        inside = self._scope.inside(recorder, self._name, call)
+        ending = None
+        try:
+            with self._attempt.uninterrupted() if self._is_action else nullcontext():
+                began = time.perf_counter()
+                ending = Ending()
+                with in_scope(recorder, inside):
+                    ending = await self._ending_of(self._call.run)
+                if not ending.is_pause:
+                    await self._record(calls, ticket, ending, time.perf_counter() - began)
+        finally:
+            if ending is None or ending.is_pause:
+                self._scope.abandon(ticket)
+            self._scope.close(ticket)
+        if ending.is_pause or ending.is_interrupted:
+            ending.result()
+        return ending
+
+    async def _record(self, calls: CallScope, ticket: StepTicket, ending: Ending, seconds: float) -> None:
+        ended = ToolEnded(ticket, self._outcome(calls, ending, seconds), Future())
+        calls.attempt.put(ended)
+        if not ending.is_interrupted and (why_not := await self._wait(ended.recorded)):
+            self._scope.fail(HexdagError(f"{self._name} has run, but its result could not be recorded: {why_not}"))
+
+    def _outcome(self, calls: CallScope, ending: Ending, seconds: float) -> StepOutcome:
+        if ending.is_interrupted:
+            return StepOutcome("unknown", error="it was interrupted", seconds=seconds)
+        if ending.error is not None and self._is_action and ending.has_lost_its_answer:
+            return StepOutcome("unknown", error=error_line(ending.error), seconds=seconds)
+        if self._is_action:
+            return outcome_of(ending, seconds, calls.attempt.link.store)
+        is_tainted = bool(calls.refusal or self._attempt.signal)  # a step inside it may have been refused
+        is_kept = calls.attempt.settings.models.text and not is_tainted
+        return outcome_of(ending, seconds, calls.attempt.link.store if is_kept else None)
+
+    async def _ending_of(self, function: Callable[[], Any]) -> Ending:
+        try:
+            value = function()
+            if self._is_async and inspect.isawaitable(value):
+                value = await value
+        except BaseException as error:  # the user's code may raise anything
+            return Ending(error=error)
+        if inspect.iscoroutine(value):
+            value.close()
+            text = f"{self._name} has returned a coroutine, which would run after its end was recorded"
+            return Ending(error=SchemaError(f"{text}; declare the tool with async def, and await it there"))
+        return Ending(value)
+
+    async def _dry_run(self) -> Ending:
+        if self._call.options.dry_run is None:
+            text = f"would call {call_text(self._name, self._arguments)}, but a trial or a study runs no action"
+            self._scope.fail(NotAllowed(text, rule="dry-run", fix="give the tool a stand-in with hx.tool(dry_run=…)"))
+        self._attempt.has_used_dry_run = True
+        return await self._ending_of(self._call.dry_run)
+
+    async def _rejection(self, reasons: str) -> Ending:
+        rejections = self._scope.rejections
+        rejections[self._identity.digest] += 1
+        if rejections[self._identity.digest] > MAX_REJECTIONS:
+            text = f"{self._name} was rejected, and has been called {MAX_REJECTIONS} more times with the same arguments"
+            self._scope.fail(NotAllowed(text, rule="step", fix="tell the model in its prompt to accept a rejection"))
+        return await self._ending_of(partial(self._call.options.rejected or Rejected, reasons))
+
+
+def _is_same_tool(one: Callable[..., Any], other: Callable[..., Any]) -> bool:
+    """A function that is defined again in a loop is the same tool. Two from one factory, with other values, are not."""
+    if one is other:
+        return True
+    if getattr(one, "__code__", None) != getattr(other, "__code__", None):
+        return False
+    pairs = zip(closure_of(one), closure_of(other), strict=True)
+    return all(ours == theirs for ours, theirs in pairs if type(ours) is type(theirs) and type(ours) in (str, int))

@@ -1,0 +1,146 @@
+"""How the result or the exception of a tool is stored, and read again."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ...core.base.errors import HexdagError, SchemaError
+from ...core.base.wording import shortened
+from ...core.runs.steps import StepOutcome
+from ...core.runs.value import Kept
+from ...model_calls.exchange import is_unreachable
+from ..failures import failure_of
+from ..results import values
+
+MAX_INLINE = 8 * 1024  #: bytes of a result in the journal; the leader keeps those in memory
+MAX_ERROR = 500  #: characters of an exception in the journal
+MAX_CAUSES = 10  #: of an exception that are looked at
+
+#: Parts of the names of errors after which a request may or may not have arrived.
+_LOST = ("Timeout", "TimedOut", "DeadlineExceeded", "ConnectionError", "ConnectionClosed", "Disconnected")
+_LOST_NAMES = ("ChunkedEncodingError", "IncompleteRead", "ReadError", "RemoteProtocolError", "WriteError")
+#: With these, LangGraph and pydantic-ai pause a tool before it acts, and call it again later.
+_PAUSES = ("ApprovalRequired", "CallDeferred", "GraphInterrupt")
+
+
+class Ending(NamedTuple):
+    """What the caller of a tool gets."""
+
+    value: Any = None
+    error: BaseException | None = None
+
+    def result(self) -> Any:
+        if self.error is not None:
+            raise self.error
+        return self.value
+
+    @property
+    def is_pause(self) -> bool:
+        return self.error is not None and any(name in _PAUSES for name in _class_names(self.error))
+
+    @property
+    def is_interrupted(self) -> bool:
+        return self.error is not None and not isinstance(self.error, Exception)
+
+    @property
+    def has_lost_its_answer(self) -> bool:
+        causes = list(_causes(self.error))
+        if any(is_unreachable(cause) or isinstance(cause, ConnectionRefusedError) for cause in causes):
+            return False
+        names = [name for cause in causes for name in _class_names(cause)]
+        return any(name in _LOST_NAMES or any(part in name for part in _LOST) for name in names)
+
+
+def _class_names(error: BaseException) -> list[str]:
+    return [kind.__name__ for kind in type(error).__mro__]
+
+
+def _causes(error: BaseException | None) -> Iterator[BaseException]:
+    """SDKs wrap the errors of their connections. urllib has them as a `reason`."""
+    for _ in range(MAX_CAUSES):
+        if not isinstance(error, BaseException):
+            return
+        yield error
+        error = error.__cause__ or vars(error).get("reason")
+
+
+def error_line(error: BaseException) -> str:
+    return shortened(str(failure_of(error)), MAX_ERROR)
+
+
+def outcome_of(ending: Ending, seconds: float, store: Callable[[bytes], Kept] | None) -> StepOutcome:
+    """Return what the journal gets of a known outcome. It never raises, because the tool has run.
+
+    Without a `store`, no value is kept."""
+    value, why_not = None, ""
+    try:
+        if store is not None:
+            value = _kept(ending.value if ending.error is None else _storable(ending.error), store)
+    except Exception as error:  # pickling runs the code of any class, and a blob store may be full
+        why_not = error_line(error)
+    if ending.error is None:
+        return StepOutcome("done", value, why_not, seconds)
+    return StepOutcome("raised", value, error_line(ending.error), seconds)
+
+
+def _kept(value: Any, store: Callable[[bytes], Kept]) -> Kept:
+    codec, data = values.written(value)
+    if len(data) <= MAX_INLINE:
+        return values.kept(codec, data)
+    return store(data)._replace(codec=codec)
+
+
+def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> Ending | None:
+    """Return a recorded outcome; None if it cannot be read."""
+    kept = outcome.value
+    assert kept is not None
+    try:
+        value = values.decode(kept, fetch(kept) if kept.inline is None else kept.inline)
+    except (HexdagError, OSError):
+        return None
+    return Ending(error=value) if outcome.state == "raised" else Ending(value)
+
+
+# -- exceptions
+
+
+def _storable(error: BaseException) -> object:
+    """Many exceptions cannot be unpickled, because their `__init__` takes other arguments than their `args`."""
+    with suppress(SchemaError):
+        if str(_copy(error)) == str(error):
+            return error
+    fields = {name: value for name, value in vars(error).items() if _can_copy(value)}
+    args = tuple(each if _can_copy(each) else str(each) for each in error.args)
+    kind = next(kind for kind in type(error).__mro__ if issubclass(kind, BaseException) and _can_copy(kind))
+    return _Parts(kind, args, fields)
+
+
+class _Parts(NamedTuple):
+    kind: type[BaseException]
+    args: tuple[Any, ...]
+    fields: dict[str, Any]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return rebuild_error, tuple(self)
+
+
+def rebuild_error(kind: type[BaseException], args: tuple[Any, ...], fields: dict[str, Any]) -> BaseException:
+    """Make an exception without its `__init__`. Stored pickles name this function."""
+    error = kind.__new__(kind)
+    error.args = args
+    vars(error).update(fields)
+    return error
+
+
+def _copy(value: Any) -> Any:
+    return values.loaded(*values.written(value))
+
+
+def _can_copy(value: Any) -> bool:
+    try:
+        _copy(value)
+    except SchemaError:
+        return False
+    return True

@@ -1,0 +1,275 @@
+"""`StepScope`: one pass of a node, of an item or of the inside of a tool. Threads and tasks find it as their scope."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any, NamedTuple, NoReturn
+
+from ...core.base.errors import NoRetry, NotAllowed
+from ...core.base.secrets import secrets_among
+from ...core.runs.attempt import Task
+from ...core.runs.question import Ask, Question
+from ...core.runs.steps import EarlierSteps, StepGrant, StepIntent
+from ...model_calls.attempt_calls import ABANDONED, AttemptCalls, CallScope
+from ...model_calls.exchange import wait
+from ...model_calls.recorder import Recorder, current_steps, in_scope
+from ...model_calls.tickets import Decision, StepTicket
+from ...model_calls.waits import Abandoned
+from ...pickling.pickler import Classes
+from ..process.withdrawal import Withdrawal
+from ..safepoint import Displaced
+from .tool_code import ToolCode
+from .waiting import wait_in_place
+
+
+class Suspend(BaseException):
+    """Ends an attempt that waits for a proposal, for an answer to what it `asks`, or for money, or that `gave_up` its
+    wait in place. A BaseException, so that `except Exception` does not catch it."""
+
+    def __init__(
+        self,
+        proposal: str,
+        asks: Ask | None = None,
+        *,
+        lacks_money: str = "",
+        step: StepIntent | None = None,
+        gave_up: str = "",
+    ) -> None:
+        self.proposal, self.asks, self.lacks_money, self.step, self.gave_up = proposal, asks, lacks_money, step, gave_up
+        super().__init__(proposal)
+
+
+class InputIds(NamedTuple):
+    """Identifies what a scope was given: the `values` of its inputs, and its `params`."""
+
+    values: str
+    params: str
+
+
+@dataclass(eq=False)
+class AttemptSteps:
+    """What the scopes of one attempt share.
+
+    Attributes:
+        calls: Its reporter; None in a sandbox.
+        classes: Those of the node's code, which recorded results are made of.
+        read_input_ids: Reads the inputs again, which only a tool needs; None once the attempt has ended.
+        holds_scarce: Whether it holds a lease or a counted capability, for which others may wait.
+        is_own_code: Tells whether an exception from here would reach the node's function.
+        gone_items: As in `StepIntent`.
+        signal: What the attempt ends with, whatever its code makes of it.
+    """
+
+    task: Task
+    calls: AttemptCalls | None
+    withdrawal: Withdrawal | None
+    classes: Classes
+    read_input_ids: Callable[[], InputIds] | None
+    log: Callable[[str], None]
+    is_private: bool
+    holds_scarce: bool = False
+    is_own_code: Callable[[], bool] = bool
+    gone_items: tuple[str, ...] = ()
+    has_used_dry_run: bool = False
+    signal: Suspend | Displaced | None = None
+    tool_codes: dict[tuple[str, object], ToolCode] = field(default_factory=dict)
+    pid: int = field(default_factory=os.getpid)
+
+    @property
+    def earlier(self) -> EarlierSteps:
+        return self.task.steps or EarlierSteps()
+
+    @cached_property
+    def input_ids(self) -> InputIds:
+        return InputIds("", "") if self.read_input_ids is None else self.read_input_ids()
+
+    @cached_property
+    def secrets(self) -> list[str]:
+        """Those of the environment, which no record of a call may show."""
+        return secrets_among(os.environ)
+
+    def give_up(self, why: str) -> bool:
+        """End the attempt if all its work waits, and none of it inside an action. Return whether it ends."""
+        if self.calls is None or not self.calls.waits.is_idle:
+            return False
+        if any(ticket.activity.is_in_action for ticket in list(self.calls.waits.parked.values())):
+            return False
+        self.end_with(Suspend("", gave_up=why), why)
+        return True
+
+    def note_withdrawn(self) -> None:
+        """An attempt with side effects is left to finish, unless it waits."""
+        if self.calls is None:
+            return
+        self.calls.may_wait = False
+        if self.calls.waits.parked or (self.calls.may_have_acted and not self.task.effects):
+            self.end_with(Displaced(), "its attempt was withdrawn")
+
+    def end_with(self, signal: Suspend | Displaced, why: str) -> None:
+        """Let no further step start. Running actions finish."""
+        assert self.calls is not None
+        self.signal = self.signal or signal
+        is_idle = self.calls.waits.is_idle
+        self.calls.stop(why)
+        if self.withdrawal is not None and (is_idle or not self.task.effects):
+            self.withdrawal.interrupt()  # a background task would swallow the signal, and the node would hang
+
+    def uninterrupted(self) -> AbstractContextManager[None]:
+        return nullcontext() if self.withdrawal is None else self.withdrawal.postponed()
+
+
+@dataclass(eq=False)
+class StepScope:
+    """One pass.
+
+    Attributes:
+        context: What `hx.context()` returns in it.
+        item_content: Identifies the value of its item; None if nothing can.
+        outer: The pass that has called its tool. `tool` is the name of that, and `call` its idempotency key.
+        error: What its node or item ends with, whatever the code makes of it.
+        rejections: How often each call was rejected.
+        tools: The function behind each call, which tells two tools of one name apart.
+    """
+
+    attempt: AttemptSteps
+    recorder: Recorder | None
+    context: Any = None
+    item_content: str | None = ""
+    outer: StepScope | None = None
+    tool: str = ""
+    call: str = ""
+    error: Exception | None = None
+    is_over: bool = False
+    rejections: Counter[str] = field(default_factory=Counter)
+    tools: dict[str, Callable[..., Any]] = field(default_factory=dict)
+
+    @property
+    def root(self) -> StepScope:
+        """The pass of its node or item."""
+        return self if self.outer is None else self.outer.root
+
+    @property
+    def calls(self) -> CallScope | None:
+        """Its link to the lab; None in a sandbox."""
+        return self.recorder if isinstance(self.recorder, CallScope) else None
+
+    def inside(self, recorder: Recorder, tool: str, call: str) -> StepScope:
+        """Return the pass inside a tool that this one calls."""
+        return StepScope(self.attempt, recorder, self.context, self.item_content, self, tool, call)
+
+    def waited(self) -> float:
+        return 0.0 if self.calls is None else self.calls.waited()
+
+    @contextmanager
+    def entered(self) -> Iterator[None]:
+        """Run the code of a node or an item. Afterwards, its threads take no further step."""
+        try:
+            with in_scope(self.recorder, self):
+                yield
+        finally:
+            self.is_over = True
+            self._withdraw_requests()
+            self._forget()
+
+    def _forget(self) -> None:
+        """Threads and connections outlive their scope, and must not keep its inputs in memory."""
+        self.context = None
+        self.tools.clear()
+
+    def _withdraw_requests(self) -> None:
+        calls = self.calls
+        if calls is None or calls.place is None:
+            return
+        for ticket in list(calls.tickets):
+            if isinstance(ticket, StepTicket) and not ticket.decision.done():
+                calls.attempt.put(Abandoned(ticket))
+            elif ticket.waits_for == "money":
+                calls.refusal = calls.refusal or ABANDONED
+        has_finished = self.attempt.signal is None and not calls.refusal
+        if has_finished and calls.place.scope and calls.place.scope in self.attempt.earlier.asking:
+            calls.attempt.put(calls.place)
+
+    def resume(self) -> None:
+        """The node has read its checkpoint, and goes on from there."""
+        calls = self.calls
+        if calls is not None and calls.place is not None and self.attempt.task.saved is not None:
+            calls.place = replace(calls.place, is_resumed=True)
+            calls.saved_keys = self.attempt.earlier.saved
+
+    def raise_if_ended(self) -> None:
+        """Raise what the code may have swallowed. It then goes on with a wrong value, so nothing may be kept."""
+        root = self.root
+        may_finish = self.calls is not None and self.calls.is_in_action
+        if self.attempt.signal is not None and not may_finish:
+            raise self.attempt.signal
+        if root.recorder is not None and root.recorder.refusal:
+            raise Suspend("", lacks_money=root.recorder.refusal)
+        if root.error is not None:
+            raise NoRetry(root.error)
+
+    def fail(self, error: Exception) -> NoReturn:
+        """End the node or item with an error. Frameworks would hand it to the model, and go on."""
+        root = self.root
+        root.error = root.error or error
+        if root.calls is not None:
+            root.calls.why_ended = str(error)
+        raise error
+
+    # -- steps
+
+    def announce(self, *, withheld: str = "", **fields: Any) -> StepTicket:
+        """Announce a step. `withheld` are arguments that are sent only if people have to read them."""
+        calls = self.calls
+        assert calls is not None
+        assert calls.place is not None
+        intent = StepIntent(secrets.token_hex(16), calls.place, is_private=self.attempt.is_private, **fields)
+        ticket = StepTicket(calls, intent, Decision(wait_in_place), withheld or intent.arguments)
+        calls.attempt.put(ticket)
+        return ticket
+
+    def obey(self, grant: StepGrant, what: str) -> None:
+        """Raise if a grant ends the scope or the attempt."""
+        if grant.kind == "refuse":
+            self.fail(NotAllowed(f"{what}: {grant.why}", rule="step"))
+        if grant.kind == "stop":
+            self.attempt.end_with(Displaced(), grant.why)
+            assert self.attempt.signal is not None
+            raise self.attempt.signal
+
+    def abandon(self, ticket: StepTicket) -> None:
+        assert self.attempt.calls is not None
+        ticket.close()
+        self.attempt.calls.put(Abandoned(ticket))
+
+    def close(self, ticket: StepTicket) -> None:
+        assert self.attempt.calls is not None
+        ticket.close()
+        self.attempt.calls.look_at_waits()
+
+    def ask(self, ask: Ask, id_: str, *, ends_attempt: bool) -> Question:
+        """Return a question with its answer. Without one yet, wait for it, or raise `Suspend`."""
+        self.raise_if_ended()
+        if self.root.is_over:
+            raise NotAllowed("a thread cannot ask after its node or item has ended", rule="step", fix="join it first")
+        ticket = self.announce(kind="question", name=id_, ask=ask, ends_attempt=ends_attempt)
+        try:
+            grant = wait(ticket.decision)
+            self.obey(grant, "the question has no answer")
+        except BaseException:
+            self.abandon(ticket)
+            raise
+        self.close(ticket)
+        if grant.question is None:
+            raise Suspend(id_, ask, step=ticket.intent)
+        return grant.question
+
+
+def current_scope() -> StepScope | None:
+    scope = current_steps()
+    return scope if isinstance(scope, StepScope) else None

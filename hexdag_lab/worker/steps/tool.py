@@ -1,0 +1,182 @@
+"""`hx.tool`: marks a function as a tool, so that its calls are steps of their node."""
+
+from __future__ import annotations
+
+import inspect
+import os
+import threading
+import warnings
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
+
+from ...core.base.errors import NotAllowed, SchemaError
+from ...core.base.field_types import brief
+from ...pickling.ship import is_async
+from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
+from .invocation import Invocation
+from .scope import StepScope, current_scope
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+only_runs_nodes = threading.Event()  #: set in a worker's process, where no code of the user's is outside of a node
+
+
+class _Options(TypedDict, total=False):
+    read_only: bool
+    idempotent: bool
+    approve: bool | Callable[..., Any]
+    rejected: Callable[[str], Any] | None
+    key: Callable[..., Any] | None
+    dry_run: Callable[..., Any] | None
+
+
+@overload
+def tool(function: F, /, **options: Unpack[_Options]) -> F: ...
+@overload
+def tool(**options: Unpack[_Options]) -> Callable[[F], F]: ...
+def tool(
+    function: Callable[..., Any] | None = None,
+    /,
+    *,
+    read_only: bool = False,
+    idempotent: bool = False,
+    approve: bool | Callable[..., Any] = False,
+    rejected: Callable[[str], Any] | None = None,
+    key: Callable[..., Any] | None = None,
+    dry_run: Callable[..., Any] | None = None,
+) -> Callable[..., Any]:
+    """Mark a function as a tool. In a run, each of its calls is recorded, and acts once.
+
+    Put it directly on the function, below a framework's own decorator. Outside of a node it is the plain function,
+    except that a call which needs a vote is refused.
+
+    Args:
+        function: The tool. It keeps its signature, its docstring, and whether it is async.
+        read_only: Whether it changes nothing, so that it may run again.
+        idempotent: Whether it may run again if its outcome is unknown. See `RunContext.idempotency_key`.
+        approve: Whether a call needs a vote: True, or a function of any of the tool's parameters.
+        rejected: Turns the text of a rejection into the result, or raises. By default, the result is `Rejected`.
+        key: A function of any of the tool's parameters, whose result identifies a call in place of all arguments.
+        dry_run: A function that stands in for the tool in trials and studies.
+
+    Raises:
+        SchemaError: If the function cannot be a tool, or the options do not suit it.
+
+    Example:
+        >>> @hx.tool(approve=lambda amount: amount > 50)
+        ... def refund(order: str, amount: float) -> str: ...
+    """
+    options = ToolOptions(read_only, idempotent, approve, rejected, key, dry_run)
+    if function is None:
+        return lambda function: _wrap(function, options)
+    return _wrap(function, options)
+
+
+def _wrap(function: Callable[..., Any], options: ToolOptions) -> Callable[..., Any]:
+    _check_function(function)
+    name = name_of(function)
+    _check_options(name, function, options)
+
+    # These are pickled with the user's code, and stay in stores. So they only name what does the work.
+    def blocking(*args: Any, **kwargs: Any) -> Any:
+        return call_tool(function, name, options, args, kwargs)
+
+    async def awaiting(*args: Any, **kwargs: Any) -> Any:
+        return await call_async_tool(function, name, options, args, kwargs)
+
+    wrapper = awaiting if is_async(function) else blocking
+    wrapper.__name__ = wrapper.__qualname__ = name  # a partial has none
+    return wraps(function)(wrapper)
+
+
+def call_tool(
+    function: Callable[..., Any], name: str, options: ToolOptions, args: tuple[Any, ...], kwargs: dict[str, Any]
+) -> Any:
+    call = BoundCall(function, name, options, args, kwargs)
+    scope = _scope_for(call)
+    if scope is None:
+        return call.run()
+    return Invocation(call, scope, is_async=False).run_blocking().result()
+
+
+async def call_async_tool(
+    function: Callable[..., Any], name: str, options: ToolOptions, args: tuple[Any, ...], kwargs: dict[str, Any]
+) -> Any:
+    call = BoundCall(function, name, options, args, kwargs)
+    scope = _scope_for(call)
+    if scope is None:
+        return await call.run()
+    ending = await Invocation(call, scope, is_async=True).run()
+    return ending.result()
+
+
+def _scope_for(call: BoundCall) -> StepScope | None:
+    """Return the scope of a call; None if the plain function is to run."""
+    scope = current_scope()
+    if scope is not None and not scope.root.is_over and scope.attempt.pid == os.getpid():
+        return scope
+    if call.options.read_only:
+        return None
+    if scope is not None:
+        scope.raise_if_ended()
+    if scope is not None or only_runs_nodes.is_set():
+        fix = "call it from the node's own code, or from a thread or task that the node starts and waits for"
+        _refuse(f"{call.name} has not run, because it was called where no running node or item is known", fix)
+    if call.needs_vote(log=lambda text: None):
+        fix = f"call it in a node, or call {call.name}.__wrapped__(…) to test it without a vote"
+        _refuse(f"{call.name} has not run, because this call needs a vote, and is made outside of a node", fix)
+    return None
+
+
+def _refuse(text: str, fix: str) -> NoReturn:
+    error = NotAllowed(text, rule="step", fix=fix)
+    warnings.warn(str(error), stacklevel=5)  # most frameworks show the error only to the model
+    raise error
+
+
+# -- bad input
+
+
+def _check_function(function: Any) -> None:
+    is_frameworks = not inspect.isroutine(function) and hasattr(function, "name") and hasattr(function, "description")
+    if is_frameworks:
+        text = f"hx.tool needs a function, and {function.name} is a {type(function).__name__}"
+        raise SchemaError(f"{text}; put @hx.tool below the framework's decorator, directly on the function")
+    if not callable(function) or isinstance(function, type | staticmethod):
+        raise SchemaError(f"hx.tool needs a function, not {brief(function)}; put @hx.tool directly above its def")
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        text = f"{name_of(function)} is a generator, which does its work after the call has ended"
+        raise SchemaError(f"{text}; let the tool return a list")
+    try:
+        inspect.signature(function)
+    except ValueError:
+        raise SchemaError(f"{name_of(function)} has no signature; call it from a function of your own") from None
+
+
+def _check_options(name: str, function: Callable[..., Any], options: ToolOptions) -> None:
+    for option, value in options._asdict().items():
+        is_flag = option in ("read_only", "idempotent", "approve")
+        takes_function = option not in ("read_only", "idempotent")
+        if not ((isinstance(value, bool) if is_flag else value is None) or (takes_function and callable(value))):
+            wanted = " or ".join(["True or False"] * is_flag + ["a function"] * takes_function)
+            raise SchemaError(f"{name}: {option}= must be {wanted}, not {brief(value)}")
+    if options.read_only and options.approve:
+        text = f"{name}: a read_only tool may run again, but a vote covers one call"
+        raise SchemaError(f"{text}; leave out read_only=True")
+    for option, callback in (("approve", options.approve), ("key", options.key)):
+        if callable(callback):
+            _check_callback(f"{name}: {option}=", callback, without_partial(function))
+
+
+def _check_callback(what: str, callback: Callable[..., Any], function: Callable[..., Any]) -> None:
+    if is_async(callback):
+        raise SchemaError(f"{what} cannot be async; use a plain function")
+    own = inspect.signature(function).parameters
+    if any(parameter.kind is parameter.VAR_KEYWORD for parameter in own.values()):
+        return
+    names = [*own] if owner_of(function) is None else [SELF, *own]
+    for name, parameter in inspect.signature(callback).parameters.items():
+        is_variadic = parameter.kind in (parameter.VAR_KEYWORD, parameter.VAR_POSITIONAL)
+        if name not in names and parameter.default is parameter.empty and not is_variadic:
+            raise SchemaError(f"{what} takes {name!r}, but the tool has only: {', '.join(names) or 'no parameters'}")

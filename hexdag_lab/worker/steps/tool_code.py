@@ -1,0 +1,96 @@
+"""Identifies the code of a tool on a worker, where its globals may have changed since they were sent.
+
+The digest of a node's code cannot serve: it covers each list that the tool appends to.
+"""
+
+from __future__ import annotations
+
+import inspect
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from contextvars import ContextVar
+from types import CodeType, FunctionType, ModuleType, SimpleNamespace
+from typing import Any, NamedTuple
+
+from ...core.dag.code.own_code import is_library_file, is_own
+from .arguments import Undescribable, describe, digest_of
+
+_CONSTANTS = (bool, int, float, str, bytes, tuple, frozenset)
+
+
+class ToolCode(NamedTuple):
+    """`reads_state` is whether the tool can learn its case from elsewhere than its arguments."""
+
+    digest: str
+    reads_state: bool
+
+
+def read_code(function: Callable[..., Any], *, with_data: bool) -> ToolCode:
+    """Look at a function, and at the user's helpers and constants that it names.
+
+    `with_data` adds their lists, dicts and tables, in which a read-only tool looks things up.
+    """
+    parts: list[Any] = []
+    seen: dict[int, Any] = {}
+    todo: list[Any] = [function if inspect.isroutine(function) else type(function)]
+    while todo:
+        value = todo.pop()
+        if isinstance(value, _CONSTANTS):
+            parts.append(_data_of(value))
+        elif id(value) not in seen:
+            seen[id(value)] = value
+            todo += _named_by(value)
+            if isinstance(value, FunctionType):
+                parts += map(_instructions_of, _nested(value.__code__))
+            elif with_data:
+                parts.append(_data_of(value))
+    return ToolCode(digest_of(parts), any(map(_is_state, seen.values())))
+
+
+def _is_state(value: Any) -> bool:
+    if isinstance(value, FunctionType):
+        return value.__closure__ is not None or {"context", "values"}.issubset(value.__code__.co_names)
+    return isinstance(value, ContextVar | threading.local | dict | SimpleNamespace) or is_own(type(value).__module__)
+
+
+def _data_of(value: Any) -> Any:
+    with suppress(Undescribable):
+        return describe(value, is_strict=False)
+    return None
+
+
+def _nested(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _nested(constant)
+
+
+def _instructions_of(code: CodeType) -> list[Any]:
+    return [code.co_code.hex(), code.co_names, _data_of(code.co_consts)]
+
+
+def _named_by(value: Any) -> list[Any]:
+    if inspect.ismethod(value):
+        return [value.__func__]
+    if isinstance(value, type):
+        return [member for _, member in sorted(vars(value).items()) if isinstance(member, FunctionType)]
+    if not isinstance(value, FunctionType):
+        return []
+    if is_library_file(value.__code__.co_filename):
+        return [inspect.unwrap(value)]
+    names = sorted({name for code in _nested(value.__code__) for name in code.co_names})
+    found = [value.__globals__[name] for name in names if name in value.__globals__]
+    for module in [each for each in found if isinstance(each, ModuleType) and is_own(each.__name__)]:
+        found += [vars(module)[name] for name in names if name in vars(module)]
+    return [*found, *(each for each in closure_of(value) if isinstance(each, FunctionType))]
+
+
+def closure_of(function: Callable[..., Any]) -> list[Any]:
+    """Return the variables that a function has of the one that made it."""
+    found = []
+    for cell in getattr(function, "__closure__", None) or ():
+        with suppress(ValueError):  # it is not assigned yet
+            found.append(cell.cell_contents)
+    return found
