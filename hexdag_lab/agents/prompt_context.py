@@ -332,7 +332,7 @@ def proposal_text(
     Without `values`, its diff has only the sizes of inputs and of results that are set by hand. With `whole`,
     nothing is cut, whatever `tokens` says. `evidence` comes on top of `tokens`. `hidden` is left out."""
     if proposal.call is not None:
-        return f"Proposal {proposal.id}, tool_call. {tool_call_text(proposal.call)}"
+        return f"Proposal {proposal.id}, tool_call. {tool_call_text(proposal.call, values=values)}"
     what = f"more budget: {proposal.raises}"
     if proposal.raises is None:
         what = diff_text(hidden.change(proposal.changeset), hidden.graph(state.dag), None if whole else MAX_DIFF)
@@ -374,10 +374,10 @@ def proposal_text(
     return "\n".join([*facts, reason])
 
 
-def tool_call_text(call: ProposedCall) -> str:
+def tool_call_text(call: ProposedCall, *, values: bool = True) -> str:
     """A call of a tool. Its arguments are never cut, because a yes covers all of them."""
     head = f"The node {call.node} wants to call the tool {framed(call.name, call.node)}"
-    if call.is_private or not call.arguments:
+    if call.is_private or not call.arguments or not values:
         return f"{head}. You may not read its arguments, so leave it to a person."
     return f"{head} with these arguments:\n{framed_whole(call.arguments, call.node)}"
 

@@ -1,6 +1,6 @@
 """How many calls people see under `EarnedTrust()`, and how many bad ones run.
 
-    python -m tests.benchmarks.earned_trust [series]
+    python -m tests.benchmarks.earned_trust [series]      about three minutes with 10
 
 Each series has 2,000 calls, of which a tenth are bad, and goes through the core. The reviewer approves 97 % of the good
 ones. The person is always right, and answers before the next call.
@@ -53,7 +53,7 @@ def series(reviewer: str, seed: int) -> tuple[float, float]:
     return seen / CALLS, harmful / CALLS
 
 
-def main(count: int = 20) -> None:
+def main(count: int = 10) -> None:
     print("| reviewer | people see | at worst | bad calls that run | at worst |")
     print("| --- | --- | --- | --- | --- |")
     for reviewer in REVIEWERS:

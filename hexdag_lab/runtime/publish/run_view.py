@@ -685,9 +685,18 @@ def _may_be_sealed(state: RunState, entry: CallEntry, viewer: str) -> bool:
 
 def why_private(view: RunView, entry: CallEntry) -> str:
     """Say which node with `preview=False` hides the text of a call; empty if none does."""
-    node = entry.source.node
-    version = view.version(entry.version)
-    if entry.receipt.is_private:
+    return why_node_is_private(view, entry.source.node, entry.version, is_private=entry.receipt.is_private)
+
+
+def calls_for_reader(view: RunView, entries: list[CallEntry]) -> CallList:
+    """Return some calls with their text, for an agent that has their node in its `reads=`."""
+    return CallList(lambda: entries, partial(view._read, "", 0), partial(why_private, view))
+
+
+def why_node_is_private(view: RunView, node: str, number: int, *, is_private: bool) -> str:
+    """Say whether a node of a version has `preview=False`, as its worker has reported, or which node above it has."""
+    version = view.version(number)
+    if is_private:
         return f"{node} has preview=False"
     if not node:
         return ""
