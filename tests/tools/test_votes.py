@@ -114,7 +114,7 @@ def test_many_calls_are_approved_at_once_and_earn_nothing(lab: hx.Lab, tmp_path:
     assert sum(result.startswith("paid") for result in results(run)) == 2
     (credit,) = lab.tool_trust()
     assert (credit.confirmed, credit.overruled_calls) == (0, (first.id,))
-    assert audit(tmp_path / "lab.db", run.id).findings == ()
+    assert audit(f"sqlite:///{tmp_path}/lab.db", run.id).findings == ()
 
 
 def test_a_rerun_asks_again_for_a_rejected_call(lab: hx.Lab) -> None:
@@ -135,7 +135,7 @@ def test_credit_outlasts_the_lab(tmp_path: Path) -> None:
         run = start(lab, "D")
         assert results(run) == ["paid D"]
         assert [(one.tool, one.agreement, one.saved) for one in lab.tool_trust()] == [("refund", 1, 1)]
-        assert audit(tmp_path / "lab.db", run.id).findings == ()
+        assert audit(f"sqlite:///{tmp_path}/lab.db", run.id).findings == ()
         assert run.fork().state.tool_policy == QUICK
 
 
@@ -211,9 +211,9 @@ def test_a_model_with_another_goal_starts_again(lab: hx.Lab, model: ScriptedEndp
 
 @NEEDS_MODELS
 @pytest.mark.slow
-@pytest.mark.parametrize(("budget", "preview", "choice"), [(0.0001, True, "absent"), (None, False, "abstain")])
+@pytest.mark.parametrize(("budget", "preview", "choice"), [(0.0001, None, "absent"), (None, False, "abstain")])
 def test_a_call_that_a_model_cannot_pay_for_or_may_not_read_goes_to_a_person(
-    lab: hx.Lab, model: ScriptedEndpoint, budget: float | None, preview: bool, choice: str
+    lab: hx.Lab, model: ScriptedEndpoint, budget: float | None, preview: Any, choice: str
 ) -> None:
     @hx.node(preview=preview)
     def solve() -> str:

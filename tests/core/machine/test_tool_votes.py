@@ -8,6 +8,8 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.core.base import limits
+from hexdag_lab.core.base.persistent.overlay import Overlay
+from hexdag_lab.core.machine import decide
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.proposals.outcomes import lessons
 from hexdag_lab.core.machine.proposals.signatures import claims
@@ -162,3 +164,23 @@ def test_an_agent_sees_the_arguments_only_if_it_votes() -> None:
         proposal = lab.state.proposals[id_]
         assert ("900" in visible_to(lab.state, proposal, "reviewer").summary) is sees
         assert visible_to(lab.state, proposal, "dana").call == REFUND
+
+
+def test_no_call_waits_for_a_reviewer_that_is_suspended() -> None:
+    lab = ToolDiary(hx.Majority(), REVIEWER)
+    queued = lab.calls()
+    for _ in range(3):
+        lab.decides("reviewer:absent")
+    assert lab.decides("dana:approve", queued) == "APPLIED"
+
+
+@pytest.mark.parametrize("policy", [None, hx.LogOdds(), hx.EarnedTrust()])
+def test_deciding_a_call_reads_no_earlier_proposal(policy: hx.Policy | None, monkeypatch: pytest.MonkeyPatch) -> None:
+    lab = ToolDiary(policy, REVIEWER)
+    for scan in ("items", "__len__"):
+        monkeypatch.setattr(Overlay, scan, None)
+    id_ = lab.calls()
+    state = lab.state
+    for voter in ("reviewer", "dana"):
+        state, _, _ = decide.apply(state, ms.CastBallot(0, id_, voter, Choice.APPROVE))
+    assert state.proposals[id_].state == "APPLIED"

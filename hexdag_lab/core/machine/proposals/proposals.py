@@ -439,6 +439,18 @@ def _looked_at_another(proposal: Proposal, seen: str) -> Refused | None:
 
 
 def voter_absent(step: Step, m: ms.VoterAbsent) -> None:
+    was_suspended = m.agent in step.state.suspended
+    _record_absence(step, m)
+    if was_suspended or m.agent not in step.state.suspended:
+        return
+    # A hundred calls may be queued for a reviewer that hangs. They go to a person now, not after a timeout each.
+    why = f"suspended: {step.state.suspended[m.agent]}"
+    for proposal in step.state.open_proposals():
+        if proposal.call is not None:
+            _record_absence(step, replace(m, proposal=proposal.id, why=why))
+
+
+def _record_absence(step: Step, m: ms.VoterAbsent) -> None:
     proposal = step.state.proposals.get(m.proposal)
     if (
         proposal is None
