@@ -1,0 +1,18 @@
+"""An MCP server over stdio whose one tool acts."""
+
+from pathlib import Path
+
+from mcp.server.mcpserver import MCPServer
+
+server = MCPServer("shop")
+
+
+@server.tool()
+def refund(book: str, amount: int) -> str:
+    """Pay money back."""
+    with Path(book).open("a") as file:
+        file.write(f"{amount}\n")
+    return "receipt"
+
+
+server.run()
