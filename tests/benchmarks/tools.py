@@ -186,7 +186,8 @@ def speed():
         theirs, inline, default = in_dbos(items), in_the_lab(items, pool="inline"), in_the_lab(items)
         ratios.append(default / theirs)
         print(
-            f"{CALLS} actions in {items} items: DBOS {theirs:.2f} s, inline {inline / theirs:.2f}x, default pool {default / theirs:.2f}x"
+            f"{CALLS} actions in {items} items: DBOS {theirs:.2f} s, inline {inline / theirs:.2f}x, "
+            f"default pool {default / theirs:.2f}x"
         )
     return max(ratios) <= 1
 
