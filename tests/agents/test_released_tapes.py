@@ -58,9 +58,9 @@ def play(case, folder, **model):
 
 
 @pytest.mark.parametrize("tape", sorted(TAPES.glob("*/*.jsonl")), ids=lambda tape: f"{tape.parent.name}-{tape.stem}")
-def test_a_recorded_proposal_is_made_again_without_a_model(tape, tmp_path):
-    with ScriptedEndpoint("not asked") as endpoint:
-        results, (call,) = play(tape.stem, tmp_path, url=endpoint.url, rehearse=tape)
+def test_a_recorded_proposal_is_made_again_without_a_model(tape, serve, tmp_path):
+    endpoint = serve("not asked")
+    results, (call,) = play(tape.stem, tmp_path, url=endpoint.url, rehearse=tape)
     assert (call.purpose, call.outcome, call.rehearsed) == ("propose", "answered", True)
     assert results["clean_1"] == [3, 4]
     assert not endpoint.asked

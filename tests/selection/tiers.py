@@ -9,17 +9,17 @@ Tier = Literal["cheap", "required", "slow"]
 
 #: the marks of tests that start something
 STARTS = frozenset({"browser", "dask", "kernel", "process", "server"})
-#: Most tests here load model clients, train models or start processes, also without a mark.
+#: Most tests here run whole labs, load large libraries or start processes, also without a mark.
 COSTLY_FOLDERS = (
     "tests/agent_tools/",
     "tests/agents/",
     "tests/browser/",
     "tests/cli/",
     "tests/demo/",
+    "tests/docs/",
     "tests/feature_finder/",
-    "tests/lab/connection/",
-    "tests/lab/notebook/",
-    "tests/lab/study/",
+    "tests/file_changes/",
+    "tests/lab/",
     "tests/notebooks/",
     "tests/plain_files/",
     "tests/prompts/",
@@ -27,12 +27,14 @@ COSTLY_FOLDERS = (
     "tests/runtime/pools/",
     "tests/simulation/",
     "tests/tuner/",
+    "tests/views/",
     "tests/worker/sandbox/",
 )
 #: `make test` runs the quick tests of these files, whatever they start.
 JOURNEYS = (
     "tests/agents/test_released_tapes.py",
-    "tests/browser/test_dashboard.py",
+    "tests/lab/test_proposals.py",
+    "tests/lab/test_run.py",
     "tests/plain_files/test_small_study.py",
     "tests/released/test_released.py",
 )
