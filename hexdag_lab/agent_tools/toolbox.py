@@ -561,7 +561,7 @@ def first_images(figures: Sequence[str]) -> dict[str, Any]:
 
 
 def _asked(question: QuestionHandle, seen: AssistantView) -> dict[str, Any]:
-    words = seen.question(question.node, question.text)
+    words = seen.question(question.node, question.run_state.questions[question.id].ask.text)
     text = framed(words, f"question of {question.node}", len(words))
     about = {"question": question.id, "text": text, "options": list(question.options), "form": question.form}
     return {**about, "to": list(question.to), "seen": question.number}

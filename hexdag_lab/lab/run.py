@@ -61,6 +61,7 @@ from ..runtime.publish.node_output import Line
 from ..runtime.publish.receipts import with_study_scores
 from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
 from ..runtime.publish.run_view import NodeView, RunView, diff_in
+from ..runtime.publish.step_list import RecordedStep
 from ..runtime.publish.tracing import TracedSpans
 from ..worker.calls import as_model
 from ..worker.maps.source import each_of
@@ -214,6 +215,34 @@ class Run:
             >>> run.calls.table()
         """
         return self.view.calls
+
+    def steps(self, node: NodeRef, item: Any = None) -> list[RecordedStep]:
+        """Return the model calls, tool calls and questions of the latest pass of a node or an item, in order.
+
+        A tool without `hx.tool` is listed from the model's messages. Text is as private as that of `calls`.
+
+        Args:
+            node: The node's name or function.
+            item: In a map, the item's position, or its key in a dict. Defaults to all items.
+
+        Raises:
+            UnknownNode: If no version has such a node.
+            SchemaError: If the node has no such item.
+
+        Example:
+            >>> for step in run.steps("solve", item=3):
+            ...     print(step.kind, step.name, step.arguments, step.result)
+        """
+        return self.view.steps(node_name(node), item=item)
+
+    @property
+    def actions(self) -> list[RecordedStep]:
+        """The actions that have really run, in all passes, with who approved them. A fork also has those it inherits.
+
+        Example:
+            >>> sum(action.arguments["amount"] for action in run.actions if action.name == "refund")
+        """
+        return self.view.actions
 
     def node(self, name: NodeRef) -> NodeView:
         """Return the state of one node, even if it was removed.

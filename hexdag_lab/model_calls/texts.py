@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from ..core.base.errors import SchemaError
 from ..core.base.secrets import masked_known
 from .formats import format_of
-from .formats.format import ChatMessage, ModelAnswer, as_object
+from .formats.format import ChatMessage, ModelAnswer, as_object, well_formed
 from .request import ModelRequest
 from .response import ResponseReader, read_response
 
@@ -40,6 +40,18 @@ class CallTexts(NamedTuple):
             return [] if api_format is None else api_format.messages(as_object(json.loads(self.request)))
         except (ValueError, RecursionError):
             return []
+
+    def results_for(self, earlier: CallTexts) -> list[str]:
+        """Return the results that this request has for all tools that an earlier answer has asked for; else none."""
+        api_format = format_of(self.path)
+        try:
+            results = [] if api_format is None else api_format.tool_results(as_object(json.loads(self.request)))
+        except (ValueError, RecursionError):
+            return []
+        count = len(earlier.answer().tools)
+        results = [result for result in results if result.id in earlier.response][-count:]
+        results.sort(key=lambda result: earlier.response.find(f'{result.id}"'))  # they may have ended in any order
+        return [well_formed(result.text) for result in results] if len(results) == count else []
 
     def answer(self) -> ModelAnswer:
         api_format = format_of(self.path)

@@ -381,6 +381,10 @@ class Proposal:
             return self.reason.removeprefix(AS_IN)
         return ""
 
+    def without_call_text(self) -> Proposal:
+        """Return it for files and other hosts, which get no arguments of a tool."""
+        return self if self.call is None else replace(self, call=self.call.without_text())
+
     @property
     def changes_graph(self) -> bool:
         """Whether it becomes a version of the graph once it is applied."""

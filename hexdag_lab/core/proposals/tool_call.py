@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from ..base.codec import record
@@ -35,6 +36,10 @@ class ProposedCall:
     needs_person: str = ""
     done_before: tuple[str, ...] = ()
     is_private: bool = False
+
+    def without_text(self) -> ProposedCall:
+        """Return it for those who do not vote on it."""
+        return replace(self, arguments="", done_before=())
 
     def __str__(self) -> str:
         return call_text(self.name, self.arguments)

@@ -101,7 +101,8 @@ class ItemRow(NamedTuple):
     Attributes:
         position: Its place among the items, from 0.
         key: Its key in a dict, or else its position, as text; empty until it starts.
-        state: "waiting", "running", "done", "failed", or "rescued" if `on_error` has given its result.
+        state: "waiting", "running", "done", "failed", "asking" while it waits for people, or "rescued" if `on_error`
+            has given its result.
         item: The beginning of its value; empty if the map or its source has a `preview` option.
         result: The beginning of its result; empty if the map has a `preview` option.
         error: Its error, in words.
@@ -110,11 +111,28 @@ class ItemRow(NamedTuple):
 
     position: int
     key: str
-    state: ItemState | Literal["waiting"]
+    state: ItemState | Literal["waiting", "asking"]
     item: str = ""
     result: str = ""
     error: str = ""
     trace: str = ""
+
+
+class ItemIds(NamedTuple):
+    """Follows a row in its batch, except in those of release 0.6. Unlike a position, these stay if the list changes.
+
+    Attributes:
+        content: Names its outcome.
+        key: Identifies its key in a dict; empty in a list.
+    """
+
+    content: str
+    key: str = ""
+
+    @property
+    def scope(self) -> str:
+        """Names the record of its steps."""
+        return self.key or self.content
 
 
 class Items(NamedTuple):
@@ -149,6 +167,7 @@ class ItemRecord(NamedTuple):
     Attributes:
         allowed: How many items the latest report was allowed to start, for when that report arrives again.
         started: How many items were charged, in all attempts.
+        since: The fence of the first attempt whose items still count.
     """
 
     scope: str = ""
@@ -162,6 +181,7 @@ class ItemRecord(NamedTuple):
     rows: tuple[Kept, ...] = ()
     unstarted: int = 0
     allowed: int = 0
+    since: int = 0
 
     @property
     def progress(self) -> Items:
@@ -202,7 +222,7 @@ class ItemRecord(NamedTuple):
 
     def uncounted(self) -> ItemRecord:
         """Return the record without its progress, for when the list of items may be another one."""
-        return ItemRecord(self.scope, self.saved, self.reopened_at, self.started)
+        return ItemRecord(self.scope, self.saved, self.reopened_at, self.started, since=self.since)
 
     def reopened(self) -> ItemRecord:
         """Return the record of a node that runs again: its failed items get new attempts."""

@@ -28,6 +28,7 @@ class Ask:
     key      the name that the node has given the question, if any
     item     in a map, the position or key of the item that asks;  needs_person  no agent may answer
     takes_result  an answer may also be {"it was done": the result of the action}
+    step     the id of the tool call that it is about; `text` leaves out its arguments, which only people may read
     """
 
     text: str
@@ -41,6 +42,7 @@ class Ask:
     item: Any = None
     needs_person: bool = False
     takes_result: bool = False
+    step: str = ""
 
 
 @record

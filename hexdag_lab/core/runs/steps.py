@@ -106,12 +106,19 @@ class StepOutcome:
     Attributes:
         value: Its result, or its exception; None if there is none, or if it could not be stored.
         error: Its exception in one line, the reasons for its rejection, or why its outcome or its value is missing.
+        preview: The beginning of a result that screens do not read, because it is large or a pickle.
     """
 
     state: Literal["done", "raised", "unknown", "rejected"]
     value: Kept | None = None
     error: str = ""
     seconds: float = 0.0
+    preview: str = ""
+
+    @property
+    def fault(self) -> str:
+        """`error` without the message of an exception, which may repeat the arguments."""
+        return self.error.partition(":")[0]
 
 
 @record

@@ -12,6 +12,7 @@ from .format import (
     Json,
     ModelAnswer,
     TokenUsage,
+    ToolResult,
     as_object,
     as_text,
     chat_message,
@@ -47,6 +48,11 @@ class AnthropicMessages(ApiFormat):
         system = [chat_message("system", _text_of(body["system"]))] if body.get("system") else []
         turns = objects_in(body.get("messages"))
         return [*system, *(chat_message(turn.get("role"), _text_of(turn.get("content"))) for turn in turns)]
+
+    def tool_results(self, body: Json) -> list[ToolResult]:
+        blocks = (block for turn in objects_in(body.get("messages")) for block in objects_in(turn.get("content")))
+        results = (block for block in blocks if block.get("type") == "tool_result")
+        return [ToolResult(as_text(block.get("tool_use_id")), _text_of_block(block)) for block in results]
 
     def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return first_count(body, "max_tokens") or default

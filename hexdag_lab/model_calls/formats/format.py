@@ -44,6 +44,13 @@ class ToolUse:
         return f"{self.name}({self.arguments})"
 
 
+class ToolResult(NamedTuple):
+    """What a request tells the model of a tool's result. `id` is the provider's for that call, if it has any."""
+
+    id: str
+    text: str
+
+
 @dataclass(slots=True)
 class ModelAnswer:
     """A response, or the events of a stream so far.
@@ -155,6 +162,10 @@ class ApiFormat(ABC):
     @abstractmethod
     def read(self, event: Json, answer: ModelAnswer) -> None:
         """Add a whole response, or an event of a stream."""
+
+    def tool_results(self, body: Json) -> list[ToolResult]:
+        """Return the results of tools in the prompt."""
+        return [ToolResult("", each["content"]) for each in self.messages(body) if each["role"] == "tool"]
 
     def with_usage(self, body: Json) -> Json | None:
         """Return a request that also asks for the usage; None if the response will have it anyway."""

@@ -14,6 +14,7 @@ from .format import (
     Json,
     ModelAnswer,
     TokenUsage,
+    ToolResult,
     as_json,
     as_object,
     as_text,
@@ -58,6 +59,11 @@ class GeminiContent(ApiFormat):
         system = [_message({**instruction, "role": "system"})] if instruction else []
         contents = body.get("contents")
         return [*system, *map(_message, [contents] if isinstance(contents, dict) else objects_in(contents))]
+
+    def tool_results(self, body: Json) -> list[ToolResult]:
+        parts = (part for turn in objects_in(body.get("contents")) for part in objects_in(turn.get("parts")))
+        results = (part for part in parts if part.get("functionResponse") or part.get("function_response"))
+        return [ToolResult("", _text_of(part)) for part in results]
 
     def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         config = as_object(body.get("generationConfig") or body.get("generation_config"))

@@ -12,6 +12,7 @@ from .format import (
     Json,
     ModelAnswer,
     TokenUsage,
+    ToolResult,
     ToolUse,
     as_json,
     as_object,
@@ -51,6 +52,10 @@ class OpenAIChat(ApiFormat):
 
     def messages(self, body: Json) -> list[ChatMessage]:
         return [_message(each) for each in objects_in(body.get("messages"))]
+
+    def tool_results(self, body: Json) -> list[ToolResult]:
+        results = (each for each in objects_in(body.get("messages")) if each.get("role") in ("tool", "function"))
+        return [ToolResult(as_text(each.get("tool_call_id")), text_of_content(each.get("content"))) for each in results]
 
     def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         limit = first_count(body, "max_completion_tokens", "max_tokens") or default

@@ -11,6 +11,7 @@ from .format import (
     Json,
     ModelAnswer,
     TokenUsage,
+    ToolResult,
     as_object,
     as_text,
     chat_message,
@@ -44,6 +45,10 @@ class OpenAIResponses(ApiFormat):
         if isinstance(prompt := body.get("input"), str):
             return [*system, chat_message("user", prompt)]
         return [*system, *map(_message, objects_in(prompt))]
+
+    def tool_results(self, body: Json) -> list[ToolResult]:
+        results = (each for each in objects_in(body.get("input")) if "call_id" in each and "output" in each)
+        return [ToolResult(as_text(each["call_id"]), text_of_content(each["output"])) for each in results]
 
     def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return first_count(body, "max_output_tokens") or default

@@ -15,7 +15,7 @@ from ...core.base.wording import dots_more, shortened
 from ...core.machine.model_calls.ledger import CallEntry
 from ...core.runs.model_calls import NO_CALLS, CallSource, CallTotals, advise_price, dollars
 from ...model_calls.formats.format import ChatMessage, ModelAnswer
-from ...model_calls.texts import texts_at
+from ...model_calls.texts import CallTexts, texts_at
 from .item_list import ReadBatch
 
 MAX_PRINTED = 10  #: calls in a repr
@@ -35,6 +35,7 @@ class _ShownText(NamedTuple):
     messages: list[ChatMessage]
     answer: ModelAnswer
     why_none: str = ""
+    stored: CallTexts | None = None
 
 
 class ModelCall:
@@ -81,7 +82,7 @@ class ModelCall:
             texts = texts_at(self._read(stored.batch), stored.position)
         except (HexdagError, OSError) as error:
             return _ShownText([], ModelAnswer(), f"its text cannot be read: {error}")
-        return _ShownText(texts.messages(), texts.answer())
+        return _ShownText(texts.messages(), texts.answer(), stored=texts)
 
     @property
     def messages(self) -> list[ChatMessage] | None:
@@ -102,6 +103,13 @@ class ModelCall:
     def tool_calls(self) -> list[dict[str, Any]]:
         """The tools that the answer calls, as {"name", "arguments"}."""
         return [{"name": tool.name, "arguments": _parse(tool.arguments)} for tool in self._text.answer.tools.values()]
+
+    def results_for(self, earlier: ModelCall) -> list[str]:
+        """Return what its prompt has as the results of the `tool_calls` of an earlier call.
+
+        :meta private:"""
+        ours, theirs = self._text.stored, earlier._text.stored
+        return [] if ours is None or theirs is None else ours.results_for(theirs)
 
     @property
     def why_no_text(self) -> str:
@@ -213,6 +221,12 @@ class CallList(Sequence[ModelCall]):
 
     def __iter__(self) -> Iterator[ModelCall]:
         return (ModelCall(entry, self._read, self._why_hidden) for entry in self._entries)
+
+    def call_of(self, entry: CallEntry) -> ModelCall:
+        """Return an entry of the ledger as its reader may see it.
+
+        :meta private:"""
+        return ModelCall(entry, self._read, self._why_hidden)
 
     def where(self, is_wanted: Callable[[CallEntry], bool]) -> CallList:
         """Return some of the calls.

@@ -6,18 +6,20 @@ A map can have 100,000 items. So the reader reads each batch once, and the list 
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from importlib import import_module
+from itertools import islice
 from typing import Any, get_args, overload
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import dots_more, shortened
-from ...core.runs.items import ItemRow, ItemState
+from ...core.runs.items import ItemIds, ItemRow, ItemState
 from ...core.runs.run import NodeRecord, NodeState
+from ...core.runs.steps import StepPlace
 from ...core.runs.value import Kept
 
-FIRST: tuple[ItemState, ...] = ("failed", "rescued", "running")  #: items in these states lead the list, in this order
+FIRST = ("failed", "rescued", "asking", "running")  #: items in these states lead the list, in this order
 MAX_PRINTED = 10  #: items in a repr
 MAX_LINE = 120  #: characters of an item in a repr
 MAX_ITEMS = 2**31  #: a larger total is a faulty report, and might not fit `len`
@@ -26,7 +28,7 @@ ReadBatch = Callable[[Kept], Any]
 
 
 class ItemList(Sequence[ItemRow]):
-    """The items of a map at one moment: failed ones first, then rescued and running ones, then the rest in order.
+    """The items of a map at one moment: failed ones first, then rescued, asking and running ones, then the rest.
 
     Attributes:
         node: The name of the map.
@@ -42,7 +44,9 @@ class ItemList(Sequence[ItemRow]):
         *,
         shows_items: bool,
         unreadable: str = "",
+        asking: Collection[int] = (),
     ) -> None:
+        self._asking = asking
         self.node, self.unreadable = node, unreadable
         self._rec, self._rows, self._leading, self._shows_items = rec, rows, leading, shows_items
         # For each leading item, how many others come before it. That finds the n-th of the others by bisection.
@@ -77,6 +81,8 @@ class ItemList(Sequence[ItemRow]):
         if row is None or not _still_holds(row.state, self._rec):
             key, item = (row.key, row.item) if row else ("", "")
             row = ItemRow(position, key, "done" if self._rec.state is NodeState.SUCCEEDED else "waiting", item)
+        if position in self._asking:
+            row = ItemRow(position, row.key, "asking", row.item)
         return row if self._shows_items else row._replace(item="")
 
     def table(self) -> Any:
@@ -123,7 +129,12 @@ def _still_holds(state: str, rec: NodeRecord) -> bool:
 
 
 class ItemReader:
-    """Follows the items of one map. A list that it returns is valid until the next one is asked for."""
+    """Follows the items of one map. A list that it returns is valid until the next one is asked for.
+
+    Attributes:
+        rows: Those of the items that have started, by position. So are their `ids`.
+        positions_of_scopes: Where each of these items stands now.
+    """
 
     def __init__(self) -> None:
         self._forget()
@@ -131,11 +142,13 @@ class ItemReader:
     def _forget(self) -> None:
         self._batches: tuple[Kept, ...] = ()
         self._unread: list[Kept] = []
-        self._rows: dict[int, ItemRow] = {}
+        self.rows: dict[int, ItemRow] = {}
+        self.ids: dict[int, ItemIds] = {}
+        self.positions_of_scopes: dict[str, int] = {}
         self._positions: dict[str, set[int]] = {state: set() for state in FIRST}
 
-    def items(self, node: str, rec: NodeRecord, read: ReadBatch, *, shows_items: bool) -> ItemList:
-        """Return the items of a node. Only new batches are read, and those that could not be read before."""
+    def update(self, rec: NodeRecord, read: ReadBatch) -> str:
+        """Read the new batches, and those that could not be read before. Return why some still cannot, if so."""
         batches = rec.items.rows
         if batches[: len(self._batches)] != self._batches:  # another attempt, or an earlier moment
             self._forget()
@@ -149,33 +162,58 @@ class ItemReader:
             except (HexdagError, OSError) as error:
                 self._unread.append(batch)
                 unreadable = f"Some items cannot be shown: {error}"
+        return unreadable
+
+    def items(
+        self, node: str, rec: NodeRecord, read: ReadBatch, *, shows_items: bool, asking: Collection[StepPlace] = ()
+    ) -> ItemList:
+        """Return the items of a node. `asking` are the passes that wait for people."""
+        unreadable = self.update(rec, read)
+        held = {position for position in map(self._position_of, asking) if position is not None}
+        positions = {state: self._positions[state] - held for state in FIRST} | {"asking": held}
         states = [state for state in FIRST if _still_holds(state, rec)]
         total = _total(rec)
-        leading = [position for state in states for position in sorted(self._positions[state]) if position < total]
-        return ItemList(node, rec, self._rows, leading, shows_items=shows_items, unreadable=unreadable)
+        leading = [position for state in states for position in sorted(positions[state]) if position < total]
+        return ItemList(node, rec, self.rows, leading, shows_items=shows_items, unreadable=unreadable, asking=held)
+
+    @property
+    def has_keys(self) -> bool:
+        """Whether the items are known to be those of a dict."""
+        return any(ids.key for ids in islice(self.ids.values(), 1))
+
+    def _position_of(self, place: StepPlace) -> int | None:
+        if place.root in self.positions_of_scopes:
+            return self.positions_of_scopes[place.root]
+        # An item that follows quick ones starts before it is reported.
+        is_position = type(place.item) is int and place.item >= 0 and not self.has_keys
+        return place.item if is_position and place.item not in self.rows else None
 
     def _take(self, batch: Kept, read: ReadBatch) -> None:
         if batch.codec != "json" or batch.where == "pool":  # a pickle would run code
             return
-        for row in _rows_in(read(batch)):
-            known = self._rows.get(row.position)
+        for row, ids in _rows_in(read(batch)):
+            if ids is not None:
+                self.ids[row.position] = ids
+                self.positions_of_scopes[ids.scope] = row.position
+            known = self.rows.get(row.position)
             if known is not None and row.state == "running":  # it may be of a batch that is read late
                 continue
             if known is not None and known.state in FIRST:
                 self._positions[known.state].remove(row.position)
             if row.state in FIRST:
                 self._positions[row.state].add(row.position)
-            self._rows[row.position] = row
+            self.rows[row.position] = row
 
 
 _TYPES = [int, *[str] * (len(ItemRow._fields) - 1)]
+_TYPES_WITH_IDS = [*_TYPES, str, str]
 _STATES = get_args(ItemState)
 
 
-def _rows_in(data: Any) -> Iterator[ItemRow]:
+def _rows_in(data: Any) -> Iterator[tuple[ItemRow, ItemIds | None]]:
     """Yield the rows of a batch that are well-formed. A worker can report anything."""
     for fields in data if isinstance(data, list) else ():
-        if isinstance(fields, list) and list(map(type, fields)) == _TYPES:
-            row = ItemRow(*fields)
+        if isinstance(fields, list) and list(map(type, fields)) in (_TYPES_WITH_IDS, _TYPES):
+            row, ids = ItemRow(*fields[: len(_TYPES)]), fields[len(_TYPES) :]
             if row.position >= 0 and row.state in _STATES:
-                yield row
+                yield row, ItemIds(*ids) if ids else None

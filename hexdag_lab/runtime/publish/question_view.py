@@ -7,7 +7,7 @@ from typing import Any
 
 from ...core.base.errors import InvalidAnswer
 from ...core.base.field_types import builtin, encodable
-from ...core.machine.questions.questions import may_answer
+from ...core.machine.questions.questions import may_answer, text_for
 from ...core.machine.state import RunState
 from ...core.runs.question import Question, chosen
 
@@ -51,7 +51,12 @@ class QuestionView:
     @property
     def text(self) -> str:
         """The text of the question."""
-        return self._question.ask.text
+        return text_for(self._state, self._question, self._state.owner)
+
+    @property
+    def item(self) -> Any:
+        """In a map, the position or key of the item that asks; else None."""
+        return self._question.ask.item
 
     @property
     def options(self) -> tuple[Any, ...]:
@@ -132,7 +137,8 @@ class QuestionView:
             raise InvalidAnswer(text, rule="invalid-answer", fix="give text, numbers, lists and dicts") from None
 
     def __repr__(self) -> str:
-        return f"<Question {self.id}: {self.state}, {self.text!r}>"
+        item = "" if self.item is None else f" of item {self.item!r}"
+        return f"<Question {self.id}{item}: {self.state}, {self.text!r}>"
 
 
 def _json_of(value: Any) -> Any:

@@ -34,6 +34,7 @@ from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.other_results import stale
 from ...core.machine.proposals.tool_voters import visible_to
 from ...core.machine.state import RunState, Version
+from ...core.machine.steps.announced import is_decided
 from ...core.machine.studies.opening import evidence_now
 from ...core.proposals.proposal import Check, Effect, Judgement, Proposal, ProposalState, Request, Tally
 from ...core.runs.budget import Budget
@@ -51,6 +52,7 @@ from .call_list import CallList
 from .item_list import ItemList, ItemReader
 from .settings import defaults_of, flat, input_shown, inputs_of
 from .step_list import RecordedStep, proposed_step
+from .step_reader import StepReader
 
 Read = Callable[[str, int, Kept], Any]
 """`read(node, fence, kept)`: the value of a result."""
@@ -499,6 +501,20 @@ class RunView:
         """The calls of language models by its nodes and its `LLMAgent`s. An agent sees only their figures."""
         return CallList(self.state.ledger.entries.values, partial(self._read, "", 0), self._why_no_text)
 
+    def steps(self, name: str, *, item: Any = None) -> list[RecordedStep]:
+        """Return the steps of the latest pass of a node or an item, as `Run.steps` does. An agent gets no text."""
+        self._record(name)
+        return self._steps.steps(name, item)
+
+    @property
+    def actions(self) -> list[RecordedStep]:
+        """The actions that have really run, in all passes. An agent gets no text."""
+        return self._steps.actions()
+
+    @cached_property
+    def _steps(self) -> StepReader:
+        return step_reader(self, previews=False)
+
     def _calls_of(self, name: str) -> CallList:
         if not self.state.ledger.totals.calls:
             return _NO_CALL_LIST
@@ -662,7 +678,14 @@ def items_in(view: RunView, name: str, reader: ItemReader) -> ItemList:
         raise SchemaError(f"{name} has no items, because it has no each=; use run.result({name!r})")
     rec = view.state.nodes[name]
     is_hidden = any(_hides_result(view, wire.up) for wire in entry.wires if wire.param == entry.spec.each)
-    return reader.items(name, rec, partial(view._read, name, rec.fence), shows_items=not is_hidden)
+    waiting = view.state.steps.waiting_in(name)
+    asking = [step.intent.place for step in waiting if not is_decided(view.state, step.request)]
+    return reader.items(name, rec, partial(view._read, name, rec.fence), shows_items=not is_hidden, asking=asking)
+
+
+def step_reader(view: RunView, *, previews: bool = True) -> StepReader:
+    """Return a reader of steps. With `previews`, it reads no pickle and no large result, so screens can use it."""
+    return StepReader(view.state, partial(view._read, "a step", 0), view._why_no_text, previews=previews)
 
 
 def _hides_result(view: RunView, name: str) -> bool:

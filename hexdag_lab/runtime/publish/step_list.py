@@ -6,7 +6,10 @@ import json
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from ...core.base.safe_text import safe_line
+from ...core.machine.steps.record import StepState
 from ...core.proposals.tool_call import ProposedCall
+from ...core.runs.steps import call_text
 from .call_list import ModelCall
 
 
@@ -16,14 +19,21 @@ class RecordedStep:
 
     Attributes:
         item: In a map, the position of the item, or its key in a dict.
-        name: That of the model or the tool.
-        arguments: Those of a tool by name, with secrets masked.
+        name: That of the model or the tool, or the text of the question.
+        arguments: Those of a tool by name, with secrets masked. A question has its "text" and its "options".
+        result: That of the tool, or the answer of the model or of people.
         error: What it has raised, or why it was rejected; None if neither.
         replayed: Whether it got a recorded result.
         cost: Dollars; None if the price is unknown.
         call: For a model, the whole call.
         recorded: False for a tool without `hx.tool`, which is only known from the model's messages.
-        approved_by: The voters who have said yes to an action.
+        approved_by: The voters who have said yes to an action, or who has answered a question.
+        state: "waiting" for people, "running", "done", "raised", "rejected", "dropped" before it ran, or "unknown".
+        is_action: Whether it is a call of an `hx.tool` that is not read-only.
+        depth: The number of tool calls inside which it was taken. It follows the innermost of them in the list.
+        id: Unique in its run.
+        request: The id of the proposal or question that it waits for, or that has decided it.
+        why_no_text: Why its arguments or its result are not shown; empty if they are.
     """
 
     node: str
@@ -39,9 +49,47 @@ class RecordedStep:
     call: ModelCall | None = None
     recorded: bool = True
     approved_by: tuple[str, ...] = ()
+    state: StepState = "done"
+    is_action: bool = False
+    depth: int = 0
+    id: str = ""
+    request: str = ""
+    why_no_text: str = ""
+
+    @property
+    def caller(self) -> str:
+        """Who has taken it: "solve[3]" or "plan"."""
+        return self.node if self.item is None else f"{self.node}[{self.item!r}]"
+
+    def __str__(self) -> str:
+        parts = [self.name]
+        if self.kind == "tool":
+            is_hidden = self.why_no_text and not self.arguments
+            parts = [call_text(self.name, "" if is_hidden else json.dumps(self.arguments))]
+        if self.state != "done":
+            parts.append(self.state)
+        if self.replayed:
+            parts.append("replayed")
+        if not self.recorded:
+            parts.append("not recorded")
+        if self.approved_by:
+            verb = "answered" if self.kind == "question" else "approved"
+            parts.append(f"{verb} by {', '.join(self.approved_by)}")
+        return safe_line(f"{self.kind} {' · '.join(parts)}")
+
+    def __repr__(self) -> str:
+        return safe_line(f"<RecordedStep {self.caller}: {self}>")
 
 
 def proposed_step(call: ProposedCall) -> RecordedStep:
     """Return a call as it was put to the vote, so without a result."""
     arguments = json.loads(call.arguments or "{}")
-    return RecordedStep(node=call.node, item=call.item, kind="tool", name=call.name, arguments=arguments)
+    return RecordedStep(
+        node=call.node,
+        item=call.item,
+        kind="tool",
+        name=call.name,
+        arguments=arguments,
+        state="waiting",
+        is_action=True,
+    )

@@ -178,7 +178,7 @@ class TracedSpans:
     # -- deciding
 
     def _proposal_made(self, event: ev.ProposalMade) -> None:
-        p = event.proposal
+        p = event.proposal.without_call_text()
         about = {"proposal": p.id, "by": p.by, "kind": p.kind, "summary": p.summary, "reason": p.reason}
         self._proposals[p.id] = self._begun(f"proposal {p.kind}", event.at, self._run_span, about)
         self._opened[p.id] = event.at

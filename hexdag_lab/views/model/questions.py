@@ -6,7 +6,7 @@ import json
 from typing import Any, NamedTuple
 
 from ...core.base.wording import duration
-from ...core.machine.questions.questions import may_answer
+from ...core.machine.questions.questions import may_answer, text_for
 from ...core.machine.state import RunState
 from ...core.runs.question import Question
 from . import wording
@@ -17,7 +17,7 @@ class QuestionCard(NamedTuple):
 
     options   the answers to choose from;  example  for a form: JSON with all its fields, to be filled in
     to        who may answer;  may_answer  whether the viewer may
-    notes     why it is asked again, and which agents have no answer
+    notes     its item, why it is asked again, and which agents have no answer
     default   what counts at the `deadline`, in unix seconds; None: it waits
     seen      the number of the question, which goes along with an answer
     """
@@ -45,8 +45,11 @@ def question_card(state: RunState, question: Question, viewer: str = "") -> Ques
     ask, to = question.ask, may_answer(state, question)
     notes = [f"asked again, since {wording.clean(ask.why, 300)}"] if ask.why else []
     notes += [f"{wording.clean(agent, 40)} has no answer: {wording.clean(why, 120)}" for agent, why in question.silent]
+    if ask.item is not None:
+        notes.insert(0, f"about item {wording.clean(repr(ask.item), 120)}")
+    text = text_for(state, question, viewer)
     return QuestionCard(
-        question.id, state.run, question.node, wording.clean(ask.text, 2000), tuple(map(str, ask.options)),
+        question.id, state.run, question.node, wording.clean(text, 2000), tuple(map(str, ask.options)),
         json.dumps(_example(json.loads(ask.form)), ensure_ascii=False) if ask.form else "",
         to, viewer in to, tuple(notes), wording.clean(ask.default or "", 80), question.due, question.number,
     )  # fmt: skip

@@ -11,13 +11,13 @@ import gzip
 import json
 from base64 import b64encode
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import astuple
+from dataclasses import astuple, replace
 from html import escape
 from itertools import islice
 from typing import Any
 
 from ...core.base.safe_text import visible
-from ...core.machine.events import AnyEvent
+from ...core.machine.events import AnyEvent, ProposalMade
 from ...core.machine.evolve import evolve
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
@@ -74,6 +74,7 @@ def report(
     Returns:
         The text of the file.
     """
+    events = [_without_call_text(event) for event in events]
     results, diffs = None if view is None else ReportResults(view), _Diffs()
     cards = _Cards(viewer, diffs)
     frames, state = _frames(events, cards, results)
@@ -105,6 +106,11 @@ def report(
     title = f"{state.run}: {state.status.value}, v{state.version}"
     room = max(LEAST_FOR_RESULTS, MOST_BYTES - len(_page(title, data).encode()))
     return _page(title, data | {"previews": [] if results is None else results.within(room)})
+
+
+def _without_call_text(event: AnyEvent) -> AnyEvent:
+    """A report is passed on, so it has no text of steps."""
+    return replace(event, proposal=event.proposal.without_call_text()) if isinstance(event, ProposalMade) else event
 
 
 def _items(view: RunView) -> list[dict[str, Any]]:

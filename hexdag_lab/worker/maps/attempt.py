@@ -232,7 +232,8 @@ class MapAttempt:
         kept, self._unreported = self._unreported, None
         ended = {**(kept or {}), **pending.ended}
         shown = {**dict.fromkeys(pending.starting, ItemOutcome("running")), **ended}
-        rows = [list(row_of(self._items[at], shown[at], shows_values=self._shows_values)) for at in shown]
+        items = (self._items[at] for at in shown)
+        rows = [[*row_of(item, shown[item.position], shows_values=self._shows_values), *item.ids] for item in items]
         failures = {at: outcome.failure for at, outcome in ended.items() if outcome.state == "failed"}
         report = ItemReport(
             total=None if kept is None else len(self._items),

@@ -11,7 +11,7 @@ from ...core.base.codec import decode, encode
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import brief, builtin, encodable
 from ...core.base.wording import first_few, shortened
-from ...core.runs.items import FailedItem, ItemRow, ItemState
+from ...core.runs.items import FailedItem, ItemIds, ItemRow, ItemState
 from ...core.runs.run import Failure
 from ...core.runs.value import Kept
 from ..failures import failure_of
@@ -36,6 +36,10 @@ class MapItem(NamedTuple):
     id: str
     value: Any
     scope: str = ""
+
+    @property
+    def ids(self) -> ItemIds:
+        return ItemIds(self.id, "" if self.scope == self.id else self.scope)
 
 
 class ItemOutcome(NamedTuple):
@@ -111,7 +115,7 @@ def _plain_key(key: Any) -> Any:
 
 def key_text(key: Any) -> str:
     """Return a key as screens show it. They find the calls of an item by this text."""
-    return _shown(_plain_key(key), MAX_LABEL)
+    return value_text(_plain_key(key), MAX_LABEL)
 
 
 def row_of(item: MapItem, outcome: ItemOutcome, *, shows_values: bool) -> ItemRow:
@@ -122,11 +126,11 @@ def row_of(item: MapItem, outcome: ItemOutcome, *, shows_values: bool) -> ItemRo
     if not shows_values:
         return row
     if outcome.state in ("done", "rescued"):
-        row = row._replace(result=_shown(outcome.value, MAX_TEXT))
-    return row._replace(item=_shown(item.value, MAX_LABEL))
+        row = row._replace(result=value_text(outcome.value, MAX_TEXT))
+    return row._replace(item=value_text(item.value, MAX_LABEL))
 
 
-def _shown(value: Any, most: int) -> str:
+def value_text(value: Any, most: int) -> str:
     as_text: Callable[[Any], str] = str if type(value) is str else _SHORT.repr
     try:
         return encodable(shortened(as_text(value), most))

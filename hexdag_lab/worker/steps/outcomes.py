@@ -9,13 +9,15 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError, SchemaError
 from ...core.base.wording import shortened
 from ...core.runs.steps import StepOutcome
-from ...core.runs.value import Kept
+from ...core.runs.value import DATA_CODECS, Kept
 from ...model_calls.exchange import is_unreachable
 from ..failures import failure_of
+from ..maps.outcomes import value_text
 from ..results import values
 
 MAX_INLINE = 8 * 1024  #: bytes of a result in the journal; the leader keeps those in memory
 MAX_ERROR = 500  #: characters of an exception in the journal
+MAX_PREVIEW = 1000  #: characters
 MAX_CAUSES = 10  #: of an exception that are looked at
 
 #: Parts of the names of errors after which a request may or may not have arrived.
@@ -73,7 +75,7 @@ def error_line(error: BaseException) -> str:
 def outcome_of(ending: Ending, seconds: float, store: Callable[[bytes], Kept] | None) -> StepOutcome:
     """Return what the journal gets of a known outcome. It never raises, because the tool has run.
 
-    Without a `store`, no value is kept."""
+    Without a `store`, no value and no message is kept."""
     value, why_not = None, ""
     try:
         if store is not None:
@@ -81,8 +83,15 @@ def outcome_of(ending: Ending, seconds: float, store: Callable[[bytes], Kept] | 
     except Exception as error:  # pickling runs the code of any class, and a blob store may be full
         why_not = error_line(error)
     if ending.error is None:
-        return StepOutcome("done", value, why_not, seconds)
-    return StepOutcome("raised", value, error_line(ending.error), seconds)
+        return StepOutcome("done", value, why_not, seconds, _preview(ending.value, value))
+    line = type(ending.error).__name__ if store is None else error_line(ending.error)
+    return StepOutcome("raised", value, line, seconds)
+
+
+def _preview(value: Any, kept: Kept | None) -> str:
+    if kept is None or (kept.inline is not None and kept.codec in DATA_CODECS):
+        return ""
+    return value_text(value[:MAX_PREVIEW] if isinstance(value, bytes) else value, MAX_PREVIEW)
 
 
 def _kept(value: Any, store: Callable[[bytes], Kept]) -> Kept:

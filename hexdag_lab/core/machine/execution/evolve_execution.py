@@ -29,7 +29,10 @@ def node_checkpointed(state: RunState, e: ev.NodeCheckpointed) -> RunState:
 
 def items_reported(state: RunState, e: ev.ItemsReported) -> RunState:
     rec = state.nodes[e.node]
-    rec = rec._replace(movable=True, checkpoints=e.number, items=rec.items.after(e.report, e.allowed))
+    items = rec.items.after(e.report, e.allowed)
+    if items.scope != rec.items.scope:
+        items = items._replace(since=e.fence)
+    rec = rec._replace(movable=True, checkpoints=e.number, items=items)
     if e.report.outcomes is not None:  # a map that makes progress is not what kills its workers
         rec = rec._replace(lost=0)
     paid = state.paid + state.dag.entries[e.node].spec.cost * e.allowed

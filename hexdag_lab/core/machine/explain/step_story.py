@@ -14,7 +14,7 @@ def about_step(event: StepEvent) -> str:
         case ev.StepReached(state="running") if event.approved_by:
             return f"{event.node} runs {event.step.name}, approved by {', '.join(event.approved_by)}"
         case ev.StepEnded() if event.outcome.state == "unknown":
-            return f"{event.node} does not know whether {event.tool} was done: {event.outcome.error}"
+            return f"{event.node} does not know whether {event.tool} was done: {event.outcome.fault}"
         case ev.StepsDropped():
             return f"{event.node} has withdrawn {counted(len(event.steps), 'step')}: {event.why}"
         case ev.ActionsReleased():

@@ -97,7 +97,9 @@ def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
 def _model_called(state: RunState, e: ev.ModelCalled) -> RunState:
     reservation = reservation_of(state, e.call.id)
     key = "" if reservation is None else reservation.key
-    state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, reservation if e.is_lost else None, key))
+    is_in_pass = reservation is not None and reservation.place is not None
+    lost = reservation if e.is_lost else None
+    state = _book(state, CallEntry(e.seq, e.at, e.version, e.source, e.call, lost, key, is_in_pass))
     if reservation is not None and not e.is_lost:
         state = _record_answer(state, reservation, e)
     return _add_to_pass(state, e.source, e.call)

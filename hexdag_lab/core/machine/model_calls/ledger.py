@@ -28,6 +28,7 @@ class CallEntry(NamedTuple):
         at: When it ended, in unix seconds.
         lost: Its reservation, if its answer never came. A late receipt then replaces this entry.
         key: That of its request, which its retries have too; empty if it is never replayed.
+        is_in_pass: Whether the record of steps places it. It lacks the calls of agents, and those of release 0.6.
     """
 
     seq: int
@@ -37,6 +38,7 @@ class CallEntry(NamedTuple):
     receipt: CallReceipt
     lost: CallReservation | None = None
     key: str = ""
+    is_in_pass: bool = False
 
 
 class RecordedAnswer(NamedTuple):

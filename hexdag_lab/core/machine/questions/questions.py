@@ -11,7 +11,7 @@ from itertools import count
 from ...base.errors import AlreadyDecided, InvalidAnswer, NotAllowed, Refused
 from ...runs.question import Ask, Question, misfit, same_question
 from ...runs.run import NodeState
-from ...runs.steps import StepPlace
+from ...runs.steps import MAX_ARGUMENTS, StepPlace, call_text
 from ...votes.agent import Role
 from ...votes.ballot import BY_DEFAULT
 from .. import effects as ef
@@ -82,6 +82,15 @@ def _is_asked(state: RunState, question: Question, agent: str) -> bool:
     """Whether an agent's function is to answer a question."""
     silent = any(agent == name for name, _ in question.silent)
     return state.seats[agent].answers is not None and not silent and _barred(state, question, agent) is None
+
+
+def text_for(state: RunState, question: Question, viewer: str) -> str:
+    """Return the text of a question. About a tool call, those who may answer also read its arguments."""
+    entry = state.steps.entries.get(question.ask.step)
+    if entry is None or _barred(state, question, viewer) is not None:
+        return question.ask.text
+    whole = call_text(entry.intent.name, entry.intent.arguments, MAX_ARGUMENTS)
+    return question.ask.text.replace(call_text(entry.intent.name, ""), whole, 1)
 
 
 def may_answer(state: RunState, question: Question) -> tuple[str, ...]:

@@ -135,7 +135,7 @@ class AnnouncedCall(AnnouncedStep):
         if recorded.outcome is None:
             return "It has started in an earlier attempt, which has not reported its end"
         if recorded.state == "unknown":
-            return f"It has started, and its outcome is unknown: {recorded.outcome.error}"
+            return f"It has started, and its outcome is unknown: {recorded.outcome.fault}"
         if recorded.outcome.value is None:
             return f"It has run, but its result was not stored: {recorded.outcome.error}"
         return "It has run, but its result cannot be read" if self.intent.is_unreadable else ""
@@ -143,10 +143,13 @@ class AnnouncedCall(AnnouncedStep):
     def _ask_whether_done(self, recorded: StepEntry, doubt: str) -> StepGrant:
         if (held := self.hold_back(is_in_doubt=self.current.has_skipped(recorded))) is not None:
             return held
+        intent = self.intent
+        if not intent.arguments:  # without `text`, they are sent only when people have to read them
+            return AGAIN
         self._drop_old_request()
-        call = call_text(self.intent.name, self.intent.arguments, MAX_ARGUMENTS)
-        text = f"Was {call} done? {doubt}."
-        ask = Ask(text, (WAS_DONE, RUN_AGAIN), item=self.intent.place.item, needs_person=True, takes_result=True)
+        text = f"Was {call_text(intent.name, '')} done? {doubt}."
+        options = WAS_DONE, RUN_AGAIN
+        ask = Ask(text, options, item=intent.place.item, needs_person=True, takes_result=True, step=intent.id)
         return self.record("waiting", request=self.open_question(ask), diverges=not self.current.has_repeated(recorded))
 
     def _take_as_done(self, recorded: StepEntry, question: Question) -> StepGrant:
@@ -211,7 +214,7 @@ class AnnouncedCall(AnnouncedStep):
 
     def _why_person(self, left_out: list[StepEntry]) -> str:
         if left_out:
-            return f"it is off the record: {left_out[0].intent} was done before, and has not been repeated"
+            return f"it is off the record: {left_out[0].intent.name} was done before, and has not been repeated"
         if self.current.scope.progress.rejected_in_a_row >= MAX_REJECTIONS:
             return f"the last {MAX_REJECTIONS} calls were rejected"
         return ""

@@ -1,0 +1,68 @@
+"""The command `steps`: lists the model calls, tool calls and questions of a run, a node or an item."""
+
+from __future__ import annotations
+
+import argparse
+import json
+from itertools import groupby
+from typing import Any
+
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import shortened
+from ...runtime.publish.run_view import RunView, step_reader
+from ...runtime.publish.step_list import RecordedStep
+from ..parser import Commands, watched
+
+MAX_RESULT = 200  #: characters
+FIGURES = ("node", "item", "kind", "state", "replayed", "recorded", "is_action", "depth", "seconds", "cost")
+
+
+def add(commands: Commands) -> None:
+    """Add it to the parser."""
+    steps = commands.add("steps", _steps, "list the model calls, tool calls and questions of a node or an item")
+    steps.add_argument("run", help="the id of a run, such as run-1")
+    steps.add_argument("node", nargs="?", help="only the steps of this node")
+    steps.add_argument("--node", dest="named", metavar="NODE", help="the same, as `calls` takes it")
+    steps.add_argument("--item", help="only those of this item of a map: its position, or its key")
+    steps.add_argument("--actions", action="store_true", help="list the actions that have really run, in all passes")
+    steps.add_argument("--json", action="store_true", help="print the figures as JSON, without any text")
+
+
+def _steps(options: argparse.Namespace) -> None:
+    node = options.node or options.named
+    if options.item is not None and node is None:
+        raise ValueError(f"--item needs a map, as in `hexdag-lab steps {options.run} NODE --item {options.item}`")
+    with watched(options.store) as lab:
+        steps = _find(lab.open_run(options.run).view, node, options)
+    if options.json:
+        print(json.dumps([_figures(step) for step in steps]))
+    elif not steps:
+        print("no actions" if options.actions else "no steps")
+    else:
+        _print(steps)
+
+
+def _find(view: RunView, node: str | None, options: argparse.Namespace) -> list[RecordedStep]:
+    reader = step_reader(view)
+    nodes = [name for wave in view.dag.waves for name in wave] if node is None else [view.node(node).name]
+    if not options.actions:
+        return [step for name in nodes for step in reader.steps(name, options.item)]
+    return [step for step in reader.actions() if node in (None, step.node) and options.item in (None, str(step.item))]
+
+
+def _figures(step: RecordedStep) -> dict[str, Any]:
+    name = step.request if step.kind == "question" else step.name
+    return {field: getattr(step, field) for field in FIGURES} | {"name": name, "approved_by": step.approved_by}
+
+
+def _print(steps: list[RecordedStep]) -> None:
+    for caller, own in groupby(steps, lambda step: step.caller):
+        print(safe_line(caller))
+        for index, step in enumerate(own):
+            margin = "  " * step.depth
+            money = "" if step.call is None or step.replayed else f" · {step.call.money}"
+            print(f"{index:>3}  {margin}{step}{money}")
+            if outcome := step.error or ("" if step.result is None else str(step.result)):
+                print(f"       {margin}-> {safe_line(shortened(outcome, MAX_RESULT))}")
+    for why in sorted({step.why_no_text for step in steps} - {""}):
+        print(safe_line(f"Some text is not shown: {why}"))

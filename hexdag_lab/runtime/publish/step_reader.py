@@ -1,0 +1,230 @@
+"""`StepReader`: makes `RecordedStep`s of a run's record, with the text that their reader may see."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any
+
+from ...core.base.errors import HexdagError, SchemaError
+from ...core.machine.model_calls.ledger import CallEntry
+from ...core.machine.state import RunState
+from ...core.machine.steps.record import StepEntry
+from ...core.runs.model_calls import CallReceipt, CallSource
+from ...core.runs.question import Question
+from ...core.runs.run import NodeRecord
+from ...core.runs.steps import StepOutcome
+from ...core.runs.value import DATA_CODECS
+from .call_list import CallList, ModelCall, WhyHidden
+from .item_list import ReadBatch
+from .latest_passes import LatestPasses, PassEntry, entries_in
+from .step_list import RecordedStep
+
+MAX_CALLS_AHEAD = 20  #: that are searched for the result of an unmarked tool, which may call a model itself
+NO_TEXT = "the lab has Models(text=False)"
+
+
+class StepReader:
+    """Reads the steps of one state. Keep it to read those of many items.
+
+    Args:
+        previews: Whether a large or pickled result is given as the beginning of its text, as screens need it.
+    """
+
+    def __init__(self, state: RunState, read: ReadBatch, why_hidden: WhyHidden, *, previews: bool = False) -> None:
+        self._state, self._read, self._why_hidden, self._previews = state, read, why_hidden, previews
+        self._calls = CallList(read=read, why_hidden=why_hidden)
+        self._passes: dict[str, LatestPasses] = {}
+
+    def passes(self, node: str) -> LatestPasses:
+        if node not in self._passes:
+            rec = self._state.nodes.get(node) or self._state.gone.get(node) or NodeRecord()
+            self._passes[node] = LatestPasses(self._state, node, rec, self._read)
+        return self._passes[node]
+
+    def steps(self, node: str, item: Any = None) -> list[RecordedStep]:
+        """Return the steps of an item; without one, those of the node and of all its items."""
+        passes, spec = self.passes(node), self._state.dag.nodes.get(node)
+        keys: list[str | None] = [None]
+        if spec is None or spec.each is not None:
+            keys = [None, *passes.keys()] if item is None else [passes.key_of(item)]
+        elif item is not None:
+            raise SchemaError(f"{node} has no items, because it has no each=; leave out the item")
+        found = ((key, step) for key in keys for step in self.of_pass(passes.entries(key)))
+        return [replace(step, item=passes.item_of(key, step.item)) for key, step in found]
+
+    def actions(self) -> list[RecordedStep]:
+        """Return the actions that have started, in all passes, in their order."""
+        entries = sorted(self._state.steps.entries.values(), key=lambda entry: (entry.seq, entry.at))
+        confirmed = {entry.origin: entry.outcome for entry in entries if entry.is_replay and entry.state == "done"}
+        found = []
+        for entry in filter(_has_run, entries):
+            if entry.state != "done" and entry.id in confirmed:  # people have said that it was done
+                step = self._tool(replace(entry, state="done", outcome=confirmed[entry.id]))
+            else:
+                step = self._tool(entry)
+            passes = self.passes(entry.node)
+            found.append(replace(step, item=passes.item_of(passes.key_of_scope(entry.intent.place.root), step.item)))
+        return found
+
+    def of_pass(self, entries: Sequence[PassEntry]) -> Iterator[RecordedStep]:
+        """Yield the steps of a pass, with the unmarked tools, and with the steps inside tools."""
+        steps = [self._step(entry) for entry in entries]
+        for index, (entry, step) in enumerate(zip(entries, steps, strict=True)):
+            yield step
+            if isinstance(entry, StepEntry) and step.kind == "tool":
+                yield from self._inside(entry)
+            elif isinstance(entry, CallEntry) and not entry.source.agent:  # an agent's tool is the form of its answer
+                yield from self._unmarked(entry, step, steps[index + 1 :])
+
+    def _step(self, entry: PassEntry) -> RecordedStep:
+        if isinstance(entry, CallEntry):
+            return _model_step(self._calls.call_of(entry))
+        if isinstance(entry, Question):
+            return _question_step(entry, self._why_no_text(entry.node, self._state.version, is_private=False))
+        if entry.intent.kind != "question":
+            return self._tool(entry)
+        why = self._why_no_text(entry.node, entry.version, is_private=entry.intent.is_private)
+        step = _question_step(self._state.questions[entry.request], why)
+        state = "dropped" if entry.state == "dropped" else step.state
+        return replace(step, id=entry.id, item=entry.intent.place.item, replayed=entry.is_replay, state=state)
+
+    def _why_no_text(self, node: str, version: int, *, is_private: bool) -> str:
+        """A step is as private as a model call in its place."""
+        call = CallEntry(0, 0.0, version, CallSource(node), CallReceipt("", "", is_private=is_private))
+        return self._why_hidden(call) or ("" if self._state.ledger.models.text else NO_TEXT)
+
+    def _tool(self, entry: StepEntry) -> RecordedStep:
+        intent, outcome = entry.intent, entry.outcome
+        why = self._why_no_text(entry.node, entry.version, is_private=intent.is_private)
+        why = why or ("" if intent.arguments else "its text was not stored")
+        step = RecordedStep(
+            node=entry.node,
+            item=intent.place.item,
+            kind="tool",
+            name=intent.name,
+            arguments={} if why else json.loads(intent.arguments),
+            replayed=entry.is_replay,
+            seconds=0.0 if outcome is None or entry.is_replay else outcome.seconds,
+            approved_by=entry.approved_by,
+            state=entry.state,
+            is_action=intent.kind == "action",
+            id=entry.id,
+            request=entry.request,
+            why_no_text=why,
+        )
+        if outcome is None:
+            return step
+        if outcome.state != "done":
+            return replace(step, error=outcome.fault if why else outcome.error)
+        return step if why else self._with_result(step, outcome)
+
+    def _with_result(self, step: RecordedStep, outcome: StepOutcome) -> RecordedStep:
+        kept = outcome.value
+        if kept is None:
+            return replace(step, why_no_text=f"its result was not stored: {outcome.error}".removesuffix(": "))
+        if self._previews and (kept.inline is None or kept.codec not in DATA_CODECS):
+            return replace(step, result=outcome.preview)
+        try:
+            return replace(step, result=self._read(kept))
+        except (HexdagError, OSError) as error:
+            return replace(step, why_no_text=f"its result cannot be read: {error}")
+
+    def _inside(self, entry: StepEntry) -> Iterator[RecordedStep]:
+        record = self._state.steps
+        scope = record.scope(entry.node, f"{entry.intent.place.scope}/{entry.call or entry.key}")
+        if scope.pass_id < record.entries.get(entry.origin, entry).pass_id:  # those of an earlier, equal call
+            return
+        for step in self.of_pass(entries_in(self._state, scope)):
+            inner = replace(step, depth=step.depth + 1)
+            yield replace(inner, replayed=True, seconds=0.0, cost=0.0) if entry.is_replay else inner
+
+    @cached_property
+    def _marked(self) -> set[tuple[str, str]]:
+        return {(entry.node, entry.intent.name) for entry in self._state.steps.entries.values()}
+
+    def _unmarked(self, entry: CallEntry, step: RecordedStep, later: Sequence[RecordedStep]) -> Iterator[RecordedStep]:
+        call = step.call
+        assert call is not None
+        asked = call.tool_calls or [{"name": name, "arguments": {}} for name in entry.receipt.tools]
+        renamed = list(_renamed_tools(later, {tool["name"] for tool in asked}))
+        for index, tool in enumerate(asked):
+            arguments = tool["arguments"] if isinstance(tool["arguments"], dict) else {"input": tool["arguments"]}
+            is_renamed = any(arguments.items() <= other.arguments.items() for other in renamed)
+            if (step.node, tool["name"]) in self._marked or is_renamed:
+                continue
+            results = _results_of(call, later)
+            yield RecordedStep(
+                node=step.node,
+                item=step.item,
+                kind="tool",
+                name=tool["name"],
+                arguments=arguments,
+                result=results[index] if results else None,
+                recorded=False,
+                id=f"{call.id}/{index}",
+                why_no_text=call.why_no_text,
+            )
+
+
+def _has_run(entry: StepEntry) -> bool:
+    has_raised = entry.intent.kind == "action" and entry.state == "raised"
+    return (entry.may_have_acted or has_raised) and not entry.is_replay
+
+
+def _renamed_tools(later: Sequence[RecordedStep], asked: set[str]) -> Iterator[RecordedStep]:
+    """A framework may offer a function to the model under another name."""
+    for step in later:
+        if step.kind == "model":
+            return
+        if step.kind == "tool" and step.name not in asked:
+            yield step
+
+
+def _results_of(call: ModelCall, later: Sequence[RecordedStep]) -> list[str]:
+    calls = [step.call for step in later if step.call is not None][:MAX_CALLS_AHEAD]
+    return next(filter(None, (other.results_for(call) for other in calls)), [])
+
+
+def _model_step(call: ModelCall) -> RecordedStep:
+    return RecordedStep(
+        node=call.node or "",
+        item=call.item,
+        kind="model",
+        name=call.model,
+        arguments={},
+        result=None if call.fault else call.answer,
+        error=call.error,
+        replayed=call.replayed,
+        seconds=call.seconds,
+        cost=call.cost,
+        call=call,
+        state="raised" if call.fault else "done",
+        id=call.id,
+        why_no_text=call.why_no_text,
+    )
+
+
+def _question_step(question: Question, why_no_text: str) -> RecordedStep:
+    ask = question.ask
+    step = RecordedStep(
+        node=question.node,
+        item=ask.item,
+        kind="question",
+        name=question.id,
+        arguments={},
+        seconds=(question.answered_at or question.at) - question.at,
+        approved_by=(question.by,) if question.by else (),
+        state="done" if question.by else "waiting",
+        id=question.id,
+        request=question.id,
+        why_no_text=why_no_text,
+    )
+    if why_no_text:
+        return step
+    step = replace(step, name=ask.text, arguments={"text": ask.text, "options": list(ask.options)})
+    if not question.by:
+        return step
+    return replace(step, result=ask.default if question.value is None else json.loads(question.value))
