@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from reprlib import Repr
 from typing import Any, NamedTuple
 
 from ...core.base.codec import decode, encode
@@ -16,14 +15,11 @@ from ...core.runs.run import Failure
 from ...core.runs.value import Kept
 from ..failures import failure_of
 from ..results import values
+from ..results.value_text import value_text
 
 MAX_LABEL = 120  #: characters that screens show of an item
 MAX_TEXT = 300  #: characters of its result, or of its error in the journal
 MAX_NAMED = 5  #: failed items that the node's error names
-
-_SHORT = Repr()
-_SHORT.maxstring = _SHORT.maxother = MAX_TEXT
-_SHORT.maxlevel = 3
 
 
 class MapItem(NamedTuple):
@@ -128,14 +124,6 @@ def row_of(item: MapItem, outcome: ItemOutcome, *, shows_values: bool) -> ItemRo
     if outcome.state in ("done", "rescued"):
         row = row._replace(result=value_text(outcome.value, MAX_TEXT))
     return row._replace(item=value_text(item.value, MAX_LABEL))
-
-
-def value_text(value: Any, most: int) -> str:
-    as_text: Callable[[Any], str] = str if type(value) is str else _SHORT.repr
-    try:
-        return encodable(shortened(as_text(value), most))
-    except Exception:  # an int with too many digits
-        return brief(value)
 
 
 def failure_of_map(items: Sequence[MapItem], ended: EndedItems) -> Failure | None:

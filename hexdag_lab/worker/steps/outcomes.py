@@ -12,8 +12,8 @@ from ...core.runs.steps import StepOutcome
 from ...core.runs.value import DATA_CODECS, Kept
 from ...model_calls.exchange import is_unreachable
 from ..failures import failure_of
-from ..maps.outcomes import value_text
 from ..results import values
+from ..results.value_text import value_text
 
 MAX_INLINE = 8 * 1024  #: bytes of a result in the journal; the leader keeps those in memory
 MAX_ERROR = 500  #: characters of an exception in the journal
