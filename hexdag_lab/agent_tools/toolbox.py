@@ -408,9 +408,21 @@ class Toolbox:
             run, lambda target: target.retry(node or None, self.agent, reason, in_reply_to=in_reply_to)
         )
 
-    def rerun(self, node: str, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
-        """Propose to rerun a node that has a result."""
-        return self._proposed(run, lambda target: target.rerun(node, self.agent, reason, in_reply_to=in_reply_to))
+    def rerun(
+        self,
+        node: str,
+        reason: str,
+        run: str = "",
+        in_reply_to: str = "",
+        items: list[int | str] | None = None,
+        actions: bool = False,
+    ) -> dict[str, Any]:
+        """Propose to rerun a finished node, or some `items`. To repeat its `actions` needs a person."""
+
+        def make(target: Run) -> ProposalHandle:
+            return target.rerun(node, self.agent, reason, items=items, actions=actions, in_reply_to=in_reply_to)
+
+        return self._proposed(run, make)
 
     def revert(self, to: int, reason: str, run: str = "", in_reply_to: str = "") -> dict[str, Any]:
         """Propose to go back to a version, with the results that it had: see `versions`."""

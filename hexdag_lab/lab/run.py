@@ -60,7 +60,7 @@ from ..runtime.publish.item_list import ItemList
 from ..runtime.publish.node_output import Line
 from ..runtime.publish.receipts import with_study_scores
 from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
-from ..runtime.publish.run_view import NodeView, RunView, diff_in
+from ..runtime.publish.run_view import NodeView, RunView, diff_in, step_reader
 from ..runtime.publish.step_list import RecordedStep
 from ..runtime.publish.tracing import TracedSpans
 from ..worker.calls import as_model
@@ -799,25 +799,40 @@ class Run:
         return self.proposed(by, change, reason, in_reply_to=in_reply_to)
 
     def rerun(
-        self, node: NodeRef, by: Agent | str | None = None, reason: str = "", *, in_reply_to: ProposalHandle | str = ""
+        self,
+        node: NodeRef,
+        by: Agent | str | None = None,
+        reason: str = "",
+        *,
+        items: Iterable[Any] | None = None,
+        actions: bool = False,
+        in_reply_to: ProposalHandle | str = "",
     ) -> ProposalHandle:
         """Propose to run a finished node again. Downstream results are kept and marked stale.
 
-        A map repeats all its items.
+        Models and people are asked afresh. An action that equals a finished one gets its recorded result.
 
         Args:
             node: The node's name or function.
             by: The proposer. Defaults to the lab's owner.
             reason: Why it should run again.
+            items: In a map, the positions or keys of the items that run again. Defaults to all.
+            actions: Whether finished actions run again, with new keys and votes. Under every policy, a person has to
+                propose or approve that.
             in_reply_to: An earlier proposal of the same proposer that this one replaces.
 
         Raises:
             UnknownNode: If the run has no such node.
+            SchemaError: If the node has no such items.
 
         Example:
-            >>> run.rerun("fit").wait()
+            >>> run.rerun("solve", items=[3]).wait()
         """
-        change = other_results.rerun_from_scratch(self.state, self._known(node))
+        if not isinstance(actions, bool):
+            raise TypeError(f"actions must be True or False, not {actions!r}")
+        name, view = self._known(node), self.view
+        chosen = () if items is None else step_reader(view).passes(name).to_rerun(items)
+        change = other_results.rerun_from_scratch(view.state, name, chosen, actions=actions)
         return self._run_again(by, change, reason, in_reply_to)
 
     def run_stale(

@@ -28,7 +28,7 @@ def add(commands: Commands) -> None:
         ("retry", _retry, "retry a failed node, or all failed nodes", ("node?",)),
         (
             "rerun",
-            lambda run, o: run.rerun(o.node, o.by, o.reason),
+            lambda run, o: run.rerun(o.node, o.by, o.reason, items=o.items, actions=o.actions),
             "rerun a finished node",
             ("node",),
         ),
@@ -57,6 +57,9 @@ def add(commands: Commands) -> None:
             command.add_argument(
                 word.rstrip("?"), nargs="?" if word.endswith("?") else None, type=kind, help=MEANING[word]
             )
+        if name == "rerun":
+            command.add_argument("--items", nargs="+", metavar="ITEM", help="only these positions or keys of a map")
+            command.add_argument("--actions", action="store_true", help="also repeat the actions that have finished")
         command.add_argument("--reason", default="", help="why")
         command.add_argument("--by", default=None, help="the agent who proposes it; default: your login name")
         command.add_argument("--pool", default="dask", help='where it runs if no process leads the lab; "inline": here')

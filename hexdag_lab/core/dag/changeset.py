@@ -15,7 +15,7 @@ Two edits of the same graph both apply, with the same result in either order, ex
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 from functools import partial
 from typing import Any, Literal
 
@@ -23,7 +23,7 @@ from ..base.canon import digest, hash_of
 from ..base.codec import decode, encode, record, register
 from ..base.errors import CycleError, DagError, SchemaError, TypeMismatch, UnboundParameter
 from ..base.frozen import FrozenDict
-from ..base.wording import counted
+from ..base.wording import counted, first_few
 from .code.source.definitions import NodeSource, SourceTable, sources_in
 from .code.source.text_nodes import source_diff
 from .conflict import Conflict
@@ -33,16 +33,42 @@ from .node import NodeSpec, current, name_of
 from .structure.entry import Edge, Entry
 from .wiring import Wire
 
+MAX_NAMED = 10  #: items in a summary
+
 Running = Literal["refuse", "finish_old", "restart"]
 Finished = Literal["refuse", "keep", "stale", "rerun"]
 
 
 @record
+class RerunItem:
+    """An item of a map that runs again: its `key` as people saw it, and the ids of its outcome and of its steps."""
+
+    key: str
+    content: str
+    scope: str
+
+
+@record
 class Handling:
-    """What a change does to a node that is running or has finished. The default refuses the change."""
+    """What a change does to a node that is running or has finished. The default refuses the change.
+
+    A rerun may be of some `items` only, and may repeat finished `actions`."""
 
     running: str = "refuse"
     finished: str = "refuse"
+    items: tuple[RerunItem, ...] = ()
+    actions: bool = False
+
+    def __post_init__(self) -> None:
+        is_listed = type(self.items) is tuple and all(type(item) is RerunItem for item in self.items)
+        if not is_listed or not all(type(text) is str for item in self.items for text in astuple(item)):
+            raise SchemaError("the items of a rerun are not valid; propose it with run.rerun(node, items=[…])")
+
+    def describe(self, node: str) -> str:
+        """Say what runs again: "solve[3, 7] with its actions"."""
+        if self.items:
+            node = f"{node}[{first_few([item.key for item in self.items], MAX_NAMED)}]"
+        return f"{node} with its actions" if self.actions else node
 
 
 FROM_SCRATCH = Handling("restart", "rerun")  #: of a rerun: it repeats finished items and calls of models too
@@ -296,6 +322,19 @@ class Changeset:
         return tuple(sorted({*self.nodes, *(down for _, down in self.edges), *self.results}))
 
     @property
+    def detailed_reruns(self) -> dict[str, Handling]:
+        """The nodes that run again with their actions, or with only some of their items.
+
+        :meta private:"""
+        again = sorted(name for name in self.handling if name in self.results and self.results[name] is None)
+        return {name: how for name in again if (how := self.handling[name]).items or how.actions}
+
+    @property
+    def repeats_actions(self) -> tuple[str, ...]:
+        """The nodes whose finished actions it runs again, sorted. That needs a person."""
+        return tuple(name for name, how in self.detailed_reruns.items() if how.actions)
+
+    @property
     def edges_added(self) -> tuple[Edge, ...]:
         """The edges that it adds as (upstream, downstream), sorted."""
         return tuple(sorted(e for e, c in self.edges.items() if c.old is None))
@@ -318,7 +357,8 @@ class Changeset:
         handling = [(n, h.running, h.finished) for n, h in self.handling.items()]
         results = [encode(FrozenDict(self.results))] if self.results else []
         inputs = ["inputs", encode(FrozenDict(self.inputs))] if self.inputs else []
-        return hash_of((sorted(nodes), sorted(edges), sorted(handling), *results, *inputs))
+        reruns = ["reruns", encode(FrozenDict(self.detailed_reruns))] if self.detailed_reruns else []
+        return hash_of((sorted(nodes), sorted(edges), sorted(handling), *results, *inputs, *reruns))
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Changeset):
@@ -352,8 +392,9 @@ class Changeset:
     def _other_results(self) -> list[tuple[str, list[str]]]:
         """The nodes that run again or get a result, and the inputs that change, with the verb for each."""
         given = {name: outcome for name, outcome in sorted(self.results.items()) if outcome is not None}
+        again = [name for name in sorted(self.results) if name not in given]
         found = [
-            ("runs again:", [name for name in sorted(self.results) if name not in given]),
+            ("runs again:", [self.handling.get(name, FROM_SCRATCH).describe(name) for name in again]),
             ("result set by hand:", [name for name, outcome in given.items() if not outcome.version]),
             ("result restored:", [name for name, outcome in given.items() if outcome.version]),
             ("input changed:", sorted(self.inputs)),

@@ -7,11 +7,12 @@ attempt, which finds out which of them still hold.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, Literal, NamedTuple
 
 from ..base.codec import record
 from ..base.field_types import brief, check_nested
+from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
 from ..base.wording import dots_more, shortened
 from .value import Kept
@@ -31,6 +32,7 @@ class Each(NamedTuple):
         saved: The batches of outcomes that they have reported.
         reopened_at: How many of these are older than the last retry of the node. Only their results still count, and
             not their failures.
+        rerun_at: By the id of an item, how many of them are older than its own rerun, and do not count for it.
     """
 
     source: str
@@ -44,6 +46,7 @@ class Each(NamedTuple):
     scope: str = ""
     saved: tuple[Kept, ...] = ()
     reopened_at: int = 0
+    rerun_at: FrozenDict[int] = FrozenDict()
 
 
 @record
@@ -182,6 +185,7 @@ class ItemRecord(NamedTuple):
     unstarted: int = 0
     allowed: int = 0
     since: int = 0
+    rerun_at: FrozenDict[int] = FrozenDict()
 
     @property
     def progress(self) -> Items:
@@ -222,11 +226,18 @@ class ItemRecord(NamedTuple):
 
     def uncounted(self) -> ItemRecord:
         """Return the record without its progress, for when the list of items may be another one."""
-        return ItemRecord(self.scope, self.saved, self.reopened_at, self.started, since=self.since)
+        return ItemRecord(
+            self.scope, self.saved, self.reopened_at, self.started, since=self.since, rerun_at=self.rerun_at
+        )
 
     def reopened(self) -> ItemRecord:
         """Return the record of a node that runs again: its failed items get new attempts."""
         return self._replace(reopened_at=len(self.saved), done=self.done - self.rescued, rescued=0, failed=())
+
+    def without(self, ids: Collection[str]) -> ItemRecord:
+        """Return the record of a node that repeats these items. The others keep their results and their failures."""
+        rerun_at = self.rerun_at.updated(dict.fromkeys(ids, len(self.saved)))
+        return self._replace(rerun_at=rerun_at, done=max(0, self.done - len(ids)))
 
     def forgotten(self) -> ItemRecord:
         """Return the record of a node that repeats all its items."""

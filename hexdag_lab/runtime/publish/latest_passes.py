@@ -5,13 +5,15 @@ A step has the position that its item had then. The list may have changed since,
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
+from collections.abc import Iterable
 from functools import cached_property
 from typing import Any
 
-from ...core.base.errors import SchemaError
+from ...core.base.errors import Refused, SchemaError
 from ...core.base.field_types import brief
 from ...core.base.wording import counted, first_few
+from ...core.dag.changeset import RerunItem
 from ...core.machine.model_calls.ledger import CallEntry
 from ...core.machine.state import RunState
 from ...core.machine.steps.record import NEW_SCOPE, ScopeRecord, StepEntry
@@ -73,6 +75,27 @@ class LatestPasses:
             return key
         has = f"{self._node} has {counted(total, 'item')} ({first_few(list(self.positions), MAX_NAMED)})"
         raise SchemaError(f"{has}, but not {brief(item)}; give a position in its list, or a key of its dict")
+
+    def to_rerun(self, items: Iterable[Any]) -> tuple[RerunItem, ...]:
+        """Name items by their ids, so that a rerun finds the same ones, even if the list changes before it starts."""
+        node = self._node
+        if self._state.dag.nodes[node].each is None:
+            raise SchemaError(f"{node} has no items, because it has no each=; leave out items=")
+        is_list = isinstance(items, Iterable) and not isinstance(items, str | bytes)
+        keys = dict.fromkeys(map(self.key_of, items)) if is_list else {}
+        if not keys:
+            raise SchemaError(f"items must list at least one position or key, as in items=[3], not {brief(items)}")
+        counts = Counter(row.key for row in self.rows.rows.values())
+        found = []
+        for key in keys:
+            ids = self.rows.ids.get(self.positions.get(key, -1))
+            if ids is None:
+                text = f"item {key} of {node} has not run in this run, or has run under an earlier release"
+                raise Refused(text, rule="not-run", fix=f"run.rerun({node!r}) runs all its items")
+            if counts[key] > 1:
+                raise SchemaError(f"several items of {node} are shown as {key}; give the map short, distinct keys")
+            found.append(RerunItem(key, ids.content, ids.scope))
+        return tuple(found)
 
     def item_of(self, key: str | None, then: Any) -> Any:
         """Return the position or key of an item that had `then` in its pass."""

@@ -182,7 +182,8 @@ def _undone(state: RunState, proposal: Proposal) -> str:
         return ""
     specs = {name: change.new for name, change in proposal.changeset.nodes.items() if change.new is not None}
     runs = {*proposal.effect.start, *proposal.effect.restart, *proposal.effect.rerun}
-    outside = sorted(name for name in runs if (spec := specs.get(name) or state.dag.nodes.get(name)) and spec.effects)
+    declared = {name for name in runs if (spec := specs.get(name) or state.dag.nodes.get(name)) and spec.effects}
+    outside = sorted(declared | runs.intersection(state.steps.actors))
     text = f"yes, back to v{state.version}"
     return text if not outside else f"{text}, but not what {', '.join(outside[:3])} changes outside"
 

@@ -44,7 +44,7 @@ def earlier_outcomes(each: Each, fetch: stored.ReadBlob) -> dict[str, ItemOutcom
             outcomes = decode_batch(stored.read(batch, fetch))
             if number < each.reopened_at:
                 outcomes = {id_: outcome for id_, outcome in outcomes.items() if outcome.state == "done"}
-            found |= outcomes
+            found |= {id_: outcome for id_, outcome in outcomes.items() if number >= each.rerun_at.get(id_, 0)}
     return found
 
 

@@ -253,6 +253,7 @@ def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> Each | None:
         scope=rec.items.scope,
         saved=rec.items.saved,
         reopened_at=rec.items.reopened_at,
+        rerun_at=rec.items.rerun_at,
     )
 
 

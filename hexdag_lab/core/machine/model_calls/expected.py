@@ -53,6 +53,8 @@ def expected_calls(state: RunState, proposal: Proposal) -> ExpectedCalls | None:
         for rec in samples:
             is_retry = rec is own and rec.state is NodeState.FAILED and name not in proposal.changeset.nodes
             weight = _passes(rec, only_unfinished=is_retry) / len(samples)
+            if (how := proposal.changeset.handling.get(name)) and how.items and rec.items.total and not rec.why_stale:
+                weight = _passes(rec, only_unfinished=False) * len(how.items) / rec.items.total
             calls += weight * rec.calls.calls
             cost += weight * rec.calls.cost
             is_unpriced |= rec.calls.unpriced > 0

@@ -84,4 +84,5 @@ def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
         return ()
     risky = {name: listed for name, listed in state.operations.items() if listed.risk == HIGH}
     new = proposal.changeset.new_specs
-    return tuple(sorted(name for name, spec in new.items() if is_text(spec) or operation_of(risky, spec) is not None))
+    names = {name for name, spec in new.items() if is_text(spec) or operation_of(risky, spec) is not None}
+    return tuple(sorted(names.union(proposal.changeset.repeats_actions)))

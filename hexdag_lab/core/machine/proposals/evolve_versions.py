@@ -91,7 +91,11 @@ def version_committed(state: RunState, e: ev.VersionCommitted) -> RunState:
 
 def _items_kept(name: str, rec: NodeRecord, e: ev.VersionCommitted, *, is_asked: bool) -> ItemRecord:
     """What a map that runs again keeps of its items. `is_asked`: for its own sake, and not for new code or inputs."""
-    is_rerun = name in e.changeset.results and e.changeset.handling.get(name) == FROM_SCRATCH
+    how = e.changeset.handling.get(name) if name in e.changeset.results else None
+    if how is not None and how.items and not rec.changed_file:
+        kept = rec.items.without([item.content for item in how.items])
+        return kept if is_asked else kept.uncounted()
+    is_rerun = how is not None and (how == FROM_SCRATCH or how.actions)
     is_complete = rec.state is NodeState.SUCCEEDED and not rec.items.rescued
     if is_rerun or rec.changed_file or (is_asked and is_complete):
         return rec.items.forgotten()

@@ -96,7 +96,12 @@ def _cost(state: RunState, rebased: Changeset, made: Plan) -> Fraction:
     assert rebased.target is not None
     entries = rebased.target.entries
     more = {*made.rerun, *made.restart, *rebased.added}
-    return sum((expected_cost(state, entries[name].spec) for name in more if name in entries), Fraction(0))
+    costs = {name: expected_cost(state, entries[name].spec) for name in more if name in entries}
+    for name, how in rebased.detailed_reruns.items():
+        is_alone = rebased.touches == (name,) and not (rebased.nodes or rebased.edges or rebased.inputs)
+        if how.items and is_alone and name in costs and not state.nodes[name].why_stale:
+            costs[name] = entries[name].spec.cost * (len(how.items) + state.nodes[name].items.unstarted)
+    return sum(costs.values(), Fraction(0))
 
 
 def _spent(rec: NodeRecord, at: float) -> float:

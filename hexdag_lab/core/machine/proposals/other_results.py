@@ -10,7 +10,7 @@ from dataclasses import replace
 from ...base.errors import Refused
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
-from ...dag.changeset import FROM_SCRATCH, Changeset, Handling
+from ...dag.changeset import FROM_SCRATCH, Changeset, Handling, RerunItem
 from ...runs.inputs import differing, readers
 from ...runs.run import NodeRecord, NodeState, Outcome, is_set_by_hand
 from ...runs.value import Kept
@@ -44,12 +44,15 @@ def rerun(state: RunState, names: Iterable[str]) -> Changeset:
     return Changeset.on(state.dag).with_results(dict.fromkeys(sorted(names)))
 
 
-def rerun_from_scratch(state: RunState, name: str) -> Changeset:
+def rerun_from_scratch(
+    state: RunState, name: str, items: tuple[RerunItem, ...] = (), *, actions: bool = False
+) -> Changeset:
     """The change by which a node runs again. Unlike a retry, it keeps no finished item and no answer of a model."""
     change = rerun(state, [name])
-    if state.dag.entries[name].spec.each is None and not state.ledger.totals.calls:
+    has_record = state.ledger.totals.calls or name in state.steps.nodes
+    if state.dag.entries[name].spec.each is None and not has_record and not actions:
         return change
-    return replace(change, handling=FrozenDict({name: FROM_SCRATCH}))
+    return replace(change, handling=FrozenDict({name: replace(FROM_SCRATCH, items=items, actions=actions)}))
 
 
 def run_again(state: RunState, names: Iterable[str], finished: bool) -> Changeset:

@@ -9,12 +9,14 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any, Literal
 
-from ...dag.changeset import FROM_SCRATCH
+from ...base.frozen import FrozenDict
+from ...dag.changeset import FROM_SCRATCH, Handling
 from ...runs.run import NodeState
 from .. import events as ev
 from ..state import RunState
 from .evolve_steps import drop_waits_of_ended
 from .record import Progress
+from .replay_rules import RestartCounts
 
 Count = Literal["edits", "retries", "reruns", "action_reruns", "cleanups"]
 
@@ -63,19 +65,32 @@ def _node_succeeded(before: RunState, state: RunState, e: ev.NodeSucceeded) -> R
 
 def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
     asked = {name for name, outcome in e.changeset.results.items() if outcome is None and name in before.nodes}
-    asked.difference_update(e.refreshed)
-    reruns = {name for name in asked if _is_rerun(before, e, name)}
+    detailed = {name: how for name, how in e.changeset.detailed_reruns.items() if name in asked}
+    in_part = {name for name, how in detailed.items() if how.items}
+    for name, how in detailed.items():
+        state = _count_items(state, name, how) if how.items else _count(state, [name], "action_reruns")
+    asked.difference_update(e.refreshed, in_part)
+    reruns = {name for name in asked if name in detailed or _is_rerun(before, e, name)}
     retries = {name for name in asked - reruns if _is_retry(before, name)}
     for name in sorted(asked):
         if before.nodes[name].items.rescued:
             state = _count_failure(state, name)
-    fresh = sorted(state.dag.below(*reruns).union(reruns))
+    fresh = sorted(state.dag.below(*reruns, *in_part).union(reruns))
     if state.ledger.totals.calls:
         for name in fresh:
             state = _count_in_ledger(state, name, samples=1)
     state = _count(state, fresh, "reruns")
     state = _count(state, retries, "retries")
-    return _count(state, {*e.restarted, *e.rerun, *e.changeset.added} - retries, "edits")
+    unchanged = retries | {name for name in in_part if not before.nodes[name].why_stale}
+    return _count(state, {*e.restarted, *e.rerun, *e.changeset.added} - unchanged, "edits")
+
+
+def _count_items(state: RunState, node: str, how: Handling) -> RunState:
+    counts = dict(state.steps.of_node(node).item_reruns)
+    for item in how.items:
+        old = counts.get(item.scope, RestartCounts())
+        counts[item.scope] = RestartCounts(reruns=old.reruns + 1, action_reruns=old.action_reruns + bool(how.actions))
+    return state._replace(steps=state.steps.with_node(node, item_reruns=FrozenDict(counts)))
 
 
 def _is_rerun(before: RunState, e: ev.VersionCommitted, name: str) -> bool:
