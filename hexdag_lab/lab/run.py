@@ -1034,6 +1034,8 @@ class Run:
     ) -> Run:
         """Start a new run with this run's graph, inputs and finished results.
 
+        It inherits all actions that this run has taken, even after the point of the fork, and no answer or vote.
+
         Args:
             at: Start from the state after this event. Any other value is taken as `change`.
             run_id: The new run's name. Defaults to the next free "run-N".

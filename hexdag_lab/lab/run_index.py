@@ -10,6 +10,7 @@ from ..core.base.errors import Refused
 from ..core.base.frozen import FrozenDict
 from ..core.base.serial import loads
 from ..core.machine.proposals.outcomes import lessons
+from ..core.machine.steps.record import MAX_EARLIER_ACTIONS
 from ..core.studies.terms import is_study
 from ..core.votes.credit import ToolCredit, latest_credits
 from ..core.votes.trust import Lesson
@@ -19,6 +20,7 @@ from ..runtime.journal.journal import Journal, values_of
 from ..runtime.journal.run_list import deletions, listed_runs, no_such_run
 
 GOING_ON = ("RUNNING", "PAUSED")
+MAX_EARLIER_RUNS = 50  #: whose actions are read at each start
 
 
 class RunRow(NamedTuple):
@@ -87,6 +89,14 @@ async def credits_of(store: Store) -> FrozenDict[ToolCredit]:
     """What agents have earned under `EarnedTrust` in all runs of a store."""
     written = await values_of(store, [store_schema.tool_credits(run) for run in await run_ids(store)])
     return latest_credits(entry for of_run in written if of_run is not None for entry in loads(of_run.data))
+
+
+async def actions_of(store: Store) -> FrozenDict[str]:
+    """The digests of the latest actions in the latest runs of a store, each with its run."""
+    runs = (await run_ids(store))[-MAX_EARLIER_RUNS:]
+    written = await values_of(store, [store_schema.actions(run) for run in runs])
+    found = [(digest, run) for run, value in zip(runs, written, strict=True) if value for digest in loads(value.data)]
+    return FrozenDict(dict(found[-MAX_EARLIER_ACTIONS:]))
 
 
 async def free_id(store: Store) -> str:

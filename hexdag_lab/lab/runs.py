@@ -15,6 +15,8 @@ from ..core.machine.execution.pruning import to_make_again
 from ..core.machine.proposals.other_results import restored
 from ..core.machine.proposals.outcomes import lessons
 from ..core.machine.state import RunState
+from ..core.machine.steps.inheritance import actions_to_inherit
+from ..core.machine.steps.record import StepEntry
 from ..core.machine.studies.opening import opened
 from ..core.runs.budget import Budget
 from ..core.runs.model_calls import DEFAULT_MODELS, Models
@@ -34,7 +36,7 @@ from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .file_check import check_files
 from .kernel import keep_app_globals
-from .run_index import GOING_ON, checked_id, credits_of, free_id, lessons_of, summary_of
+from .run_index import GOING_ON, actions_of, checked_id, credits_of, free_id, lessons_of, summary_of
 
 
 def start(
@@ -51,6 +53,7 @@ def start(
     known: Mapping[str, Outcome] | None = None,
     defined_in: str = "",
     models: Models = DEFAULT_MODELS,
+    inherited: tuple[StepEntry, ...] = (),
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -88,6 +91,8 @@ def start(
             trust=trust,
             tool_policy=tool_policy,
             tool_credits=tool_credits,
+            earlier_actions=connection.run(actions_of(connection.store)),
+            inherited=inherited,
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
             fence=fence,
@@ -144,6 +149,7 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         budget=state.budget,
         defined_in=state.defined_in,
         models=state.ledger.models,
+        inherited=actions_to_inherit(connection.feed(state.run).state),  # also those since: nothing has undone them
         done=done,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )

@@ -29,6 +29,7 @@ from .reuse import reuse
 from .state import RunState
 from .step import Sign, Step, unsigned
 from .steps import reports, waits
+from .steps.inheritance import inherit
 from .studies import file_data, money, opening, requests, study
 from .trials import trials
 
@@ -127,9 +128,10 @@ def _start(step: Step, m: ms.StartRun) -> None:
     step.emit(
         ev.RunStarted, run=m.run, dag=m.dag, inputs=m.inputs, policy=policy, seats=m.seats, owner=m.owner, by=m.by,
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
-        tool_policy=m.tool_policy, tool_credits=m.tool_credits,
+        tool_policy=m.tool_policy, tool_credits=m.tool_credits, earlier_actions=m.earlier_actions,
         known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models,
     )  # fmt: skip
+    inherit(step, m.inherited)
     step.act(ef.Publish(1, step.state.dag))
     return step.reply(m.run)
 

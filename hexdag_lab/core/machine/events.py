@@ -40,6 +40,7 @@ from .model_calls.events import CallsReserved as CallsReserved
 from .model_calls.events import ModelCalled as ModelCalled
 from .model_calls.events import ModelsSet as ModelsSet
 from .model_calls.events import StudyCharged as StudyCharged
+from .steps.events import ActionsInherited as ActionsInherited
 from .steps.events import ActionsReleased as ActionsReleased
 from .steps.events import NodeParked as NodeParked
 from .steps.events import NodeUnparked as NodeUnparked
@@ -81,6 +82,7 @@ class RunStarted(Event):
         known: Their durations and previews, and whether they are stale or set by hand.
         fence: The number after which its attempts count, because a deleted run with the same id has used the others.
         defined_in: The path of the script, module or notebook that defines its graph; empty if it is not known.
+        earlier_actions: The digests of the latest actions of earlier runs, each with its run.
     """
 
     run: str
@@ -101,6 +103,7 @@ class RunStarted(Event):
     models: Models = DEFAULT_MODELS
     tool_policy: Policy | None = None
     tool_credits: FrozenDict[ToolCredit] = FrozenDict()
+    earlier_actions: FrozenDict[str] = FrozenDict()
 
 
 @record
@@ -884,7 +887,7 @@ AnyEvent = (
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
     | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet
-    | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
+    | ActionsInherited | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
     | AdviceGiven | StudySlept | ExperimenterCharged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
@@ -900,7 +903,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    ActionsReleased, NodeParked, NodeUnparked, StepEnded, StepReached, StepsDropped,
+    ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,

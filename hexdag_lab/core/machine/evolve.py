@@ -47,6 +47,7 @@ from .reuse.evolve_reuse import made, node_kept, node_reused, results_missed, re
 from .state import RunState, Version
 from .steps.evolve_restarts import RESTARTS
 from .steps.evolve_steps import STEPS, without_ended_waits
+from .steps.record import StepRecord
 from .studies.evolve_studies import STUDIES
 
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
@@ -108,7 +109,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         tools=ToolLedger(ToolVote.of(e.tool_policy, e.policy), accounts=accounts_of(e.tool_credits)),
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
-        defined_in=e.defined_in, ledger=CallLedger(e.models),
+        defined_in=e.defined_in, ledger=CallLedger(e.models), steps=StepRecord(earlier_actions=e.earlier_actions),
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)

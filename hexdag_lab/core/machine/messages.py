@@ -41,6 +41,7 @@ from ..votes.credit import ToolCredit
 from ..votes.policy import Policy
 from ..votes.signed import Proof
 from ..votes.trust import Trust
+from .steps.record import StepEntry
 
 # -- commands
 
@@ -82,6 +83,8 @@ class StartRun(_Sent):
     models: Models = DEFAULT_MODELS
     tool_policy: Policy | None = None
     tool_credits: FrozenDict[ToolCredit] = FrozenDict()
+    earlier_actions: FrozenDict[str] = FrozenDict()
+    inherited: tuple[StepEntry, ...] = ()
 
 
 @record

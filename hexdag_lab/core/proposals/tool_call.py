@@ -24,6 +24,7 @@ class ProposedCall:
         needs_person: Why only people are asked, whatever the policy; empty if the policy decides.
         done_before: If it is off the record, the actions that its scope has run before, a line for each.
         is_private: Whether its node has `preview=False`.
+        earlier_run: The latest earlier run in which an equal call has run; empty if none is known.
     """
 
     node: str
@@ -36,6 +37,7 @@ class ProposedCall:
     needs_person: str = ""
     done_before: tuple[str, ...] = ()
     is_private: bool = False
+    earlier_run: str = ""
 
     def without_text(self) -> ProposedCall:
         """Return it for those who do not vote on it."""

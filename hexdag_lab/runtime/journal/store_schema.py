@@ -119,6 +119,11 @@ def tool_credits(run: str) -> str:
     return f"credits/{run}"
 
 
+def actions(run: str) -> str:
+    """The key of the digests of a run's latest actions."""
+    return f"actions/{run}"
+
+
 def cached(key: str) -> str:
     """The key of a cached result, by its action key."""
     return f"cache/{key}"
@@ -156,7 +161,8 @@ def notices(run: str) -> str:
 
 def keys_of(run: str) -> list[str]:
     """All keys that belong to one run."""
-    return [key(run) for key in (summary, archive, lessons, tool_credits, follower, log, surroundings, names, notices)]
+    keys = summary, archive, lessons, tool_credits, actions, follower, log, surroundings, names, notices
+    return [key(run) for key in keys]
 
 
 def reply_key(command: str) -> str:

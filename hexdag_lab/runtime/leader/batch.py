@@ -107,6 +107,8 @@ class Batch:
                 puts[store_schema.lessons(run)] = _lessons(self.states[run])
             if (changed := _credits(self.states[run])) and changed != _credits(self._before.get(run) or RunState()):
                 puts[store_schema.tool_credits(run)] = _latest_that_fit(changed)
+            if (actions := self.states[run].steps.latest_actions) and _saves_actions(self.states[run], events):
+                puts[store_schema.actions(run)] = _latest_that_fit(actions)
         puts |= self.found
         if self.started:
             append[store_schema.RUNS] = [run.encode() for run in self.started]
@@ -114,6 +116,13 @@ class Batch:
             if item.command:
                 puts[store_schema.reply_key(item.command)] = store_schema.pack_reply(_plain(value))
         return puts, append
+
+
+def _saves_actions(state: RunState, events: list[AnyEvent]) -> bool:
+    """To write their list after each action would slow a node down. One that had a vote is likely to get another."""
+    if state.resting or any(isinstance(event, ev.NodeParked) for event in events):
+        return True
+    return any(state.steps.entries[event.step].approved_by for event in events if isinstance(event, ev.StepEnded))
 
 
 def _lessons(state: RunState) -> bytes:

@@ -230,6 +230,12 @@ class ProposalView:
         return None if call is None else proposed_step(call)
 
     @property
+    def earlier_run(self) -> str:
+        """For a call of a tool, the earlier run in which an equal one has run; empty if none is known."""
+        call = self._proposal.call
+        return "" if call is None else call.earlier_run
+
+    @property
     def tool_trust(self) -> ToolCredit | None:
         """Under `EarnedTrust`, how the agents stand with its tool now: "reviewer: 61 of 73 approvals confirmed"."""
         return self._state.tools.credit_for(self._proposal)

@@ -131,6 +131,8 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
     notes += filter(None, [describe_weightless_owner(state, proposal)])
+    if proposal.call is not None and proposal.call.earlier_run:
+        notes.append(f"an equal call has run in {proposal.call.earlier_run}")
     notes += _dropped(state, proposal)
     notes += _tried(state, proposal)
     notes += map(_request, requests_in(state, proposal, viewer))

@@ -5,7 +5,15 @@ from __future__ import annotations
 from ...base.wording import counted
 from .. import events as ev
 
-StepEvent = ev.StepReached | ev.StepEnded | ev.StepsDropped | ev.ActionsReleased | ev.NodeParked | ev.NodeUnparked
+StepEvent = (
+    ev.StepReached
+    | ev.StepEnded
+    | ev.StepsDropped
+    | ev.ActionsInherited
+    | ev.ActionsReleased
+    | ev.NodeParked
+    | ev.NodeUnparked
+)
 
 
 def about_step(event: StepEvent) -> str:

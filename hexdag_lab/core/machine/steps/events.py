@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...base.codec import record
 from ...runs.steps import StepIntent, StepOutcome
 from ..event import Event
-from .record import StepState
+from .record import StepEntry, StepState
 
 
 @record
@@ -64,6 +64,13 @@ class ActionsReleased(Event):
     version: int
     released: tuple[str, ...]
     by: str
+
+
+@record
+class ActionsInherited(Event):
+    """A fork or a study takes over actions of its run, so that equal ones are replayed."""
+
+    actions: tuple[StepEntry, ...]
 
 
 @record

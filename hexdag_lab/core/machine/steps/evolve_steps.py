@@ -12,7 +12,7 @@ from .. import events as ev
 from ..execution.readiness import recounted, with_downs
 from ..state import RunState
 from .passes import ScopePass
-from .record import Progress, ScopeRecord, StepEntry, StepRecord
+from .record import MAX_EARLIER_ACTIONS, Progress, ScopeRecord, StepEntry, StepRecord
 
 
 def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
@@ -113,9 +113,22 @@ def note_actor(steps: StepRecord, entry: StepEntry) -> StepRecord:
     return steps.with_node(entry.node, acted=acted.set(root, entry.version))
 
 
+def _actions_inherited(state: RunState, e: ev.ActionsInherited) -> RunState:
+    steps = state.steps
+    for entry in e.actions:
+        place = entry.intent.place
+        scope = steps.scope(entry.node, place.scope)
+        scope = scope._replace(item=place.item, tools=scope.tools.set(entry.key, entry.id))
+        steps = steps.with_entry(entry).with_scope(entry.node, place.scope, scope)
+        steps = note_actor(steps, replace(entry, version=0))  # the first version may have renamed its node
+    return state._replace(steps=steps)
+
+
 def _step_ended(state: RunState, e: ev.StepEnded) -> RunState:
     entry = replace(state.steps.entries[e.step], state=e.outcome.state, outcome=e.outcome)
     steps = state.steps.with_entry(entry)
+    if entry.may_have_acted:
+        steps = steps._replace(latest_actions=(*steps.latest_actions[1 - MAX_EARLIER_ACTIONS :], entry.intent.digest))
     name = entry.intent.place.scope
     scope = steps.scope(entry.node, name)
     if scope.pass_id == entry.pass_id:
@@ -202,6 +215,7 @@ STEPS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.StepReached: _step_reached,
     ev.StepEnded: _step_ended,
     ev.StepsDropped: lambda state, e: _drop(state, e.steps),
+    ev.ActionsInherited: _actions_inherited,
     ev.ActionsReleased: _actions_released,
     ev.NodeParked: _node_parked,
     ev.NodeUnparked: _node_unparked,

@@ -12,6 +12,7 @@ from .replay_rules import RestartCounts
 
 StepState = Literal["waiting", "running", "done", "raised", "unknown", "rejected", "dropped"]
 MAY_HAVE_ACTED = ("running", "done", "unknown")
+MAX_EARLIER_ACTIONS = 2000  #: that a new run is told of; they are in the first row of its journal
 
 PassId = tuple[int, int, int]
 """The fence of the attempt, how often the pool has repeated that, and the number of the pass. Later ones are larger."""
@@ -147,6 +148,7 @@ class StepRecord(NamedTuple):
         actors: The nodes that have acted, with the version in which they first did.
         parked: The nodes whose attempts wait in place, and do nothing else.
         given_up: The nodes that wait without an attempt, until any of their requests is decided.
+        latest_actions: The digests of its latest actions. `earlier_actions` has those of other runs, with the run.
     """
 
     entries: Overlay[StepEntry] = Overlay({})
@@ -156,6 +158,8 @@ class StepRecord(NamedTuple):
     actors: FrozenDict[int] = FrozenDict()
     parked: frozenset[str] = frozenset()
     given_up: frozenset[str] = frozenset()
+    latest_actions: tuple[str, ...] = ()
+    earlier_actions: FrozenDict[str] = FrozenDict()
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)

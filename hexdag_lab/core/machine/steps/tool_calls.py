@@ -208,6 +208,7 @@ class AnnouncedCall(AnnouncedStep):
             needs_person=self._why_person(left_out),
             done_before=tuple(str(entry.intent) for entry in done_before),
             is_private=intent.is_private,
+            earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
         )
         self.record("waiting", request=open_tool_vote(self.step, call))
         return self._follow_vote(self.step.state.steps.entries[intent.id])

@@ -1,0 +1,52 @@
+"""Hands the actions of a run on to a fork or a study. Answers, votes and other steps stay behind."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from dataclasses import replace
+
+from ...runs.steps import StepOutcome
+from .. import events as ev
+from ..state import RunState
+from ..step import Step
+from .record import StepEntry
+from .replay_rules import RestartCounts
+
+MAX_IN_EVENT = 20  #: actions, because a store limits the size of a row
+STILL_RUNNING = StepOutcome("unknown", error="it was still running when this run was forked")
+
+
+def actions_to_inherit(state: RunState, nodes: Container[str] | None = None) -> tuple[StepEntry, ...]:
+    """Return the actions that have finished or may have, as steps from before the first pass of another run."""
+    steps = state.steps
+    actors = (node for node in steps.actors if nodes is None or node in nodes)
+    scopes = (scope for node in actors for scope in steps.nodes[node].scopes.values())
+    entries = (steps.entries[id_] for scope in scopes for id_ in scope.tools.values())
+    actions = sorted((entry for entry in entries if entry.may_have_acted), key=lambda entry: entry.seq)
+    return tuple(_inherited(state, entry, seq) for seq, entry in enumerate(actions, -len(actions)))
+
+
+def _inherited(state: RunState, entry: StepEntry, seq: int) -> StepEntry:
+    outcome = entry.outcome or STILL_RUNNING
+    # The other run counts from 0, and has to know of the clean-ups since.
+    cleanups = entry.stamp.cleanups - state.steps.of_node(entry.node).stamp.cleanups
+    return replace(
+        entry,
+        state=outcome.state,
+        outcome=outcome,
+        origin=entry.id,
+        request="",
+        stamp=RestartCounts(cleanups=cleanups),
+        pass_id=(0, 0, 0),
+        before=(),
+        asked_by="",
+        previous="",
+        version=1,
+        seq=seq,
+    )
+
+
+def inherit(step: Step, actions: Sequence[StepEntry]) -> None:
+    """Journal them in a run that has just started."""
+    for start in range(0, len(actions), MAX_IN_EVENT):
+        step.emit(ev.ActionsInherited, actions=tuple(actions[start : start + MAX_IN_EVENT]))
