@@ -59,6 +59,7 @@ from ..runtime.publish.feed import Feed
 from ..runtime.publish.item_list import ItemList
 from ..runtime.publish.node_output import Line
 from ..runtime.publish.receipts import with_study_scores
+from ..runtime.publish.replay_notes import replay_notes
 from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
 from ..runtime.publish.run_view import NodeView, RunView, diff_in, step_reader
 from ..runtime.publish.step_list import RecordedStep
@@ -1085,7 +1086,8 @@ class Run:
         Args:
             node: The node's name or function.
         """
-        return story(self.events(), self.node(node).name)
+        name = self.node(node).name
+        return story(self.events(), name, replay_notes(self.view, name))
 
     def log(self, node: NodeRef | None = None) -> tuple[Line, ...]:
         """Return the last lines that nodes have printed or reported. They are not in the journal.

@@ -104,6 +104,13 @@ class ModelCall:
         """The tools that the answer calls, as {"name", "arguments"}."""
         return [{"name": tool.name, "arguments": _parse(tool.arguments)} for tool in self._text.answer.tools.values()]
 
+    @property
+    def request_text(self) -> str:
+        """The body of its request; empty if `why_no_text` has a reason.
+
+        :meta private:"""
+        return "" if self._text.stored is None else self._text.stored.request
+
     def results_for(self, earlier: ModelCall) -> list[str]:
         """Return what its prompt has as the results of the `tool_calls` of an earlier call.
 

@@ -24,6 +24,7 @@ from ...core.machine.model_calls.expected import ExpectedCalls, expected_calls
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.impact import reaches_further
 from ...core.machine.state import RunState
+from ...core.machine.steps.unmarked_tools import describe_unmarked
 from ...core.machine.studies.opening import extensions_of, terms_of
 from ...core.machine.studies.requests import how_to_propose
 from ...core.proposals.proposal import ENVELOPE, MEANING, Effect, Estimate, Proposal, ProposalState, covered
@@ -133,6 +134,7 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     notes += filter(None, [describe_weightless_owner(state, proposal)])
     if proposal.call is not None and proposal.call.earlier_run:
         notes.append(f"an equal call has run in {proposal.call.earlier_run}")
+    notes += _unmarked(state, proposal)
     notes += _dropped(state, proposal)
     notes += _tried(state, proposal)
     notes += map(_request, requests_in(state, proposal, viewer))
@@ -212,6 +214,14 @@ def _thread(state: RunState, proposal: Proposal, viewer: str) -> tuple[str, ...]
         for one in remarks[-MOST_REMARKS:]
     ]
     return (f"… {len(remarks) - len(lines)} earlier", *lines) if len(remarks) > len(lines) else tuple(lines)
+
+
+def _unmarked(state: RunState, proposal: Proposal) -> list[str]:
+    """The unmarked tools of the nodes that its approval or its trial would run."""
+    if proposal.effect is None or proposal.terminal:
+        return []
+    again = {*proposal.effect.rerun, *proposal.effect.restart, *proposal.changeset.changed}
+    return [wording.clean(text, 500) for name in sorted(again) if (text := describe_unmarked(state.steps, name))]
 
 
 def _dropped(state: RunState, proposal: Proposal) -> list[str]:

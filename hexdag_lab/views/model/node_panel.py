@@ -17,6 +17,7 @@ from ...core.runs.items import ItemRecord
 from ...core.runs.metrics import NodeMetrics, rankings
 from ...core.runs.run import NodeState
 from ...runtime.publish.node_output import Line
+from ...runtime.publish.replay_notes import end_of_replay
 from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import numbers_to_json
 from ...worker.results.preview import EXACT
@@ -31,7 +32,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
     state = view.state
     rec, spec = state.nodes[name], state.dag.nodes[name]
     return {
-        "node": name, "state": rec.state.value, "why": why(state, name) or rec.reuse.why or "",
+        "node": name, "state": rec.state.value, "why": _why(view, name),
         "stale": outdated(state).get(name, ""), "set_by": rec.set_by, "seconds": round(rec.seconds, 3),
         "began": rec.began if rec.state is NodeState.RUNNING else None, "worker": rec.worker,
         "attempt": max(1, rec.started), "version": rec.version, "reused": rec.reuse.origin,
@@ -47,6 +48,12 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
         "below": sorted(state.dag.dependents(name))[:MOST_INPUTS],
         "map": None if spec.each is None else _map(spec.each, rec.items),
     }  # fmt: skip
+
+
+def _why(view: RunView, name: str) -> str:
+    reason = why(view.state, name) or view.state.nodes[name].reuse.why
+    end = end_of_replay(view, name)
+    return " · ".join(filter(None, [reason, end[1] if end else ""]))
 
 
 def _map(source: str, items: ItemRecord) -> dict[str, Any]:

@@ -20,6 +20,7 @@ from ...core.runs.run import NodeRecord, NodeState
 from ...lab import Run
 from ...runtime.publish.item_list import ItemReader
 from ...runtime.publish.receipts import VersionScores
+from ...runtime.publish.replay_notes import replay_notes
 from ...runtime.publish.run_view import RunView, items_in
 from ..model import models, run_panel
 from ..model.calls import box_labels
@@ -234,7 +235,7 @@ class RunScreen:
         if not self.node or self.tab not in ("Code", "Story"):
             return {}
         if self.tab == "Story":
-            return {"story": story(moment.events, self.node)[-300:]}
+            return {"story": story(moment.events, self.node, replay_notes(view, self.node))[-300:]}
         try:
             return {"code": self.run.source(self.node)}
         except (HexdagError, OSError) as error:

@@ -33,14 +33,15 @@ _CONTROL = {
 }
 
 
-def story(events: Iterable[ev.AnyEvent], node: str) -> list[str]:
+def story(events: Iterable[ev.AnyEvent], node: str, notes: Iterable[tuple[int, str]] = ()) -> list[str]:
     """One line for each event that concerns a node, in order. If its code has changed, attempts name the version of
-    it."""
+    it. `notes` are further lines, each with a seq."""
     events = tuple(events)
     proposals = {event.proposal.id: event.proposal for event in events if isinstance(event, ev.ProposalMade)}
     codes = _codes(events, node)
     told = [(event, sentence(event, node, proposals=proposals)) for event in events]
-    return [f"{event.seq:>4}  {text}{codes.get(event.seq, '')}" for event, text in told if text]
+    lines = [(event.seq, text + codes.get(event.seq, "")) for event, text in told if text]
+    return [f"{seq:>4}  {text}" for seq, text in sorted([*lines, *notes])]
 
 
 def _codes(events: Iterable[ev.AnyEvent], node: str) -> dict[int, str]:

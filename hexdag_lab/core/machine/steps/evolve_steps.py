@@ -13,6 +13,7 @@ from ..execution.readiness import recounted, with_downs
 from ..state import RunState
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, Progress, ScopeRecord, StepEntry, StepRecord
+from .unmarked_tools import after_announcement, note_marked, note_unmarked
 
 
 def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
@@ -28,6 +29,9 @@ def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
     scope = _with_step(current.scope, entry, is_new=entry.id not in state.steps.entries)
     if e.supersedes:
         scope = scope._replace(expected=())
+    if e.step.kind != "question":
+        scope = scope._replace(progress=after_announcement(scope.progress, e.step.name))
+        steps = note_marked(steps, e.node, e.step.name)
     if e.diverges:
         scope = scope._replace(diverged_in=scope.pass_id)
     steps = steps.with_scope(e.node, e.step.place.scope, scope)
@@ -173,8 +177,11 @@ def note_model_call(state: RunState, call: CallReservation, receipt: CallReceipt
             seen=progress.seen.set(call.step, origin),
             recent=(*progress.recent, (call.step, origin)),
             asked_by=origin if len(receipt.tools) > 1 else "",
+            asked_tools=receipt.tools,
         )
-    return current.stored(current.scope._replace(progress=progress))
+    state = current.stored(current.scope._replace(progress=progress))
+    asked = current.scope.progress.asked_tools
+    return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state
 
 
 # -- waiting in place

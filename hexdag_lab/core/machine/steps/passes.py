@@ -67,7 +67,16 @@ class ScopePass(NamedTuple):
         actions = list(begun.actions())
         answers = [entry for entry in begun.requests() if begun.keeps(entry) == "all"]
         expected = tuple(entry.key for entry in actions if not entry.is_superseded)
-        return begun._replace(scope=scope._replace(expected=expected, pinned=begun._leading_to([*actions, *answers])))
+        scope = scope._replace(expected=expected, pinned=begun._leading_to([*actions, *answers]))
+        return begun._replace(scope=scope._replace(expected_calls=self._calls_kept_for(scope)))
+
+    def _calls_kept_for(self, later: ScopeRecord) -> tuple[str, ...]:
+        restart, ledger = restart_between(self.scope.stamp, later.stamp), self.state.ledger
+        if restart not in UNCHANGED or not ledger.models.replay:
+            return ()
+        calls = filter(None, map(ledger.entries.get, self.scope.progress.steps))
+        answers = filter(None, (ledger.answers.get(call.key) for call in calls))
+        return tuple(each.call for each in answers if RULES[restart].results == "all" or each.origin in later.pinned)
 
     def _resume(self) -> ScopePass:
         saved, own = self.scope.saved or Progress(), self.scope.progress

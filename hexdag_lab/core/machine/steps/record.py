@@ -79,6 +79,7 @@ class Progress(NamedTuple):
         recent: What will have led to its next step: see `StepEntry.before`. `asked_by` is as there.
         rejected: The ids of its rejected calls, by their digests.
         rejected_in_a_row: How many calls were rejected since its last approved one.
+        asked_tools: Those that the latest answer of a model has asked for.
     """
 
     steps: tuple[str, ...] = ()
@@ -87,6 +88,7 @@ class Progress(NamedTuple):
     asked_by: str = ""
     rejected: FrozenDict[str] = FrozenDict()
     rejected_in_a_row: int = 0
+    asked_tools: tuple[str, ...] = ()
 
 
 class ScopeRecord(NamedTuple):
@@ -100,6 +102,7 @@ class ScopeRecord(NamedTuple):
         pinned: The origins of the steps that had led to an action or an answer when the pass began.
         saved: The progress at the node's checkpoint. `is_resumed` is whether the pass continues from there.
         diverged_in: The latest pass that has gone on without repeating a step. No older yes stands.
+        expected_calls: The ids of the model calls that its unchanged code should send again, to get their answers.
     """
 
     item: Any = None
@@ -114,6 +117,7 @@ class ScopeRecord(NamedTuple):
     saved: Progress | None = None
     is_resumed: bool = False
     diverged_in: PassId = (0, 0, 0)
+    expected_calls: tuple[str, ...] = ()
 
 
 class NodeSteps(NamedTuple):
@@ -124,6 +128,8 @@ class NodeSteps(NamedTuple):
         acted: The node's own scope, or its items, if they have acted: the version in which they first did.
         released: The gone items and the other nodes whose actions people have declared to be different work.
         has_asked: Whether people have decided any of its steps.
+        marked: The names of the tools that it has announced.
+        unmarked: The other tools that its models have asked for, with the seq of the event that has shown that.
     """
 
     scopes: Overlay[ScopeRecord] = Overlay({})
@@ -132,6 +138,8 @@ class NodeSteps(NamedTuple):
     acted: Overlay[int] = Overlay({})
     released: frozenset[str] = frozenset()
     has_asked: bool = False
+    marked: frozenset[str] = frozenset()
+    unmarked: FrozenDict[int] = FrozenDict()
 
 
 NEW_NODE = NodeSteps()

@@ -1,0 +1,47 @@
+"""Notices tools without `hx.tool`: a model has asked for one, and was called again before any such step came."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...base.safe_text import safe_line
+from ...base.wording import first_few
+from .record import Progress, StepRecord
+
+MAX_NAMED = 5  #: tools in a sentence
+MAX_KEPT = 100  #: names for a node, because a model can make up any number
+#: With these, frameworks take an answer or hand over to another agent. No code of the user's runs.
+_OF_FRAMEWORKS = ("final_answer", "final_result", "transfer_to_", "transfer_back_to_")
+
+
+def after_announcement(progress: Progress, tool: str) -> Progress:
+    """A tool that the model has not asked for may be any of the others, under the name that a framework gave it."""
+    if not progress.asked_tools or tool in progress.asked_tools:
+        return progress
+    return progress._replace(asked_tools=())
+
+
+def note_marked(steps: StepRecord, node: str, tool: str) -> StepRecord:
+    own = steps.of_node(node)
+    if tool in own.marked:
+        return steps
+    return steps.with_node(node, marked=own.marked | {tool}, unmarked=own.unmarked.without({tool}))
+
+
+def note_unmarked(steps: StepRecord, node: str, asked: Iterable[str], seq: int) -> StepRecord:
+    own = steps.of_node(node)
+    new = [
+        name for name in asked if not (name in own.marked or name in own.unmarked or name.startswith(_OF_FRAMEWORKS))
+    ]
+    if not new or len(own.unmarked) >= MAX_KEPT:
+        return steps
+    return steps.with_node(node, unmarked=own.unmarked.updated(dict.fromkeys(new, seq)))
+
+
+def describe_unmarked(steps: StepRecord, node: str) -> str:
+    """Return the warning about a node's unmarked tools; empty if none was seen."""
+    names = sorted(steps.of_node(node).unmarked)
+    if not names:
+        return ""
+    fact = f"{node} has used {first_few(names, MAX_NAMED)} without @hx.tool"
+    return safe_line(f"{fact}. Unless you mark them, tools run again after a crash or an edit, and in a trial")

@@ -1,0 +1,59 @@
+"""What people should know about a node's replay: where it has ended, and which tools it does not cover."""
+
+from __future__ import annotations
+
+from ...core.base.safe_text import safe_line
+from ...core.machine.model_calls.ledger import CallEntry
+from ...core.machine.state import RunState
+from ...core.machine.steps.record import ScopeRecord
+from ...core.machine.steps.unmarked_tools import describe_unmarked
+from .call_list import ModelCall
+from .run_view import RunView
+
+CONTEXT = 40  #: characters on each side of a difference
+FIX = "Keep clocks, random values and new ids out of requests, or get them from a tool with @hx.tool(read_only=True)"
+
+
+def replay_notes(view: RunView, node: str) -> list[tuple[int, str]]:
+    """Return lines for a node's story, each with the seq of its event."""
+    steps = view.state.steps
+    notes = []
+    if unmarked := steps.of_node(node).unmarked:
+        notes.append((min(unmarked.values()), describe_unmarked(steps, node)))
+    if end := end_of_replay(view, node):
+        notes.append(end)
+    return notes
+
+
+def end_of_replay(view: RunView, node: str) -> tuple[int, str] | None:
+    """Say where unchanged code has sent another request than before. Of a map, one item stands for all."""
+    for scope in view.state.steps.of_node(node).scopes.values():
+        if scope.expected_calls and (pair := _first_other_call(view.state, scope)):
+            old, new = map(view.calls.call_of, pair)
+            fact = f"replay ends: {new.caller} has sent another request than before, with unchanged code"
+            return pair[1].seq, safe_line(f"{fact}. {_difference(old, new)}. {FIX}")
+    return None
+
+
+def _first_other_call(state: RunState, scope: ScopeRecord) -> tuple[CallEntry, CallEntry] | None:
+    """Return the first call that a pass has not repeated, and the one that it has sent instead."""
+    before = list(filter(None, map(state.ledger.entries.get, scope.expected_calls)))
+    now = list(filter(None, map(state.ledger.entries.get, scope.progress.steps)))
+    shared = {call.key for call in before} & {call.key for call in now}
+    missed = (call for call in before if call.key not in shared)
+    sent = (call for call in now if call.key not in shared and not call.receipt.replayed)
+    return next(zip(missed, sent, strict=False), None)
+
+
+def _difference(old: ModelCall, new: ModelCall) -> str:
+    if why := old.why_no_text or new.why_no_text:
+        return f"The difference is not shown: {why}"
+    texts = ["\n".join(message["content"] for message in call.messages or ()) for call in (old, new)]
+    if texts[0] == texts[1]:
+        texts = [old.request_text, new.request_text]
+    if texts[0] == texts[1]:
+        return "It has the same text, but another address or item"
+    differing = (at for at, (one, other) in enumerate(zip(*texts, strict=False)) if one != other)
+    at = next(differing, min(map(len, texts)))
+    was, now = (text[max(0, at - CONTEXT) : at + CONTEXT] for text in texts)
+    return f"It had {was!r}, and now has {now!r}"
