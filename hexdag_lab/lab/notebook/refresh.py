@@ -78,7 +78,7 @@ def refresh(
     retried = {*retried, *touched}
     failed = {name for name in retried if name in dag and records[name].state is NodeState.FAILED} - replaced - done
     roots = (old & scope & (done | (running & replaced))) | failed
-    guarded = {name: why for name in scope if (why := _guard(dag, name, records[name], name in edited))}
+    guarded = {name: why for name in scope if (why := _guard(state, dag, name, records[name], name in edited))}
     first = roots - guarded.keys()
     again = first | (dag.below(*first, without=guarded.keys()) & scope & done)
     reached = roots.union(*map(dag.dependents, again))
@@ -107,10 +107,12 @@ def _around(dag: Dag, names: Set[str]) -> set[str]:
     return {*below, *dag.above(*below)}
 
 
-def _guard(dag: Dag, name: str, rec: NodeRecord, edited: bool) -> str:
+def _guard(state: RunState, dag: Dag, name: str, rec: NodeRecord, edited: bool) -> str:
     """Return why only a person may run a node again; "" if the notebook may."""
     if is_set_by_hand(rec) and not edited:
         return f"set by {rec.set_by}"
+    if name in state.steps.actors:
+        return "it has called an action"
     return "effects=True" if dag.nodes[name].effects and rec.started else ""
 
 
@@ -144,9 +146,8 @@ def _restorable(
         entry, then, rec = dag.entries[name], version.dag.entries.get(name), version.nodes.get(name)
         if then is None or rec is None or rec.state not in PASSED or rec.stale or rec.in_pool or is_pruned(rec):
             return False
-        if (entry.spec.effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(
-            name
-        ):
+        has_effects = entry.spec.effects or name in state.steps.actors
+        if (has_effects or rec.set_by or is_set_by_hand(state.nodes.get(name))) and _value(rec) != values.get(name):
             return False  # side effects and values set by hand stay until the user asks
         return (
             then.wires == entry.wires
