@@ -151,7 +151,7 @@ class AttemptTicket(Ticket):
     def end(self, end: CallEnd | None) -> Future[None]:
         if self.decision.done() and (self.decision.exception() or self.decision.result()):  # a replay or a refusal
             return done_future(None)
-        if self.waits_for:  # its caller goes on without an answer
+        if end is None and self.decision.is_delayed.done():  # its caller goes on without an answer
             self.scope.refusal = self.scope.refusal or ABANDONED
         if self.shown_at:
             self.scope.attempt.show(self, "")

@@ -8,10 +8,12 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
-from functools import wraps
+from functools import partial, wraps
+from types import ModuleType
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar
 from weakref import WeakKeyDictionary
 
+from ..import_hooks import on_import
 from .request import ModelRequest
 from .response import ResponseReader
 
@@ -148,7 +150,7 @@ def start_recording(recorder: Recorder) -> None:
 
 
 def follow_threads() -> None:
-    """Let a new thread, and a job of a `ThreadPoolExecutor`, work for whoever has started it. Call this once."""
+    """Let a new thread, and a job of a thread pool, work for whoever has started it. Call this once."""
     start = threading.Thread.start
     submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
@@ -167,8 +169,26 @@ def follow_threads() -> None:
 
     threading.Thread.start = start_in_scope  # type: ignore[method-assign]
     ThreadPoolExecutor.submit = submit_in_scope  # type: ignore[assignment]
+    on_import("multiprocessing.pool", _follow_thread_pool)
+
+
+def _follow_thread_pool(module: ModuleType) -> None:
+    def following(method: Callable[..., T]) -> Callable[..., T]:
+        @wraps(method)
+        def submit_in_scope(self: object, func: Callable[..., Any], *args: Any, **kwargs: Any) -> T:
+            return method(self, partial(_run_job, _current_scope(), func), *args, **kwargs)
+
+        return submit_in_scope
+
+    for name in ("apply_async", "_map_async", "imap", "imap_unordered"):
+        setattr(module.ThreadPool, name, following(getattr(module.ThreadPool, name)))
 
 
 def _run_job(scope: _Scope, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
-    with in_scope(*scope):
-        return fn(*args, **kwargs)
+    thread = threading.current_thread()
+    _of_threads[thread] = scope  # the job may switch to an empty context
+    try:
+        with in_scope(*scope):
+            return fn(*args, **kwargs)
+    finally:
+        _of_threads.pop(thread, None)

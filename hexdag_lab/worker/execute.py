@@ -327,7 +327,7 @@ def _mapped(
             if not running.result(call_condition_of_map(loaded, ctx.task.node, named)):
                 raise Skip(skip_reason(loaded.when))
         attempt = MapAttempt(loaded, ctx, arguments, earlier, points=points, accesses=watch, world=world)
-        running.result(attempt.run())
+        running.result(attempt.run(), of_map=True)
         return attempt.result()
 
     return _in_time(ctx.task, call, world, ctx.log)

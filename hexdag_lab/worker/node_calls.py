@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from hashlib import sha256
 from itertools import count
@@ -18,8 +18,11 @@ from ..core.runs.value import Kept
 from ..model_calls import tap
 from ..model_calls.attempt_calls import AttemptCalls, LabLink
 from .context import CodeBlob, Note, Say
+from .process.jobs import follow_jobs
+from .process.seeded_states import set_aside_states
+from .process.slots import SlotClaim
 from .services import Services
-from .steps.scope import StepScope
+from .steps.scope import AttemptSteps, StepScope
 from .steps.waiting import wait_in_place
 
 
@@ -76,10 +79,30 @@ def calls_of(task: Task, say: Say, world: Services, *, is_private: bool = False)
     )
     settings = task.calls or CallSettings()
     # A trial runs code that nobody has approved yet.
-    is_in_run = task.fence > 0 and task.confined is None
-    calls = AttemptCalls(settings, functions, is_private=is_private, notes_routes=task.fence > 0, may_wait=is_in_run)
+    calls = AttemptCalls(
+        settings, functions, is_private=is_private, notes_routes=task.fence > 0, may_wait=task.is_in_run
+    )
     calls.may_have_acted = task.effects
     return calls
+
+
+def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, seat: SlotClaim) -> None:
+    random_states: list[Callable[[], object]] = []
+
+    def on_idle(is_idle: bool) -> None:
+        if seat.slots is None or seat.is_freed:
+            return
+        if is_idle:
+            if not seat.may_share and seat.habits().seeds:  # the shared loop does this for the others
+                random_states.extend(set_aside_states())
+            seat.slots.note_idle(seat, attempt)
+            return
+        seat.slots.note_busy(seat)
+        while random_states:
+            random_states.pop()()
+
+    attempt.holds_scarce |= bool(seat.scarce)
+    calls.waits.on_idle = on_idle
 
 
 @contextmanager
@@ -88,6 +111,9 @@ def recording_steps(scope: StepScope, world: Services) -> Iterator[None]:
     attempt, calls = scope.attempt, scope.attempt.calls
     if calls is not None and world.answers is not None:
         tap.install()
+        follow_jobs()
+        if world.seat is not None:
+            _lend_slot_while_idle(attempt, calls, world.seat)
         world.answers.listeners[attempt.task.id] = calls.put
     if world.withdrawal is not None:
         world.withdrawal.on_request = attempt.note_withdrawn
@@ -99,5 +125,7 @@ def recording_steps(scope: StepScope, world: Services) -> Iterator[None]:
         if calls is not None and world.answers is not None:
             world.answers.listeners.pop(attempt.task.id, None)
             calls.may_wait = False
+            calls.waits.on_idle = lambda is_idle: None
             calls.flush()
+        attempt.join_waiting_threads()
         scope.raise_if_ended()

@@ -327,6 +327,7 @@ def messages(lab, run, proposal):
         ms.Skipped(now, *attempt, 1.0, "why"),
         ms.Lost(now, *attempt, "why"),
         ms.Unbegun(now, *attempt),
+        ms.SlotKept(now, *attempt, "why"),
         ms.Suspended(now, *attempt, 1.0, f"{run.id}/held.1", None, Ask("?")),
         ms.Checkpointed(now, *attempt, 1, NOTHING, "inline", Bookmark()),
         ms.ResultKept(now, *attempt, NOTHING),

@@ -288,6 +288,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Skipped: attempt_failures.skipped,
     ms.Lost: attempt_failures.lost,
     ms.Unbegun: run_control.unbegun,
+    ms.SlotKept: waits.note_slot_kept,
     ms.Suspended: _suspended,
     ms.Checkpointed: maps.at_safe_point,
     ms.ResultKept: attempts.result_kept,

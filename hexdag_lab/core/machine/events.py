@@ -44,6 +44,7 @@ from .steps.events import ActionsInherited as ActionsInherited
 from .steps.events import ActionsReleased as ActionsReleased
 from .steps.events import NodeParked as NodeParked
 from .steps.events import NodeUnparked as NodeUnparked
+from .steps.events import SlotAwaited as SlotAwaited
 from .steps.events import StepEnded as StepEnded
 from .steps.events import StepReached as StepReached
 from .steps.events import StepsDropped as StepsDropped
@@ -888,7 +889,7 @@ AnyEvent = (
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
     | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet
     | ActionsInherited | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
-    | AdviceGiven | StudySlept | ExperimenterCharged
+    | AdviceGiven | StudySlept | ExperimenterCharged | SlotAwaited
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
@@ -903,7 +904,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, StepEnded, StepReached, StepsDropped,
+    ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,

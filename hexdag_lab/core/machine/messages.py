@@ -515,6 +515,15 @@ class Lost(_OfAttempt):
 class Unbegun(_OfAttempt):
     """An attempt that was held did not begin, and will not; or it did not begin again, on another worker."""
 
+    why: str = "the run was paused before it began"
+
+
+@record
+class SlotKept(_OfAttempt):
+    """An attempt cannot begin, because one that waits keeps the slot. `why` is empty when that is over."""
+
+    why: str
+
 
 @record
 class WorkerSeen(_Sent):
@@ -721,6 +730,7 @@ Message = (
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
+    | SlotKept
     | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch

@@ -92,6 +92,11 @@ class Task(NamedTuple):
         """Identifies the attempt, in the pool and in its reports."""
         return self.run, self.node, self.fence
 
+    @property
+    def is_in_run(self) -> bool:
+        """Whether it belongs to a run, and not to a trial or a study."""
+        return self.fence > 0 and self.confined is None
+
 
 def content_of(change: Changeset) -> bytes:
     """Identify a change across attempts. `Changeset.digest` cannot: it covers pickles, which differ by process."""

@@ -26,7 +26,7 @@ from ...core.base.errors import NotFinished, Refused, StoreUnavailable
 from ...core.dag.changeset import Changeset
 from ...core.dag.dag import Dag
 from ...core.machine.effects import Answer
-from ...core.machine.messages import Failed, Lost, PoolChanged, PreviewMade, Succeeded, Suspended, Unbegun
+from ...core.machine.messages import Failed, Lost, PoolChanged, PreviewMade, SlotKept, Succeeded, Suspended, Unbegun
 from ...core.runs.attempt import AttemptId, Task
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.worker import Worker, WorkerState
@@ -223,15 +223,19 @@ class InlinePool:
         task = held.task
         is_async = task.confined is None and is_async_code(held.code)
         lend = partial(self._nodes.replace, threading.current_thread())
-        seat = SlotClaim(function_of(task), is_async, task.run, self._slots, lend)
+        seat = SlotClaim(function_of(task), is_async, task.run, self._slots, lend, leave_pool=lend)
 
         def free_slot() -> None:
             self._slots.free(seat)
             lend()
 
+        def explain(why: str) -> None:
+            if task.is_in_run:
+                self._put(task.run, SlotKept(time.time(), task.node, task.fence, why))
+
         withdrawal = self._withdrawals[task.id] = Withdrawal(task, free_slot)
         try:
-            self._slots.take(seat, stops_waiting=lambda: self._held.get(task.id) is not held)
+            self._slots.take(seat, stops_waiting=lambda: self._held.get(task.id) is not held, explain=explain)
             self._run_seated(held, self._world(seat, withdrawal))
         finally:
             withdrawal.end()

@@ -7,29 +7,30 @@ import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import cache, partial
-from weakref import WeakKeyDictionary
 
-from distributed import Worker
+from distributed import Reschedule, Worker
 from distributed.utils import sync
 
-from ...core.machine.messages import Failed
+from ...core.machine.messages import Failed, SlotKept
 from ...core.runs.attempt import AttemptId, Task
 from ...core.runs.surroundings import Surroundings
 from ...pickling.sent_modules import sent_modules
 from ...pickling.ship import is_async_code, modules_in
 from ..context import Say
 from ..execute import NOTHING, AttemptOutcome, Services
-from ..process.slots import POLL_INTERVAL, SlotClaim, Slots, function_of
+from ..process.slots import POLL_INTERVAL, SlotClaim, function_of
 from ..process.withdrawal import Withdrawal
 from ..steps.tool import only_runs_nodes
 from ..surroundings.attempt import execute_watched
 from ..surroundings.process import FILE_PREFIX, WorkerProcess, here, saved
 from . import internals
-from .lab_worker import LabWorker, is_wanted
-from .lending import Lending
+from .lab_worker import LabWorker, is_wanted, slots_of
+from .lending import Lending, run_mark
+from .resources import counted
+
+ASK_INTERVAL = 1.0  #: seconds between two questions whether another worker has become free
 
 _process = cache(WorkerProcess)
-_slots: WeakKeyDictionary[Worker, Slots] = WeakKeyDictionary()  # all labs on a worker share them
 _lingering: dict[SlotClaim, Surroundings | None] = {}  # withdrawn attempts that still run, and what they were given
 labs_here: set[str] = set()  #: the topics of the labs in this process, whose nodes can import the user's own files
 
@@ -46,28 +47,49 @@ class AttemptRunner:
         self._board, self._during = (own.board, own.during_attempts) if own else (None, nullcontext())
         self._alone = worker.state.nthreads == 1 and bool(self._folder or worker.nanny)
         self._answered: set[tuple[str, str]] = set()
-        self._slots = _slots.setdefault(worker, Slots(worker.state.nthreads))
+        self._slots = slots_of(worker)
         self.lending = Lending(topic, worker)
         self._attempts: dict[AttemptId, tuple[str, Withdrawal]] = {}  # those that have a thread, with their task's key
         self._running: set[SlotClaim] = set()  # those that have the surroundings of this process
         self._imports_files = False  # whether one of them does
+        self._asked_at = 0.0
         self._lock = threading.Lock()
 
     @contextmanager
-    def seated(self, task: Task, code: bytes, surroundings: str) -> Iterator[Services | None]:
+    def seated(
+        self, task: Task, code: bytes, surroundings: str, say: Say, *, is_bundled: bool
+    ) -> Iterator[Services | None]:
         """Wait until this worker has room for an attempt, and keep that while the context lasts.
 
-        Yields the services for the attempt; None if it has been withdrawn meanwhile."""
+        Yields the services for the attempt; None if it has been withdrawn meanwhile. Raises `Reschedule`."""
         key = str(self._worker.get_current_task())
         is_async = task.confined is None and is_async_code(code)
         lend = partial(self.lending.offer, key, task.run)
         seat = SlotClaim(function_of(task), is_async, (self._topic, task.run, surroundings), self._slots, lend)
+        seat.leave_pool = partial(self._leave_pool, key)
+        seat.has_left_pool = is_bundled and internals.has_seceded(self._worker, key)
+        seat.scarce = counted(task.requires, self._worker.state.total_resources)
         withdrawal = Withdrawal(task, partial(self._free_slot, seat, key, surroundings))
         self._attempts[task.id] = key, withdrawal
+
+        def stops_waiting() -> bool:
+            if withdrawal.is_requested:
+                return True
+            if seat.has_left_pool and time.monotonic() - self._asked_at < ASK_INTERVAL:  # hundreds may wait for days
+                return False
+            if not is_bundled:
+                self.prefer_free_worker(task, surroundings)
+            self._asked_at = time.monotonic()
+            return self._runs_beside(task, seat)
+
+        def explain(why: str) -> None:
+            if task.is_in_run:
+                say(SlotKept(time.time(), task.node, task.fence, why))
+
         try:
             if not is_wanted(self._worker, key):
                 withdrawal.request()
-            self._slots.take(seat, lambda: withdrawal.is_requested or self._runs_beside(task, seat))
+            self._slots.take(seat, stops_waiting, explain)
             while self._would_disturb(task, surroundings) and not withdrawal.is_requested:
                 time.sleep(POLL_INTERVAL)
             yield None if withdrawal.is_requested else self._world._replace(seat=seat, withdrawal=withdrawal)
@@ -77,6 +99,25 @@ class AttemptRunner:
             _lingering.pop(seat, None)
             self._slots.free(seat)
             self.lending.end(key)
+
+    def prefer_free_worker(self, task: Task, surroundings: str) -> None:
+        """Dask takes a worker whose attempts wait for a free one. Raise `Reschedule` if another really is."""
+        if not self._slots.only_seems_free((self._topic, task.run, surroundings)):
+            return
+        key = str(self._worker.get_current_task())
+        if internals.pass_to_free_worker(self._worker, key, run_mark(self._topic, task.run)):
+            raise Reschedule
+
+    def _leave_pool(self, key: str) -> None:
+        self.lending.lend_to_any(key)
+        self._worker.loop.add_callback(self.free_capabilities)
+
+    def free_capabilities(self) -> None:
+        """On the worker's loop: give up an attempt that waits with a capability which the next task needs."""
+        for name in internals.lacking_resources(self._worker):
+            for seat, waiter in self._slots.waiters().items():
+                if name in seat.scarce and waiter.give_up(f'another node needs its "{name}"'):
+                    break
 
     def withdraw(self, attempts: Collection[AttemptId] = (), key: object = None) -> None:
         """Stop some attempts if they run here, and that of the task with this key."""
@@ -89,7 +130,7 @@ class AttemptRunner:
         _lingering[seat] = self._wanted(surroundings)
         self._leave(seat)
         self._slots.free(seat)
-        self.lending.give_up(key)
+        self.lending.lend_to_any(key)
 
     def _would_disturb(self, task: Task, surroundings: str) -> bool:
         """Whether an attempt would change the directory or the variables of a withdrawn one, which may yet clean up."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import pickle
 import secrets
 import threading
 import time
@@ -100,6 +101,7 @@ def _check_sharing() -> None:
     _check_slots()
     _pool.ThreadPoolExecutor(1)._max_workers += 1
     SecedeEvent(key="", compute_duration=0.0, stimulus_id="")
+    Scheduler._reschedule, Scheduler.valid_workers  # noqa: B018
     state = WorkerState()
     state.ready.peek, state.constrained.peek  # noqa: B018
 
@@ -247,6 +249,60 @@ def helper_thread(run: Callable[[], None]) -> Iterator[threading.Thread]:
 def next_keys(worker: Any) -> list[object]:
     """The keys of the tasks that a worker would start next: one that needs resources, and one that does not."""
     return [queue.peek().key for queue in (worker.state.ready, worker.state.constrained) if queue]
+
+
+def lacking_resources(worker: Any) -> set[str]:
+    """On the worker's loop: the resources for which its next task waits."""
+    state = worker.state
+    if not has(SHARING) or not state.constrained:
+        return set()
+    wanted = state.constrained.peek().resource_restrictions
+    return {name for name, units in wanted.items() if state.available_resources.get(name, 0) < units}
+
+
+def has_seceded(worker: Any, key: str) -> bool:
+    """Whether a running task no longer counts against the threads of its worker."""
+    return worker.state.tasks.get(key) in worker.state.long_running
+
+
+def pass_to_free_worker(worker: Any, key: str, run_mark: str) -> bool:
+    """On the thread of a task: give it to a worker with a free slot, if any. Then it must raise `Reschedule` here."""
+    if not has(SHARING):
+        return False
+    call = {"function": pickle.dumps(_reassign), "args": pickle.dumps((key, worker.address, run_mark))}
+    try:
+        return _utils.sync(worker.loop, worker.scheduler.run_function, **call).get("result") is True
+    except Exception as error:  # the scheduler is gone, or cannot import this package
+        _log.info("a task cannot be passed to another worker: %r", error)
+        return False
+
+
+def _reassign(key: str, address: str, run_mark: str, dask_scheduler: Any) -> bool:
+    task = dask_scheduler.tasks.get(key)
+    if task is None or task.processing_on is None or task.processing_on.address != address:
+        return False
+
+    def lenders(worker: Any) -> int:
+        return sum(run_mark in str(other.key) for other in worker.long_running)
+
+    may_borrow = not lenders(task.processing_on)  # or two workers of its run could pass it back and forth
+
+    def is_free(worker: Any) -> bool:
+        taken = len(worker.processing) - (lenders(worker) if may_borrow else 0)
+        return worker.address != address and taken < worker.nthreads
+
+    before = task.worker_restrictions, task.host_restrictions
+    try:
+        if task.loose_restrictions:
+            task.worker_restrictions = task.host_restrictions = None
+        valid = dask_scheduler.valid_workers(task)
+        free = {worker.address for worker in (dask_scheduler.running if valid is None else valid) if is_free(worker)}
+        if free:
+            task.worker_restrictions, task.host_restrictions = free, None
+            dask_scheduler._reschedule(key, address, stimulus_id=f"reassign-{time.time()}")
+        return bool(free)
+    finally:
+        task.worker_restrictions, task.host_restrictions = before  # that worker may die
 
 
 def add_thread(worker: Any, key: str) -> None:

@@ -10,10 +10,12 @@ import os
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from distributed import Worker
 from distributed.core import Status
 
+from ..process.slots import Slots
 from ..process.thread_limits import ThreadLimits
 from . import internals
 from .board import Board
@@ -21,6 +23,7 @@ from .board import Board
 BATCH_WINDOW = 0.001  #: seconds for which messages are collected while other tasks wait, to send fewer of them
 LONG_BATCH_WINDOW, CROWD = 0.01, 16  #: the same if more than `CROWD` tasks wait for each thread
 ABOUT = "hexdag"  #: the key in the scheduler's information on a worker under which this class adds its own
+_slots = WeakKeyDictionary[Worker, Slots]()
 
 
 class LabWorker(Worker):
@@ -79,10 +82,18 @@ def take_over(dask_worker: LabWorker) -> None:
     dask_worker.take_over()
 
 
-def pause(dask_worker: Worker) -> None:
-    """Called on a worker: accept no more tasks, but finish running ones. It stays paused whatever its memory use."""
+def slots_of(worker: Worker) -> Slots:
+    """All labs on a worker share its slots."""
+    return _slots.setdefault(worker, Slots(worker.state.nthreads))
+
+
+def pause(dask_worker: Worker, why: str = "its worker is drained") -> None:
+    """Called on a worker: accept no more tasks, but finish running ones. It stays paused whatever its memory use.
+
+    Attempts that wait in place are given up, with this reason."""
     internals.stay_paused(dask_worker)
     dask_worker.status = Status.paused
+    slots_of(dask_worker).close(why)
 
 
 def executing(dask_worker: Worker) -> int:

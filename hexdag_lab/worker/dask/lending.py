@@ -38,7 +38,7 @@ class Lending:
 
     def __init__(self, topic: str, worker: Worker) -> None:
         self._topic, self._worker = topic, worker
-        self._holders: dict[str, _SlotHolder | None] = {}  # by key, those that Dask still counts; None: withdrawn
+        self._holders: dict[str, _SlotHolder | None] = {}  # by key, those that Dask still counts; None: to any
         self._lent: set[str] = set()
         self._lock = threading.Lock()
 
@@ -48,7 +48,7 @@ class Lending:
             return
         mark = run_mark(self._topic, run)
         with self._lock:
-            self._holders[key] = _SlotHolder(key.partition(mark)[0], mark)
+            self._holders.setdefault(key, _SlotHolder(key.partition(mark)[0], mark))
         self.look_soon()
 
     def look_soon(self) -> None:
@@ -67,8 +67,8 @@ class Lending:
                 del self._holders[key]
                 self._lend(key)
 
-    def give_up(self, key: str) -> None:
-        """Lend the thread of a task to any other, because its attempt is withdrawn and does not end."""
+    def lend_to_any(self, key: str) -> None:
+        """Lend the thread of a task to any other: its attempt waits for long, or is withdrawn and does not end."""
         if internals.has(internals.SHARING):
             with self._lock:
                 self._holders[key] = None

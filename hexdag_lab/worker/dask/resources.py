@@ -7,7 +7,7 @@ once. A label, such as "region:eu", has a colon. It only has to match, and no un
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 UNLIMITED = 1000.0  #: units of a capability without a number: more than a worker can use
 
@@ -15,6 +15,11 @@ UNLIMITED = 1000.0  #: units of a capability without a number: more than a worke
 def needed(requires: Iterable[str]) -> dict[str, float] | None:
     """The resources that a task requires; None if it can run on any worker."""
     return {name: 0.0 if ":" in name else 1.0 for name in sorted(requires)} or None
+
+
+def counted(requires: Iterable[str], resources: Mapping[str, float]) -> frozenset[str]:
+    """Those requirements of which a worker has only some units."""
+    return frozenset(name for name in requires if ":" not in name and resources.get(name, UNLIMITED) < UNLIMITED)
 
 
 def offered(capabilities: Iterable[str]) -> dict[str, float]:

@@ -38,7 +38,7 @@ from . import internals
 from .attempt_runner import AttemptRunner
 from .board import Trail
 from .fetching import BlobFetcher
-from .lab_worker import LabWorker, executing, is_wanted, pause
+from .lab_worker import LabWorker, executing, is_wanted, pause, slots_of
 from .outbox import Outbox
 from .unstarted import Rerun, held, hold, pending, take_back
 
@@ -86,7 +86,9 @@ def run_bundle(topic: str, payload: bytes, codes: list[bytes]) -> Outcomes:
     key, tasks, blobs_url = pickle.loads(payload)
     reporter, made = _reporter(topic, blobs_url, get_worker()), {}
     attempts = [(task.run, task.node, task.fence) for task, *_ in tasks]
-    if reporter.has_begun(tasks[0][0].run, key):
+    first, _, surroundings = tasks[0]
+    reporter.runner.prefer_free_worker(first, surroundings)  # a bundle that has begun cannot move
+    if reporter.has_begun(first.run, key):
         reporter.outbox.say(attempts[0][0], Rerun(key))
         return Outcomes({})
     pending.arrive(attempts)
@@ -105,9 +107,11 @@ def _attempt(
     surroundings: str,
     hurry: bool = True,
 ) -> AttemptOutcome:
-    with reporter.runner.seated(task, code, surroundings) as world:  # first, because its run may be paused meanwhile
+    say = partial(reporter.outbox.say, task.run)
+    # First, because its run may be paused meanwhile.
+    with reporter.runner.seated(task, code, surroundings, say, is_bundled=not hurry) as world:
         if world is None:
-            reporter.outbox.say(task.run, Lost(time.time(), task.node, task.fence, "it was withdrawn"))
+            say(Lost(time.time(), task.node, task.fence, "it was withdrawn"))
             return NOTHING
         return _seated_attempt(reporter, task, code, upstream, surroundings, hurry, world)
 
@@ -233,7 +237,7 @@ class _Reporter:
             sync(
                 self.worker.loop,
                 self.worker.plugin_add,
-                plugin=_Tasks(self.topic, self._begins, self._ended, self._changed, self.remove_fetched),
+                plugin=_Tasks(self.topic, self._begins, self._ended, self._changed, self._closes),
                 name=self._plugin,
             )
         except (AttributeError, TypeError, RuntimeError):
@@ -254,6 +258,12 @@ class _Reporter:
         if state == "released" and not is_wanted(self.worker, key):  # by the lab, or because that is gone
             self.runner.withdraw(key=key)
         self.runner.lending.look_soon()
+        if self.worker.state.total_resources:
+            self.worker.loop.add_callback(self.runner.free_capabilities)
+
+    def _closes(self) -> None:
+        slots_of(self.worker).close("its worker has stopped")  # Dask waits for their threads
+        self.remove_fetched()
 
     def remove_fetched(self) -> None:
         if isinstance(self._source, BlobFetcher):
@@ -325,7 +335,7 @@ class _Reporter:
         return "this worker accepts no more nodes, and restarts when its other tasks are done"
 
     def _restart_when_idle(self) -> None:
-        pause(self.worker)
+        pause(self.worker, "its worker restarts")
         if executing(self.worker):
             self.worker.loop.call_later(POLL_INTERVAL, self._restart_when_idle)
             return

@@ -12,6 +12,11 @@ _OWNS_THE_LOOP = frozenset({"all_tasks", "nest_asyncio", "nest_asyncio2", "run_u
 _FIX = "use an async client, or `await asyncio.to_thread(…)`"
 
 
+def is_nesting() -> bool:
+    """With nest_asyncio, any library may run the loop again from inside a step."""
+    return hasattr(asyncio, "_nest_patched")
+
+
 class Awaiting:
     """The `Caller` of the shared loop for one attempt. `log` adds a line to the node's log."""
 
@@ -29,8 +34,7 @@ class Awaiting:
         return not self.blocks()
 
     def blocks(self) -> bool:
-        # With nest_asyncio, any library may run the loop again from inside a step.
-        return self.seat.blocks or hasattr(asyncio, "_nest_patched")
+        return self.seat.blocks or is_nesting()
 
     def note_blocking(self, place: str) -> None:
         self.seat.note_blocking()

@@ -8,6 +8,9 @@ attempt that waits for the lab in the middle of a step can let the loop go on (`
 
 A step that blocks may be waiting for another attempt, which holds a lock during an `await`. So the loop *overtakes* it
 after a while, and goes on with the others. When its thread next touches the loop, it waits for its turn again.
+
+A step that waits for people or for a lock must not stall the other tasks of its own attempt either. While it keeps its
+thread, they run on *stand-ins*: further threads, which only such an attempt ever starts.
 """
 
 from __future__ import annotations
@@ -27,10 +30,11 @@ from contextvars import Context, ContextVar, copy_context
 from functools import partial, wraps
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, Protocol
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet
 
+from ...model_calls.recorder import detached
 from .seeded_states import set_aside_states
-from .stacks import frames_of, is_importing, starved, user_line
+from .stacks import frames_of, is_importing, is_taking_lock, starved, user_line
 
 POLL_INTERVAL = 0.05  #: seconds between two looks at a step that takes long
 MAX_STEP = 1.0 - POLL_INTERVAL  #: seconds after which a step blocks the loop; `time.sleep(1)` must count
@@ -41,7 +45,7 @@ OVERTAKE_AFTER = 1.5  #: seconds of blocking; SQLite waits five for a lock
 OVERTAKE_NEXT_AFTER = 0.25  #: the same, while an overtaken step is still blocked
 _LOOP_HAS_CURRENT_TASK = sys.version_info < (3, 14)  #: since then, each thread has its own
 
-TaskStep = Callable[[], object]
+TaskStep = tuple[asyncio.Task[Any], Callable[[], object]]
 _log = logging.getLogger(__name__)
 _current: ContextVar[LoopCall | None] = ContextVar("hexdag_lab_loop_call", default=None)
 
@@ -69,11 +73,22 @@ class NotBegun(Exception):
     """The shared loop has not touched an awaitable, which needs a loop of its own."""
 
 
+class _Carrier:
+    """A thread that runs steps of a call: that of the attempt, or a stand-in."""
+
+    def __init__(self, call: LoopCall, thread: threading.Thread) -> None:
+        self.call, self.thread = call, thread
+        self.steps = SimpleQueue[deque[TaskStep] | None]()  #: None: there will be no more
+        self.turn = SimpleQueue[None]()  #: it may go on with the step that it has left
+        self.overtaken_at = ""
+        self.left_task: asyncio.Task[Any] | None = None  #: what the loop has left in its name
+
+
 class _Handover(NamedTuple):
     """Steps of one call that wait in the loop's queue, as one entry."""
 
     call: LoopCall
-    steps: list[TaskStep]
+    steps: deque[TaskStep]
     handle: asyncio.Handle
 
     def takes_more(self, queue: deque[asyncio.Handle]) -> bool:
@@ -85,7 +100,7 @@ class _Loop(asyncio.SelectorEventLoop):
     _ready: deque[asyncio.Handle]
 
     def __init__(self) -> None:
-        self.overtaken: dict[int | None, LoopCall] = {}  #: by the id of their thread
+        self.overtaken: dict[int | None, _Carrier] = {}  #: by the id of their thread
         self.calls: set[LoopCall] = set()  #: those that have begun, and not ended
         self.seeded_by: LoopCall | None = None  #: whose states the global random generators have
         super().__init__()
@@ -93,19 +108,31 @@ class _Loop(asyncio.SelectorEventLoop):
         self.stalled = 0.0  #: seconds in long steps so far
         self.step_seconds = 0.0  #: of the current step, if that is a long one
         self._last: _Handover | None = None
-        threading.Thread(target=self._run, name="hexdag-loop", daemon=True).start()
+        self._is_ending = False
+        with detached():
+            threading.Thread(target=self._run, name="hexdag-loop", daemon=True).start()
+
+    def end(self) -> None:
+        """Close a private loop soon; from any thread."""
+
+        def stop() -> None:
+            self._is_ending = True
+            self.stop()
+
+        self.call_soon_threadsafe(stop)
 
     def _run(self) -> None:
-        while True:  # a node may stop the loop, or leave a callback that raises SystemExit
+        while not self._is_ending:  # a node may stop the loop, or leave a callback that raises SystemExit
             try:
                 self.run_forever()
             except BaseException as error:
                 _log.warning("a callback on the event loop of the nodes raised %r", error)
+        self.close()
 
     def wait_for_turn(self) -> None:
         """If the step of this thread has been overtaken, wait until it is the only one that runs again."""
-        if self.overtaken and (call := self.overtaken.get(threading.get_ident())) is not None:
-            call.catch_up()
+        if self.overtaken and (carrier := self.overtaken.get(threading.get_ident())) is not None:
+            carrier.call.catch_up(carrier)
 
     def __hash__(self) -> int:
         self.wait_for_turn()  # asyncio looks up the current task by its loop, also at the end of each step
@@ -123,13 +150,17 @@ class _Loop(asyncio.SelectorEventLoop):
     def call_at(  # type: ignore[override]  # as below
         self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.TimerHandle:
+        self.wait_for_turn()
         call = _current.get()
+        task = 0 if call is None else call.active_task
 
         def fire() -> None:
             # A timeout that fires in the middle of its task's step would cancel an `await` after its block.
-            if call is not None and call.is_overtaken:
+            if call is not None and call.is_overtaken(task):
                 super(_Loop, self).call_at(self.time() + POLL_INTERVAL, fire)
             elif not timer.cancelled():
+                if call is not None:
+                    call.active_task = task  # it may set the next timer
                 callback(*args)
 
         timer = super().call_at(when, fire, context=context)
@@ -144,20 +175,20 @@ class _Loop(asyncio.SelectorEventLoop):
         if context is None or not isinstance(task, asyncio.Task) or (call := context.get(_current)) is None:
             return super().call_soon(callback, *args, context=context)
         call.tasks.add(task)
-        step = partial(context.run, callback, *args)
+        step = task, partial(context.run, callback, *args)
         # A handover costs more than a short step, so steps of one call that follow each other share one.
         last = self._last
         if last is not None and last.call is call and last.takes_more(self._ready):
             last.steps.append(step)
             return last.handle
-        steps: list[TaskStep] = [step]
+        steps = deque[TaskStep]([step])
         self._last = _Handover(call, steps, super().call_soon(self._hand_over, call, steps))
         return self._last.handle
 
-    def _hand_over(self, call: LoopCall, steps: list[TaskStep]) -> None:
+    def _hand_over(self, call: LoopCall, steps: deque[TaskStep]) -> None:
         if self._last is not None and self._last.steps is steps:
             self._last = None
-        call.hand_over(partial(call.run_in_order, steps))
+        call.hand_over(steps)
 
     def run_in_executor(  # type: ignore[override]  # as above
         self, executor: Any, func: Callable[..., Any], *args: Any
@@ -194,12 +225,18 @@ def _shared_loop() -> _Loop:
 
 class LoopCall:
     """Awaits one awaitable on the shared loop, and cleans up after it as `asyncio.run` does. Create and run it on the
-    attempt's thread."""
+    attempt's thread. `is_private`: on a loop of its own instead, which is closed afterwards."""
 
-    def __init__(self, caller: Caller) -> None:
-        self._caller = caller
-        self._loop = _shared_loop()
-        self.thread = threading.current_thread()
+    def __init__(self, caller: Caller, *, is_private: bool = False) -> None:
+        self._caller, self._is_private = caller, is_private
+        self._loop = _Loop() if is_private else _shared_loop()
+        self._own = _Carrier(self, threading.current_thread())
+        self.carriers = {self._own.thread: self._own}
+        self._homes = WeakKeyDictionary[asyncio.Task[Any], _Carrier]()  # a task keeps to its thread while it can
+        self._away = set[_Carrier]()  # those that the loop has left in the middle of a step
+        self._pausing = set[_Carrier]()  # those of them for which the other tasks wait
+        self._overtaken: dict[_Carrier, int] = {}  # and those that block, with their `active_task`
+        self.active_task = 0  #: the id of the task whose step or timer runs
         self.tasks: WeakSet[asyncio.Task[Any]] = WeakSet()
         self._generators: WeakSet[AsyncGenerator[Any, Any]] = WeakSet()
         self._dropped: list[AsyncGenerator[Any, Any]] = []  # unfinished ones that nothing refers to any more
@@ -209,15 +246,11 @@ class LoopCall:
         self._value: Any = None  # not the task's result: the loop may hold a task a little longer than the call lasts
         self._context: Context | None = None
         self._exit: BaseException | None = None  # what a step has raised past its task, such as SystemExit
-        self._steps = SimpleQueue[TaskStep | None]()  # to the attempt's thread; None: it needs a loop of its own
         self._returned = SimpleQueue[None]()  # to the loop's thread: it may go on
-        self._postponed: list[TaskStep] | None = None  # while the attempt's thread is off the loop
+        self._postponed: list[deque[TaskStep]] = []
         self._first_step = threading.Lock()  # taken by the thread that decides whether the call begins
         self._has_begun = self._is_over = False
-        self.is_overtaken = False
         self._overtaking = threading.RLock()  # held while the loop decides that
-        self._overtaken_task: asyncio.Task[Any] | None = None
-        self._overtaken_at = ""
         self._seeds = caller.seeds()
         self._random_states: list[Callable[[], object]] = []  # see `set_aside_states`
         self._stalled_before, self._stalled_itself = self._loop.stalled, 0.0
@@ -230,6 +263,13 @@ class LoopCall:
         """Return the seconds for which other attempts have held up the loop since this call was made."""
         return self._loop.stalled - self._stalled_before - self._stalled_itself
 
+    def is_overtaken(self, task: int) -> bool:
+        """Whether the task with this id has to wait for a step that blocks."""
+        return any(task == own or carrier in self._pausing for carrier, own in self._overtaken.items())
+
+    def _needs_own_loop(self) -> bool:
+        return not self._is_private and self._caller.blocks()
+
     def executor(self) -> ThreadPoolExecutor | None:
         """Return the threads of this call; None once it has ended."""
         if self._is_over:
@@ -237,7 +277,7 @@ class LoopCall:
         self._executor = self._executor or ThreadPoolExecutor(thread_name_prefix="asyncio")
         return self._executor
 
-    # -- on the attempt's thread
+    # -- on the attempt's thread, or on a stand-in
 
     def start(self, awaitable: Awaitable[Any]) -> None:
         """Ask the loop to begin. `result` must follow."""
@@ -249,13 +289,14 @@ class LoopCall:
         """Run the steps of the call, and return its result. Raises `NotBegun`."""
         first = self._wait_for_first_step()
         with _keeping_default_loop(), self._as_the_loops_thread():
-            self._run_step(first)
-            if not self._is_over:
+            self._run_steps(first)
+            if not (self._is_over or self._is_private):
                 self._caller.note_waiting()
-            while not self._is_over:
-                self._run_step(self._steps.get())
+            self._carry(self._own)
         if self._executor is not None:
             self._executor.shutdown()
+        if self._is_private:
+            self._loop.end()
         main, value = self._main, self._value
         self._main = self._value = self._context = None  # connections refer to this call, and must not keep its result
         assert main is not None
@@ -266,14 +307,14 @@ class LoopCall:
             main.exception()  # or asyncio would log it
         raise self._exit
 
-    def _wait_for_first_step(self) -> TaskStep:
+    def _wait_for_first_step(self) -> deque[TaskStep]:
         while True:
             with suppress(Empty):
-                step = self._steps.get(timeout=POLL_INTERVAL)
+                step = self._own.steps.get(timeout=POLL_INTERVAL)
                 if step is None:
                     raise NotBegun
                 return step
-            gives_up = self._caller.blocks() or self._loop.step_seconds > MAX_WAIT
+            gives_up = self._needs_own_loop() or self._loop.step_seconds > MAX_WAIT
             if gives_up and self._first_step.acquire(blocking=False):
                 raise NotBegun
 
@@ -288,18 +329,28 @@ class LoopCall:
             asyncio._set_running_loop(None)
             sys.set_asyncgen_hooks(*hooks)
 
-    def _run_step(self, step: TaskStep | None) -> None:
-        assert step is not None
-        assert self._main is not None
-        step()
-        self._is_over = self._main.done()
-        if self._is_over:
+    def _stand_in(self) -> None:
+        with self._as_the_loops_thread():
+            self._carry(self.carriers[threading.current_thread()])
+
+    def _carry(self, carrier: _Carrier) -> None:
+        for steps in iter(carrier.steps.get, None):
+            self._run_steps(steps)
+
+    def _run_steps(self, steps: deque[TaskStep]) -> None:
+        self._run_in_order(steps)
+        if self._main is not None and self._main.done():
+            self._is_over = True
             self._loop.calls.discard(self)
+            for carrier in self.carriers.values():
+                carrier.steps.put(None)
         self._returned.put(None)
 
-    def run_in_order(self, steps: list[TaskStep]) -> None:
-        """Run the steps of one handover."""
-        for step in steps:
+    def _run_in_order(self, steps: deque[TaskStep]) -> None:
+        """Run the steps of one handover. If the loop leaves one of them, it takes the rest."""
+        while steps:
+            task, step = steps.popleft()
+            self.active_task = id(task)
             try:
                 self._take_generators()
                 step()
@@ -320,37 +371,45 @@ class LoopCall:
         while self._random_states:
             self._random_states.pop()()
 
-    def catch_up(self) -> None:
+    def catch_up(self, carrier: _Carrier) -> None:
         """Wait until the loop takes up an overtaken step again."""
         with self._overtaking:
-            if self._loop.overtaken.pop(self.thread.ident, None) is None:
+            if self._loop.overtaken.pop(carrier.thread.ident, None) is None:
                 return
-        self._loop.call_first(self._come_back)  # what the step has just read of a queue or a lock must stay true
-        self._steps.get()
-        self.is_overtaken = False
-        task, self._overtaken_task = self._overtaken_task, None
+        # What the step has just read of a queue or a lock must stay true.
+        self._loop.call_first(partial(self._come_back, carrier))
+        carrier.turn.get()
+        self.active_task = self._overtaken.pop(carrier)
+        task, carrier.left_task = carrier.left_task, None
         if task is not None:
             asyncio._enter_task(self._loop, task)
         self._take_generators()
 
     @contextmanager
-    def away(self) -> Iterator[None]:
-        """Interrupt the current step, and let the loop run the tasks of other attempts."""
+    def away(self, *, pauses_tasks: bool) -> Iterator[None]:
+        """Interrupt the current step, and let the loop go on."""
         self._loop.wait_for_turn()
+        carrier = self.carriers[threading.current_thread()]
         task = asyncio.current_task()
         assert task is not None
         asyncio._leave_task(self._loop, task)
         asyncio._set_running_loop(None)
-        self._postponed = []
+        self._leave(carrier, pauses_tasks=pauses_tasks)
         self._returned.put(None)
         try:
             yield
         finally:
-            self._loop.call_soon_threadsafe(self._come_back)
-            self._steps.get()
+            self._loop.call_soon_threadsafe(self._come_back, carrier)
+            carrier.turn.get()
+            self.active_task = id(task)
             asyncio._set_running_loop(self._loop)
             asyncio._enter_task(self._loop, task)
             self._take_generators()
+
+    def _leave(self, carrier: _Carrier, *, pauses_tasks: bool) -> None:
+        self._away.add(carrier)
+        if pauses_tasks:
+            self._pausing.add(carrier)
 
     # -- as tasks
 
@@ -394,32 +453,56 @@ class LoopCall:
         if self._main is not None:
             self._main.cancel()
 
-    def hand_over(self, step: TaskStep) -> None:
-        """Have the attempt's thread run a step, and wait for it."""
+    def hand_over(self, steps: deque[TaskStep]) -> None:
+        """Have the attempt's threads run some steps, and wait for them."""
         if not self._has_begun and not self._is_over:
             self._decide()
-        if self._is_over or threading.current_thread() is self.thread:  # the latter in a loop inside a step
-            step()
-        elif self._postponed is not None:
-            self._postponed.append(step)
-        else:
-            self._steps.put(step)
-            self._wait_for_step()
+        while steps:
+            if self._is_over or threading.current_thread() in self.carriers:  # the latter in a loop inside a step
+                self._run_in_order(steps)
+            elif self._pausing:
+                self._postponed.append(steps)
+                return
+            elif self._away or len(self.carriers) > 1:
+                task, step = steps.popleft()
+                self._run_on(self._carrier_for(task), deque([(task, step)]))
+            else:
+                self._run_on(self._own, steps)
+
+    def _run_on(self, carrier: _Carrier, steps: deque[TaskStep]) -> None:
+        carrier.steps.put(steps)
+        self._wait_for_step(carrier)
+
+    def _carrier_for(self, task: asyncio.Task[Any]) -> _Carrier:
+        home = self._homes.get(task, self._own)
+        if home not in self._away:
+            return home
+        free = (carrier for carrier in self.carriers.values() if carrier not in self._away)
+        self._homes[task] = next(free, None) or self._start_stand_in()
+        return self._homes[task]
+
+    def _start_stand_in(self) -> _Carrier:
+        thread = threading.Thread(target=self._stand_in, name="hexdag-stand-in", daemon=True)
+        carrier = self.carriers[thread] = _Carrier(self, thread)
+        Context().run(thread.start)  # it works for all items
+        return carrier
 
     def _decide(self) -> None:
-        self._has_begun = self._first_step.acquire(blocking=False) and not self._caller.blocks()
+        self._has_begun = self._first_step.acquire(blocking=False) and not self._needs_own_loop()
         if self._has_begun:
             self._loop.calls.add(self)
         else:
             self._is_over = True
-            self._steps.put(None)
+            self._own.steps.put(None)
 
-    def _come_back(self) -> None:
-        postponed, self._postponed = self._postponed or [], None
-        self._steps.put(None)
-        self._wait_for_step()
-        for step in postponed:
-            self.hand_over(step)
+    def _come_back(self, carrier: _Carrier) -> None:
+        postponed, self._postponed = self._postponed, []
+        self._away.discard(carrier)
+        self._pausing.discard(carrier)
+        carrier.turn.put(None)
+        self._wait_for_step(carrier)
+        for steps in postponed:
+            self.hand_over(steps)
 
     def _is_back(self) -> bool:
         try:
@@ -428,29 +511,29 @@ class LoopCall:
             return False
         return True
 
-    def _wait_for_step(self) -> None:
+    def _wait_for_step(self, carrier: _Carrier) -> None:
         if not self._is_back():
-            self._watch_long_step()
+            self._watch_long_step(carrier)
 
-    def _watch_long_step(self) -> None:
+    def _watch_long_step(self, carrier: _Carrier) -> None:
         """Wait for a step, and tell the caller if it blocks. Imports and a busy machine are not its fault."""
-        blocked, is_told, is_back = POLL_INTERVAL, False, False
+        blocked, is_told, is_back = POLL_INTERVAL, self._is_private, False
         self._count_stall(POLL_INTERVAL)
         while not is_back:
-            frames = frames_of(self.thread)
+            frames = frames_of(carrier.thread)
             began = time.monotonic()
-            starved_before = starved(self.thread)
+            starved_before = starved(carrier.thread)
             place = user_line(frames)
             is_back = self._is_back()
             seconds = time.monotonic() - began
             self._count_stall(seconds)
             if not is_importing(frames):
-                blocked += min(seconds, MAX_SAMPLE) - (starved(self.thread) - starved_before)
+                blocked += min(seconds, MAX_SAMPLE) - (starved(carrier.thread) - starved_before)
             if blocked >= MAX_STEP and not is_told:
                 is_told = True
                 with suppress(Exception):  # as on a worker that shuts down; the loop must go on waiting
                     self._caller.note_blocking(place)
-            if not is_back and blocked >= self._patience(place) and self._overtake(place):
+            if not is_back and blocked >= self._patience(place) and self._overtake(carrier, place):
                 with suppress(Exception):
                     self._caller.note_overtaken(place)
                 break
@@ -458,27 +541,29 @@ class LoopCall:
 
     def _patience(self, place: str) -> float:
         """Return the seconds for which a step may block. Many may queue for one lock, and its holder behind them."""
-        places = {call._overtaken_at for call in self._loop.overtaken.copy().values()}
+        places = {carrier.overtaken_at for carrier in self._loop.overtaken.copy().values()}
         if not places:
             return OVERTAKE_AFTER
         return 0.0 if place and place in places else OVERTAKE_NEXT_AFTER
 
-    def _overtake(self, place: str) -> bool:
-        """Stop waiting for the current step, if that is safe and helps another call. Returns whether it has."""
-        if len(self._loop.calls) == 1:
+    def _overtake(self, carrier: _Carrier, place: str) -> bool:
+        """Stop waiting for the current step, if that is safe and helps another one. Returns whether it has."""
+        # Code that is merely slow may rely on it that the other tasks of its attempt stand still.
+        may_need_own_tasks = bool(self._away) or is_taking_lock(frames_of(carrier.thread))
+        if len(self._loop.calls) == 1 and not may_need_own_tasks:
             return False
         with self._overtaking:
             # In this order: the thread either meets the mark, or is seen in the code of the loop.
-            self._loop.overtaken[self.thread.ident] = self
-            if not _is_outside_the_loops_code(self.thread):
-                del self._loop.overtaken[self.thread.ident]
+            self._loop.overtaken[carrier.thread.ident] = carrier
+            if not _is_outside_the_loops_code(carrier.thread):
+                del self._loop.overtaken[carrier.thread.ident]
                 return False
-            self.is_overtaken = True
-            self._overtaken_at = place
-            self._postponed = []
+            self._overtaken[carrier] = self.active_task
+            carrier.overtaken_at = place
+            self._leave(carrier, pauses_tasks=not may_need_own_tasks)
             if _LOOP_HAS_CURRENT_TASK and (task := asyncio.current_task()) is not None:
                 asyncio._leave_task(self._loop, task)
-                self._overtaken_task = task
+                carrier.left_task = task
         return True
 
     def _count_stall(self, seconds: float) -> None:
@@ -519,12 +604,12 @@ async def _all_of(tasks: Iterable[asyncio.Task[Any]]) -> None:
 
 
 @contextmanager
-def off_the_loop() -> Iterator[None]:
+def off_the_loop(*, pauses_tasks: bool = True) -> Iterator[None]:
     """Wait for something without `await`, and yet stall no other attempt. The attempt's own tasks pause, as they
-    would on a loop of its own. Outside of a step, this does nothing."""
+    would on a loop of its own, or else go on on stand-ins. Outside of a step, this does nothing."""
     call = _current.get()
-    if call is None or call.thread is not threading.current_thread() or asyncio._get_running_loop() is None:
+    if call is None or threading.current_thread() not in call.carriers or asyncio._get_running_loop() is None:
         yield
         return
-    with call.away():
+    with call.away(pauses_tasks=pauses_tasks):
         yield

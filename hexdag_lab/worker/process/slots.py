@@ -1,8 +1,11 @@
-"""`Slots`: lets the async attempts of one run share a slot of a worker.
+"""`Slots`: lets the attempts of one run that await, or wait in place, share a slot of a worker.
 
 A pool starts an attempt when one of its threads is free. An attempt that awaits lends its thread's place to the pool,
 which then starts more attempts than it has slots. So each takes a `SlotClaim` first: one that is async joins the slot
 of its run, and any other waits until a whole slot is free.
+
+The attempts of a run that wait for people or money keep one slot between them, which that run may use meanwhile.
+Another run would change their folder and environment, so they are given up before it gets the slot.
 """
 
 from __future__ import annotations
@@ -11,13 +14,14 @@ import threading
 from collections.abc import Callable, Hashable
 from contextvars import Context
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from ...core.dag.node import DIGEST
 from ...core.runs.attempt import Task
 
 MAX_SHARING = 64  #: attempts in one slot
 POLL_INTERVAL = 0.25  #: seconds between two checks whether an attempt should go on waiting for a slot
+NEEDED = "its slot is needed for another run, or for other settings"
 
 # What attempts have shown of their functions, by `function_of`.
 _awaiting: set[str] = set()  # it returns an awaitable, although it is no `async def`
@@ -41,6 +45,16 @@ class CodeHabits(NamedTuple):
     lists_all_tasks: bool = False
 
 
+class Waiter(Protocol):
+    """An attempt whose work all waits."""
+
+    def why_keeps_slot(self) -> str:
+        """Say why it cannot be given up; empty if it can."""
+
+    def give_up(self, why: str) -> bool:
+        """Have it end soon, with its requests open. Return whether it will."""
+
+
 @dataclass(eq=False, slots=True)
 class SlotClaim:
     """The place of one attempt on a worker.
@@ -51,6 +65,8 @@ class SlotClaim:
         run: Equal for attempts that may share a slot.
         slots: Those of its worker; None outside of a pool.
         lend: Tells the pool that it may start another attempt in place of this one.
+        leave_pool: The same, whatever that attempt is. `has_left_pool`: the pool no longer counts this one.
+        scarce: The counted capabilities that it holds.
         is_freed: Whether it has given up its place.
         habits: Searches its code, once that is loaded.
         warning: What the user is told if it fails, because sharing may be the cause.
@@ -61,6 +77,9 @@ class SlotClaim:
     run: Hashable = None
     slots: Slots | None = None
     lend: Callable[[], None] = lambda: None
+    leave_pool: Callable[[], None] = lambda: None
+    has_left_pool: bool = False
+    scarce: frozenset[str] = frozenset()
     is_freed: bool = False
     habits: Callable[[], CodeHabits] = CodeHabits
     warning: str = ""
@@ -97,17 +116,31 @@ class Slots:
         self._count = count
         self._whole: set[SlotClaim] = set()
         self._shared: dict[Hashable, set[SlotClaim]] = {}  # by run
+        self._waiting: dict[Hashable, dict[SlotClaim, Waiter]] = {}  # by run, the oldest first
+        self._uncounted: set[SlotClaim] = set()  # those that have left the pool
+        self._why_closing = ""
         self._changed = threading.Condition()
 
-    def take(self, seat: SlotClaim, stops_waiting: Callable[[], bool]) -> None:
-        """Wait until there is room for an attempt, or until `stops_waiting`. Call `free` afterwards in either case."""
-        while True:
+    def take(
+        self, seat: SlotClaim, stops_waiting: Callable[[], bool], explain: Callable[[str], None] = lambda why: None
+    ) -> None:
+        """Wait until there is room for an attempt, or until `stops_waiting`. Call `free` afterwards in either case.
+
+        `explain` gets the reason if the wait may take days, and an empty one when that is over."""
+        with self._changed:
+            if seat.has_left_pool:
+                self._uncounted.add(seat)
+            if self._admit(seat):
+                return
+        explained = ""
+        while not stops_waiting():
             with self._changed:
                 if self._admit(seat):
                     return
-            if stops_waiting():
-                break
-            with self._changed:
+                if (why := self._make_room()) != explained:
+                    explained = why
+                    explain(why)
+                    self._leave_pool(seat)  # the run that keeps the slot must still be able to use it
                 if self._changed.wait_for(lambda: self._admit(seat), POLL_INTERVAL):
                     return
         with self._changed:
@@ -116,16 +149,77 @@ class Slots:
     def _admit(self, seat: SlotClaim) -> bool:
         if seat.run in self._shared and seat.may_share and self.join(seat):
             return True
-        # Without a shared slot, the pool's own count holds: it knows of nodes that have left theirs to wait for Dask.
-        if self._shared and len(self._whole) + len(self._shared) >= self._count:
+        # Otherwise the pool's own count holds: it knows of nodes that have left their slots to wait for Dask.
+        if (self._shared or self._uncounted) and not self._has_room(seat.run):
             return False
         self._whole.add(seat)
         return True
 
+    def _has_room(self, run: Hashable) -> bool:
+        idle = self._idle_runs()
+        return run in idle or len(self._whole) + len(self._shared) + len(idle) < self._count
+
+    def _idle_runs(self) -> list[Hashable]:
+        """Return the runs that have a slot in which nothing works."""
+        working = {seat.run for seat in self._whole}.union(self._shared)
+        return [run for run in self._waiting if run not in working]
+
+    def only_seems_free(self, run: Hashable) -> bool:
+        """Return whether a run has no room here, because of attempts that the pool no longer counts."""
+        with self._changed:
+            return bool(self._uncounted) and not self._has_room(run)
+
+    def _make_room(self) -> str:
+        """Give up the run that has waited longest. Return the reason if all idle ones keep their slots."""
+        why = ""
+        for run in self._idle_runs():
+            waiters = self._waiting[run].values()
+            why = max(waiter.why_keeps_slot() for waiter in waiters)
+            if not why:
+                for waiter in waiters:
+                    waiter.give_up(NEEDED)
+                break
+        return why
+
+    def _leave_pool(self, seat: SlotClaim) -> None:
+        seat.has_left_pool = True
+        self._uncounted.add(seat)
+        Context().run(seat.leave_pool)
+
+    def note_idle(self, seat: SlotClaim, waiter: Waiter) -> None:
+        """All work of an attempt waits."""
+        with self._changed:
+            if seat.is_freed:
+                return
+            self._remove(seat)
+            self._waiting.setdefault(seat.run, {})[seat] = waiter
+            self._leave_pool(seat)
+        if self._why_closing:
+            waiter.give_up(self._why_closing)
+
+    def note_busy(self, seat: SlotClaim) -> None:
+        """An attempt goes on at once, also beside one that has borrowed its slot, which may need a lock of it."""
+        with self._changed:
+            if seat.is_freed:
+                return
+            self._remove(seat)
+            if not (seat.may_share and self.join(seat)):
+                self._whole.add(seat)
+
+    def waiters(self) -> dict[SlotClaim, Waiter]:
+        with self._changed:
+            return {seat: waiter for of_run in self._waiting.values() for seat, waiter in of_run.items()}
+
+    def close(self, why: str) -> None:
+        """Give up the attempts that wait, now and from now on."""
+        self._why_closing = self._why_closing or why
+        for waiter in self.waiters().values():
+            waiter.give_up(self._why_closing)
+
     def join(self, seat: SlotClaim) -> bool:
         """Move an attempt into the slot that its run shares. Returns False if that is full."""
         with self._changed:
-            if seat.is_freed:
+            if seat.is_freed or seat in self._waiting.get(seat.run, ()):
                 return False
             sharing = self._shared.setdefault(seat.run, set())
             if seat not in sharing and len(sharing) >= MAX_SHARING:
@@ -143,10 +237,17 @@ class Slots:
         """Give up the place of an attempt, if it still has one."""
         with self._changed:
             seat.is_freed = True
-            self._whole.discard(seat)
-            sharing = self._shared.get(seat.run)
-            if sharing is not None:
-                sharing.discard(seat)
-                if not sharing:
-                    del self._shared[seat.run]
-            self._changed.notify_all()
+            self._uncounted.discard(seat)
+            self._remove(seat)
+
+    def _remove(self, seat: SlotClaim) -> None:
+        self._whole.discard(seat)
+        if (sharing := self._shared.get(seat.run)) is not None:
+            sharing.discard(seat)
+            if not sharing:
+                del self._shared[seat.run]
+        if (waiting := self._waiting.get(seat.run)) is not None:
+            waiting.pop(seat, None)
+            if not waiting:
+                del self._waiting[seat.run]
+        self._changed.notify_all()

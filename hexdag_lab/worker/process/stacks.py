@@ -15,6 +15,7 @@ from ...core.dag.code.own_code import is_library_file
 
 _PACKAGE = str(Path(__file__).parents[2])
 _OF_WITH = ("__enter__", "__exit__", "__aenter__", "__aexit__")  #: an error in the first would leave a lock held
+_LOCKING = ("acquire", "__enter__")
 
 
 def frames_of(thread: threading.Thread) -> list[FrameType]:
@@ -30,6 +31,19 @@ def is_importing(frames: list[FrameType]) -> bool:
 def is_cleaning_up(frames: list[FrameType]) -> bool:
     """Return whether a stack is inside a `finally`, or at the start or the end of a `with`."""
     return any(frame.f_code.co_name in _OF_WITH or frame.f_lineno in finally_lines(frame.f_code) for frame in frames)
+
+
+def is_taking_lock(frames: list[FrameType]) -> bool:
+    """Return whether a stack is at the start of a `with`, or in an `acquire`, as of a lock or a semaphore."""
+    if not frames:
+        return False
+    frame = frames[0]
+    if frame.f_code.co_filename == threading.__file__:  # every other wait is made of a lock too
+        return any(each.f_code.co_name in _LOCKING for each in frames[:2])
+    # A lock is written in C, and has no frame.
+    done = [each for each in dis.get_instructions(frame.f_code) if each.offset <= frame.f_lasti]
+    in_line = [each for each in done if each.positions and each.positions.lineno == frame.f_lineno]
+    return any(each.opname in ("BEFORE_WITH", "LOAD_SPECIAL") or each.argval == "acquire" for each in in_line)
 
 
 @lru_cache(maxsize=256)

@@ -21,7 +21,7 @@ from itertools import takewhile
 from types import FrameType
 from typing import Any
 
-from .awaiting import Awaiting
+from .awaiting import Awaiting, is_nesting
 from .shared_loop import LoopCall, NotBegun
 from .stacks import frames_of, is_cleaning_up, is_importing
 
@@ -66,21 +66,22 @@ class RunningCall:
         if self._is_stopped:
             raise Stopped
 
-    def result(self, value: Any, *, of_node: bool = False) -> Any:
+    def result(self, value: Any, *, of_node: bool = False, of_map: bool = False) -> Any:
         """The result of a function; an awaitable is awaited. `of_node`: the node's own function has returned it.
+        `of_map`: it runs the items of a map, which need stand-ins also on a loop of their own.
 
         While it waits, the attempt shares its slot if the node's function is async: see `SlotClaim.may_share`."""
         if not inspect.isawaitable(value):
             return value
         self._coroutine_frame = getattr(value, "cr_frame", None)
         try:
-            return self._awaited(value, of_node)
+            return self._awaited(value, of_node, of_map)
         finally:
             self._cancel = self._on_shared_loop = self._coroutine_frame = None
             if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
                 value.close()  # it was stopped before its first line, and would warn of that
 
-    def _awaited(self, awaitable: Awaitable[Any], of_node: bool) -> Any:
+    def _awaited(self, awaitable: Awaitable[Any], of_node: bool, of_map: bool) -> Any:
         awaiting = self._awaiting
         if awaiting is not None:
             if of_node:
@@ -89,6 +90,8 @@ class RunningCall:
                 with suppress(NotBegun):
                     return self._await_on_shared_loop(awaitable, LoopCall(awaiting))
             awaiting.note_own_loop()
+            if of_map and not is_nesting():
+                return self._await_on_shared_loop(awaitable, LoopCall(awaiting, is_private=True))
         return asyncio.run(self._await_on_own_loop(awaitable))
 
     def _await_on_shared_loop(self, awaitable: Awaitable[Any], call: LoopCall) -> Any:

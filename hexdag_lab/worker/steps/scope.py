@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import secrets
+import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -25,7 +27,8 @@ from ...pickling.pickler import Classes
 from ..process.withdrawal import Withdrawal
 from ..safepoint import Displaced
 from .tool_code import ToolCode
-from .waiting import wait_in_place
+
+MAX_UNWINDING = 10.0  #: seconds that the end of a stopped attempt waits for its threads
 
 
 class Suspend(BaseException):
@@ -64,6 +67,7 @@ class AttemptSteps:
         is_own_code: Tells whether an exception from here would reach the node's function.
         gone_items: As in `StepIntent`.
         signal: What the attempt ends with, whatever its code makes of it.
+        waiting_threads: Those that wait in place, or did when the signal came; none of a pool, which never end.
     """
 
     task: Task
@@ -79,6 +83,7 @@ class AttemptSteps:
     has_used_dry_run: bool = False
     signal: Suspend | Displaced | None = None
     tool_codes: dict[tuple[str, object], ToolCode] = field(default_factory=dict)
+    waiting_threads: set[threading.Thread] = field(default_factory=set)
     pid: int = field(default_factory=os.getpid)
 
     @property
@@ -94,11 +99,16 @@ class AttemptSteps:
         """Those of the environment, which no record of a call may show."""
         return secrets_among(os.environ)
 
+    def why_keeps_slot(self) -> str:
+        """To give up a wait inside an action would leave that half done."""
+        parked = [] if self.calls is None else list(self.calls.waits.parked.values())
+        if any(ticket.activity.is_in_action for ticket in parked):
+            return f"{self.task.node} of run {self.task.run} waits inside an action, and keeps its slot"
+        return ""
+
     def give_up(self, why: str) -> bool:
         """End the attempt if all its work waits, and none of it inside an action. Return whether it ends."""
-        if self.calls is None or not self.calls.waits.is_idle:
-            return False
-        if any(ticket.activity.is_in_action for ticket in list(self.calls.waits.parked.values())):
+        if self.calls is None or not self.calls.waits.is_idle or self.why_keeps_slot():
             return False
         self.end_with(Suspend("", gave_up=why), why)
         return True
@@ -119,6 +129,14 @@ class AttemptSteps:
         self.calls.stop(why)
         if self.withdrawal is not None and (is_idle or not self.task.effects):
             self.withdrawal.interrupt()  # a background task would swallow the signal, and the node would hang
+
+    def join_waiting_threads(self) -> None:
+        """After a signal, their `finally` blocks must run before another run has the folder."""
+        if self.signal is None:
+            return
+        end = time.monotonic() + MAX_UNWINDING
+        for thread in self.waiting_threads.copy() - {threading.current_thread()}:
+            thread.join(max(0.0, end - time.monotonic()))
 
     def uninterrupted(self) -> AbstractContextManager[None]:
         return nullcontext() if self.withdrawal is None else self.withdrawal.postponed()
@@ -229,7 +247,7 @@ class StepScope:
         assert calls is not None
         assert calls.place is not None
         intent = StepIntent(secrets.token_hex(16), calls.place, is_private=self.attempt.is_private, **fields)
-        ticket = StepTicket(calls, intent, Decision(wait_in_place), withheld or intent.arguments)
+        ticket = StepTicket(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
         calls.attempt.put(ticket)
         return ticket
 

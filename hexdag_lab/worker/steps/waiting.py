@@ -2,17 +2,56 @@
 
 from __future__ import annotations
 
+import threading
+from collections.abc import Iterator
 from concurrent import futures
 from concurrent.futures import Future
+from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Any
 
+from ..process.jobs import current_jobs
 from ..process.shared_loop import off_the_loop
+from ..process.task_cancels import watching_cancels
+from .scope import Suspend, current_scope
 
 POLL_INTERVAL = 0.25  #: seconds; a thread that waits without end cannot be interrupted
 
 
 def wait_in_place(decision: Future[Any]) -> None:
-    """Block until a step is decided. If this raises, the step is abandoned."""
-    with off_the_loop():
-        while not decision.done():
-            futures.wait([decision], POLL_INTERVAL)
+    """Block until a step is decided, and let other tasks and jobs go on. Raises if the caller has gone meanwhile."""
+    jobs = current_jobs()
+    holds_up_exit = bool(jobs) or not threading.current_thread().daemon
+    with watching_cancels() as raise_if_cancelled, nullcontext() if jobs else _as_waiting_thread():
+        with off_the_loop(pauses_tasks=False), ExitStack() as lent:
+            for job in jobs:
+                lent.enter_context(job.lending_thread())
+            while not futures.wait([decision], POLL_INTERVAL).done:
+                raise_if_cancelled()
+                for job in jobs:
+                    job.raise_if_abandoned()
+                if holds_up_exit:
+                    _give_up_at_exit()
+            for job in jobs:
+                job.confirm_caller()
+        raise_if_cancelled()
+
+
+@contextmanager
+def _as_waiting_thread() -> Iterator[None]:
+    scope, thread = current_scope(), threading.current_thread()
+    if scope is not None:
+        scope.attempt.waiting_threads.add(thread)
+    try:
+        yield
+    finally:
+        if scope is not None and scope.attempt.signal is None:
+            scope.attempt.waiting_threads.discard(thread)
+
+
+def _give_up_at_exit() -> None:
+    """Python joins the threads of all pools before `atexit` closes a lab."""
+    if getattr(threading, "_SHUTTING_DOWN", False) and (scope := current_scope()) is not None:
+        why = "its process has ended"
+        signal = Suspend("", gave_up=why)
+        scope.attempt.end_with(signal, why)
+        raise signal

@@ -93,7 +93,7 @@ def unbegun(step: Step, m: ms.Unbegun) -> None:
         return
     nodes = (m.node, *step.submitted_below([m.node]))
     step.recall(nodes)
-    step.emit(ev.AttemptsWithdrawn, nodes=nodes, why="the run was paused before it began")
+    step.emit(ev.AttemptsWithdrawn, nodes=nodes, why=m.why)
 
 
 # -- safe points

@@ -13,6 +13,7 @@ StepEvent = (
     | ev.ActionsReleased
     | ev.NodeParked
     | ev.NodeUnparked
+    | ev.SlotAwaited
 )
 
 
@@ -29,6 +30,10 @@ def about_step(event: StepEvent) -> str:
             return f"{event.by} lets {event.node} act, although it may repeat earlier work"
         case ev.NodeParked() if event.gave_up:
             return f"{event.node} has given up its attempt, because {event.gave_up}; its requests stay open"
+        case ev.NodeParked() if event.in_action:
+            return f"{event.node} waits in place inside the action {event.in_action}, and keeps its slot"
+        case ev.SlotAwaited() if event.why:
+            return f"{event.node} waits for a free worker: {event.why}"
         case ev.NodeParked():
             return f"{event.node} waits in place"
         case ev.NodeUnparked():

@@ -105,6 +105,9 @@ def _held_up(state: RunState, node: str, rec: NodeRecord) -> str | None:
         return _no_worker(state, spec.requires)
     if rec.unmet:
         return _upstream(state, node)
+    fence, why_no_slot = state.steps.without_slot.get(node, (0, ""))
+    if rec.submitted and fence == rec.fence and why_no_slot:
+        return f"waits for a free worker: {why_no_slot}; decide its request, or add a worker"
     if rec.submitted:
         return None if state.slots else "there are no workers yet"
     if state.schedule == "waves" and state.dag.level(node) > (wave := current_wave(state)):

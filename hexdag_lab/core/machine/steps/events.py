@@ -79,11 +79,23 @@ class NodeParked(Event):
 
     Attributes:
         gave_up: Why its attempt has ended; empty if that waits in place.
+        in_action: The action inside which it waits, and for which it keeps its slot.
     """
 
     node: str
     version: int
     gave_up: str = ""
+    in_action: str = ""
+
+
+@record
+class SlotAwaited(Event):
+    """An attempt cannot begin, because one that waits keeps the slot. `why` is empty when that is over."""
+
+    node: str
+    version: int
+    fence: int
+    why: str
 
 
 @record

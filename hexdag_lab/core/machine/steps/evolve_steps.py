@@ -205,6 +205,11 @@ def _node_unparked(state: RunState, e: ev.NodeUnparked) -> RunState:
     return recounted(state, with_downs(state.dag, [e.node]))
 
 
+def _slot_awaited(state: RunState, e: ev.SlotAwaited) -> RunState:
+    without_slot = state.steps.without_slot.updated({e.node: (e.fence, e.why)})
+    return state._replace(steps=state.steps._replace(without_slot=without_slot))
+
+
 def without_ended_waits(state: RunState) -> RunState:
     """Return the state in which only those nodes are listed as waiting that still do. Many events end a wait."""
 
@@ -226,6 +231,7 @@ STEPS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.ActionsReleased: _actions_released,
     ev.NodeParked: _node_parked,
     ev.NodeUnparked: _node_unparked,
+    ev.SlotAwaited: _slot_awaited,
 }
 
 

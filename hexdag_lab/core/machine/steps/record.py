@@ -157,6 +157,7 @@ class StepRecord(NamedTuple):
         parked: The nodes whose attempts wait in place, and do nothing else.
         given_up: The nodes that wait without an attempt, until any of their requests is decided.
         latest_actions: The digests of its latest actions. `earlier_actions` has those of other runs, with the run.
+        without_slot: By node, the fence of an attempt that has found no slot, and why.
     """
 
     entries: Overlay[StepEntry] = Overlay({})
@@ -168,6 +169,7 @@ class StepRecord(NamedTuple):
     given_up: frozenset[str] = frozenset()
     latest_actions: tuple[str, ...] = ()
     earlier_actions: FrozenDict[str] = FrozenDict()
+    without_slot: FrozenDict[tuple[int, str]] = FrozenDict()
 
     def of_node(self, node: str) -> NodeSteps:
         return self.nodes.get(node, NEW_NODE)

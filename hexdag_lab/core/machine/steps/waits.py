@@ -82,7 +82,13 @@ def note_idle(step: Step, node: str, *, is_idle: bool) -> None:
         move_now(step, node, state.moves[node].to, "while it waits")
         return
     step.take_back_below(node, f"upstream {node} waits for a decision")
-    step.emit(ev.NodeParked, node=node, version=state.version)
+    actions = (state.steps.entries[id_].intent.name for id_, actor in state.steps.running.items() if actor == node)
+    step.emit(ev.NodeParked, node=node, version=state.version, in_action=min(actions, default=""))
+
+
+def note_slot_kept(step: Step, m: ms.SlotKept) -> None:
+    if step.current(m) is not None:
+        step.emit(ev.SlotAwaited, node=m.node, version=step.state.version, fence=m.fence, why=m.why)
 
 
 def _has_to_wait(state: RunState, node: str) -> bool:

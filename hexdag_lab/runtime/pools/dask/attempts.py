@@ -59,6 +59,7 @@ class DaskTask:
     needed: int  #: how many of its attempts are needed
     below: list[AttemptId] = field(default_factory=list)  #: attempts that use results of this bundle
     heard: float | None = None  #: time of the last report of a started bundle, on the monotonic clock
+    waits: bool = False  #: whether an attempt of this bundle has waited in place
 
 
 @dataclass(slots=True, eq=False)
@@ -318,6 +319,14 @@ class Attempts:
             if bundle.heard is not None and now - bundle.heard > STUCK_AFTER:
                 bundle.heard = None
                 yield self.in_bundles(bundle.attempts)
+
+    def begins_to_wait(self, attempt: AttemptId) -> DaskTask | None:
+        """An attempt waits in place. Returns its bundle, if it is the first of one that does."""
+        bundle = self._bundle(attempt)
+        if bundle is None or bundle.waits:
+            return None
+        bundle.waits = True
+        return bundle
 
     def taken_out(self, attempts: Iterable[AttemptId]) -> list[Task]:
         """Remove attempts that were cancelled before their start from their bundles. Returns the tasks that are still

@@ -23,6 +23,7 @@ from ....core.dag.changeset import Changeset
 from ....core.dag.dag import Dag
 from ....core.machine.effects import Answer
 from ....core.machine.messages import (
+    CallsReported,
     Failed,
     Lost,
     Message,
@@ -50,7 +51,7 @@ from ....worker.versions import VersionWanted
 from ...thread import cancelled, set_within
 from ..local.libraries import FIRST_WORKER
 from ..priority import Priorities
-from .attempts import AttemptRecord, Attempts
+from .attempts import AttemptRecord, Attempts, DaskTask
 from .blob_sender import BlobSender
 from .connection import DaskConnection
 from .tasks import Bundler, PoolSurroundings, TaskBuilder
@@ -338,6 +339,10 @@ class DaskPool:
         elif isinstance(message, ResultKept):
             self._holders.note(message.result, self._attempts.had((run, message.node, message.fence)))
             self._put(run, message)
+        elif isinstance(message, CallsReported) and message.report.steps.is_idle:
+            self._put(run, message)
+            if (bundle := self._attempts.begins_to_wait((run, message.node, message.fence))) is not None:
+                self._commands.begin(self._bypass_bundle(bundle))
         else:
             self._connection.echo()  # the node may have printed something
             self._put(run, message)
@@ -475,6 +480,14 @@ class DaskPool:
         if tasks:
             _log.info("submitting %s attempts again, because another one in their bundle is slow", len(tasks))
             await self.submit(tasks, self._read_code)
+
+    async def _bypass_bundle(self, bundle: DaskTask) -> None:
+        """A bundle may not end for days. Have all that Dask would start only then submitted again."""
+        await self._split_bundle(self._attempts.in_bundles(bundle.attempts))
+        for attempt in bundle.below:
+            if attempt in self._attempts.needed and not self._attempts.has_begun(attempt):
+                run, node, fence = attempt
+                self._put(run, Unbegun(time.time(), node, fence, "an upstream shares its task with a node that waits"))
 
     def _has_study(self) -> bool:
         runs = {run for run, _, _ in self._attempts.needed}
