@@ -16,6 +16,7 @@ from contextlib import suppress
 from functools import cache
 from hashlib import sha256
 from pathlib import Path
+from types import MethodType
 from typing import Any, Literal
 from uuid import uuid4
 from weakref import WeakKeyDictionary, WeakValueDictionary
@@ -27,6 +28,7 @@ if sys.platform != "win32":
     import fcntl
 
 POLL_INTERVAL = 0.01  #: seconds between two tries for a place that other processes hold
+_KINDS = (asyncio.Semaphore, asyncio.BoundedSemaphore, asyncio.Lock)
 
 _lock = threading.RLock()
 _invented_names: WeakKeyDictionary[Any, str] = WeakKeyDictionary()
@@ -35,7 +37,9 @@ _shared: WeakValueDictionary[tuple[str, str, str, int], _Limiter] = WeakValueDic
 
 def reduced(value: Any) -> tuple[Any, ...] | None:
     """Return how to pickle a semaphore or lock of asyncio; None for any other value."""
-    if type(value) not in (asyncio.Semaphore, asyncio.BoundedSemaphore, asyncio.Lock):
+    if type(value) is MethodType and type(value.__self__) in _KINDS:  # a Condition or Barrier keeps those of its lock
+        return getattr, (value.__self__, value.__name__)
+    if type(value) not in _KINDS:
         return None
     name = variable_of(value) or _invented_names.setdefault(value, uuid4().hex)
     limit = getattr(value, "_bound_value", getattr(value, "_value", 1))
