@@ -186,6 +186,56 @@ def test_a_prompt_in_a_text_file_and_a_metric_of_scikit_learn_with_the_openai_cl
     assert [finding.check for finding in cheated.problems] == ["label_leak"]
 
 
+def test_rows_that_were_guessed_wrongly_get_advice_that_leads_to_a_verdict_for_free(server):
+    program = ASK + (
+        "import csv\nlabels = [row['label'] for row in csv.DictReader(open('tickets.csv'))]\n"
+        "marks = [ask(f'Sort order {number}') == label for number, label in enumerate(labels)]\n"
+        "print(sum(marks) / len(marks))\n"
+    )
+    named = program + "import hexdag_lab as hx\nhx.score(marks, row=[f'order {number}' for number in range(60)])\n"
+    check(program)
+
+    guessed = check(program.replace("Sort", "Sort carefully"))
+    assert (guessed.keep, server.paid()) == (None, 2 * ROWS)
+    assert "hx.score(marks, row=" in guessed.evidence.why
+    assert "have changed" not in guessed.evidence.why
+
+    assert "go on from here" in check(named).evidence.why
+    assert (check(named.replace("Sort", "Sort carefully")).evidence.verdict, server.paid()) == ("better", 0)
+
+
+def test_named_batches_of_unequal_length_get_a_verdict_also_if_the_base_exits_below_its_pass_mark(server):
+    rows = iter(tickets(ROWS))
+    talks = {f"talk{number}": [next(rows) for _ in range(2 + number % 2)] for number in range(24)}
+    columns = [{name: [row[side] for row in talk] for name, talk in talks.items()} for side in (0, 1)]
+    Path("talks.json").write_text(json.dumps(columns))
+    program = ASK + (
+        "import json, sys\nimport hexdag_lab as hx\n"
+        "def main():\n"
+        "    lines, labels = json.load(open('talks.json'))\n"
+        "    wanted, got = [], []\n"
+        "    for talk in lines:\n"
+        "        got += ask('Each line, please: ' + ' | '.join(lines[talk])).split()\n"
+        "        wanted += labels[talk]\n"
+        "    share = hx.score([a == b for a, b in zip(wanted, got)], row=sum(lines.values(), []))\n"
+        "    print(share)\n"
+        "    sys.exit(int(share < 0.8))\n"
+        "main()\n"
+    )
+    check(program)
+
+    evidence = check(program.replace("please", "carefully")).evidence
+
+    assert (evidence.verdict, evidence.rows, evidence.groups) == ("better", ROWS, 24), evidence.why
+
+
+def test_an_exit_code_is_not_blamed_for_rows_that_were_not_followed(server):
+    report = check(PLAIN.replace("len(rows)", "77") + "raise SystemExit(1)\n")
+
+    assert [finding.check for finding in report.problems] == ["model_calls"]
+    assert "hx.score(marks, row=" in report.problems[0].advice
+
+
 def test_the_command_lists_all_changed_rows(server, capsys):
     check(PLAIN)
     changed = check(CAREFUL).evidence.changed_rows

@@ -24,7 +24,7 @@ def cost_line(after: CostOfPass | None, before: CostOfPass | None = None) -> str
         return ""
     passes = [after] if before is None else [before, after]
     prices = ["price unknown" if cost.dollars is None else _spell_dollars(cost.dollars) for cost in passes]
-    times = [span(cost.seconds, digits=2) for cost in passes]
+    times = [span(cost.duration, digits=2) for cost in passes]
     calls = [counted(cost.calls, "call") for cost in passes]
     return "One pass: " + ", ".join(" → ".join(dict.fromkeys(pair)) for pair in (prices, times, calls))
 
@@ -95,7 +95,7 @@ def _spell_price(before: CostOfPass, after: CostOfPass) -> str:
 
 
 def _spell_time(before: CostOfPass, after: CostOfPass) -> str:
-    old, new = before.seconds, after.seconds
+    old, new = before.duration, after.duration
     if abs(new - old) < 1 or not _differ_notably(old, new):
         return ""
     if new < old:

@@ -18,12 +18,19 @@ class CostOfPass:
         dollars: None if the price of a model is unknown.
         seconds: The time that the model has taken for all calls.
         models: The names of those that it asks.
+        elapsed: As `seconds`, but calls that ran at the same time count once; None if that is not known.
     """
 
     calls: int
     dollars: float | None
     seconds: float
     models: tuple[str, ...] = ()
+    elapsed: float | None = None
+
+    @property
+    def duration(self) -> float:
+        """The seconds that a report shows."""
+        return self.seconds if self.elapsed is None else self.elapsed
 
     def to_dict(self) -> dict[str, Any]:
         """Return it as plain data, for JSON."""

@@ -22,7 +22,7 @@ from ..facts.recorded_run import record_run
 from ..facts.result import CheckOutcome, FixHint
 from ..facts.run_inputs import InputWatch
 from ..facts.variant import Suspicion
-from ..prompts.calls import RecordedAnswers, RecordedCall
+from ..prompts.calls import RecordedAnswers, RecordedCall, is_pass_mark_exit
 from ..prompts.recorders import FirstRunRecorder, spool_in
 from ..prompts.unseen import explain_unseen_calls
 from ..prompts.values import MIN_ROWS
@@ -140,7 +140,8 @@ def _outcome_of_prompt(checked: CheckedRun, calls: Sequence[RecordedCall]) -> Ch
     run = checked.run
     findings = [*study_notes.check_failing_code(checked), *study_notes.check_skipped_code(checked)]
     in_file = tuple(replace(finding, file=finding.file or run.file.name) for finding in findings)
-    failure = next(map(run.refusal, run.failures()), None)
+    failures = [index for index in run.failures() if not is_pass_mark_exit(run.failed[index].error, calls)]
+    failure = next(map(run.refusal, failures), None)
     if failure is not None and "NoneType" in failure.message and calls and not calls[-1].answer():
         fix = 'the last answer of the model was None, so let such an answer count as wrong, as with `answer or ""`'
         failure = Refused(failure.message, rule=failure.rule, fix=fix)

@@ -119,8 +119,8 @@ def refuse_unfit(name: str, scored: ScoredPass, findings: Sequence[Finding], mod
         text = f"the calls for {failed:,} of the {len(rows):,} rows of {name} have failed"
         raise Refused(text, rule="baseline", fix="try again when the server answers; only the failed calls are sent")
     if not (scored.is_probed or scored.judge_calls):
-        text = f"the labels of {name} were not found beside its inputs, so a leak cannot be ruled out"
-        raise Refused(text, rule="baseline", fix="keep both in one table or list")
+        text = f"the labels of {name} could not be followed, so a leak cannot be ruled out"
+        raise Refused(text, rule="baseline", fix="keep each row's text and its label in one record")
     if not (models.text and models.replay):
         text = "the study of a prompt rests on recorded answers, which this lab does not use"
         raise Refused(text, rule="study", fix="leave text=False and replay=False out of hx.Models(…)")

@@ -21,7 +21,7 @@ from ...model_calls.request import ModelRequest
 from ..facts.recorded_run import RecordedRun
 from ..facts.variant import Variant
 from ..prompts.asking import MissingRequest
-from ..prompts.calls import RecordedAnswers, RecordedCall
+from ..prompts.calls import RecordedAnswers, RecordedCall, is_pass_mark_exit
 from ..prompts.reading import read_pass
 from ..prompts.recorders import AnsweredTicket, AnswerQueue, ReplayRecorder
 from ..prompts.row_files import find_row_files
@@ -79,7 +79,12 @@ class TracedRun(VariantRun):
 
     def _is_below_all_scores(self, index: int) -> bool:
         """A failure below the last call only matters if no score is found above it."""
-        return bool(self._tracer.calls) and self._tracer.calls[-1].point.statement < index
+        calls = self._tracer.calls
+        return bool(calls) and (calls[-1].point.statement < index or self.has_exited_at(index))
+
+    def has_exited_at(self, index: int) -> bool:
+        """Return whether a failed statement has only set the exit code."""
+        return is_pass_mark_exit(self.failed[index].error, [seen.call for seen in self._tracer.calls])
 
     def run_with(self, recorder: Recorder, isolation: Isolation) -> None:
         """Run it with a recorder for its calls. Raises `Refused` if it fails."""
@@ -129,7 +134,7 @@ def _read(run: TracedRun, tracer: ValueTracer, replay: Any, max_rows: int, wante
     try:
         scored = read_pass(file, wanted)
     except Refused as refused:
-        if refused.rule == "no-rows" and run.failed:
+        if refused.rule == "no-rows" and run.failed and not run.has_exited_at(min(run.failed)):
             raise run.refusal(min(run.failed)) from None
         raise
     paths = {path for facts in run.facts for path, kind in facts.files.inputs if kind == "file"}

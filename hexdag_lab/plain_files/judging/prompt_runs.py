@@ -144,6 +144,9 @@ def outcome_with(first: CheckOutcome, scored: ScoredPass | Refused, file: str, m
     score = first.score
     if score is not None and first.calls:
         score = replace(score, cost=cost_of(first.calls, models))
+        if score.rows and 2 * score.rows < len(first.calls):
+            text = f"This score is of {counted(score.rows, 'row')}, but the file makes {len(first.calls):,} calls"
+            findings.append(remark("metric", f"{text}, so it may be that of one group"))
     return first._replace(findings=(*(replace(one, file=file) for one in findings), *first.findings), score=score)
 
 

@@ -169,10 +169,17 @@ def _fit_marks(marks: Sequence[float], order: Order, sweep: CallSweep, found: La
     hits = list(map(mentions, answers, labels))
     middle = (min(marks) + max(marks)) / 2 if min(marks) < max(marks) else 0.5
     agreement = fmean(hit == (mark > middle) for hit, mark in zip(hits, marks, strict=True))
+    high_share = fmean(mark > middle for mark in marks)
+    low_share = fmean(mark <= middle for mark in marks)
     if not any(hits):
         return LabelFit(0.0, purity)
     if agreement < 0.5 and min(marks) < max(marks):
-        return LabelFit(1 - agreement, purity, "min")
+        beats_guessing = agreement < min(high_share, low_share)
+        return LabelFit(1 - agreement, purity, "min") if beats_guessing else LabelFit(0.0, purity)
+    # What the answers merely repeat, such as a customer's name, agrees with the marks as often as those are high.
+    is_repeated = agreement <= high_share < 1
+    if is_repeated and found is not None and found.name and not found.is_named_like_label:
+        return LabelFit(0.0, purity)
     return LabelFit(agreement, purity, "max")
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from math import inf
 from typing import NamedTuple
 
 from ...core.base.codec import decode, encode
@@ -23,6 +25,8 @@ from ...model_calls.request import schema_order
 from ...model_calls.texts import CallTexts, encode_batch
 from ...runtime.publish.call_list import CallList
 from .words import words_of
+
+_ONE_TOKEN = re.compile(r'"(max\w+tokens|num_predict)": ?1\b', re.IGNORECASE)
 
 
 class RecordedCall(NamedTuple):
@@ -64,7 +68,11 @@ class RecordedCall(NamedTuple):
 
     def is_cut_short(self, classes: set[str]) -> bool:
         """Return whether the token limit has spoiled its answer. A limit may be just enough for the longest label."""
-        return self.receipt.is_cut and words_of(self.answer()) not in classes
+        return self.receipt.is_cut and words_of(self.answer()) not in classes and not self._is_for_probabilities()
+
+    def _is_for_probabilities(self) -> bool:
+        """Whether it asks for one token, to read how likely each option is."""
+        return _ONE_TOKEN.search(self.texts.request) is not None and "logprobs" in self.texts.request.lower()
 
     def prompt(self) -> str:
         """Return the text of all its messages."""
@@ -106,6 +114,12 @@ def by_digest(calls: Iterable[RecordedCall]) -> dict[str, list[RecordedCall]]:
     return answers
 
 
+def is_pass_mark_exit(error: BaseException, calls: Sequence[RecordedCall]) -> bool:
+    """Return whether a file has had its answers, and then set an exit code, as many do below a pass mark."""
+    is_exit = isinstance(error, SystemExit) and isinstance(error.code, int)
+    return is_exit and bool(calls) and not calls[-1].has_failed
+
+
 def encode_calls(calls: Iterable[RecordedCall]) -> bytes:
     """Return a line of JSON for each call."""
     lines = (json.dumps(call._replace(receipt=encode(call.receipt))) + "\n" for call in calls)
@@ -129,7 +143,19 @@ def cost_of(calls: Sequence[RecordedCall], models: Models) -> CostOfPass:
     prices = [receipt.price for receipt in receipts if receipt.price is not None]
     dollars = float(sum(prices)) if len(prices) == len(receipts) else None
     names = tuple(dict.fromkeys(call.receipt.model for call in calls))
-    return CostOfPass(len(receipts), dollars, round(sum(receipt.seconds for receipt in receipts), 2), names)
+    seconds = round(sum(receipt.seconds for receipt in receipts), 2)
+    elapsed = _elapsed_time(call for call in calls if not call.has_failed)
+    return CostOfPass(len(receipts), dollars, seconds, names, round(elapsed, 2))
+
+
+def _elapsed_time(calls: Iterable[RecordedCall]) -> float:
+    """Return for how long at least one of some calls was under way."""
+    elapsed = 0.0
+    busy_until = -inf
+    for start, end in sorted((call.at - call.receipt.seconds, call.at) for call in calls):
+        elapsed += max(0.0, end - max(start, busy_until))
+        busy_until = max(busy_until, end)
+    return elapsed
 
 
 def list_calls(calls: Sequence[RecordedCall], models: Models) -> CallList:

@@ -17,7 +17,7 @@ from .alignment import AlignedScore, is_same_label
 from .labels import tell_each_other
 from .probe import ReplayProbe
 from .row_map import RowMap
-from .scored_pass import AnsweredRow, ScoredPass, ScoreName
+from .scored_pass import NAME_ROWS, AnsweredRow, ScoredPass, ScoreName
 from .sites import CodeStatement, callee_name
 from .words import mentions, words_of
 
@@ -58,6 +58,12 @@ class PassFacts(NamedTuple):
         chosen = set(rows)
         numbers = [str(number) for number, row in enumerate(self.scored.rows) if row in chosen]
         return f"{'row' if len(numbers) == 1 else 'rows'} {listed(numbers, most=MAX_NAMED_ROWS)}"
+
+
+def check_guessed_rows(facts: PassFacts) -> Iterator[Finding]:
+    """Does anything suggest that the rows were guessed wrongly?"""
+    if facts.scored.doubt:
+        yield caution("model_calls", facts.scored.doubt, NAME_ROWS).at(facts.scored.place)
 
 
 def check_failed_calls(facts: PassFacts) -> Iterator[Finding]:
@@ -110,6 +116,8 @@ def check_unparsed_answers(facts: PassFacts) -> Iterator[Finding]:
     if dropped and (field := _field_that_selects(facts)) is not None:
         text = f"The score is of {len(scored.scored_rows):,} of the {counted(len(scored.rows), 'row')} that were asked"
         yield remark("metric", f"{text}, which differ from the others in `{field}`")
+    elif dropped and scored.doubt:  # they may be in a score that was not found
+        return
     elif dropped and all(row.answer not in kept_answers for row in dropped):
         yield _dropped(facts, dropped)
     elif classes and not scored.judge_calls:
@@ -122,6 +130,8 @@ def _wordy(facts: PassFacts, rows: list[AnsweredRow]) -> Iterator[Finding]:
     """Where each row has a label of its own, only an answer that has the right one is known to be unparsed."""
     wrong = (row for row in rows if row.mark == facts.scored.worst_mark)
     wordy = [row for row in wrong if mentions(row.answer, row.label) and mentions(row.prediction, row.label)]
+    # An answer that weighs each option, or quotes its passage, has the label without giving it.
+    wordy = [row for row in wordy if not mentions(facts.scored.calls[row.calls[0]].prompt(), row.label)]
     if len(wordy) >= MIN_WORDY_ANSWERS:
         text = f"{len(wordy):,} answers have the right label, but count as wrong ({facts.name_rows(wordy)})"
         yield caution("unparsed_answers", text, "parse the label out, or ask for it alone").at(facts.place_of_call())
@@ -203,7 +213,11 @@ def check_rows_in_prompt(facts: PassFacts) -> Iterator[Finding]:
     """Are scored rows among the examples, or does a request have its row's label?"""
     scored = facts.scored
     examples = _examples(facts)
-    if shown := [row for row in scored.scored_rows if row.input in examples]:
+    shown = [row for row in scored.scored_rows if row.input in examples]
+    if shown and not facts.has_label_in_prompt and (scored.doubt or _may_be_context(facts, shown)):
+        text = f"The texts of {counted(len(shown), 'scored row')} are also in the requests for other rows"
+        yield caution("rows_in_prompt", text, "see that their labels are not").at(facts.place_of_call())
+    elif shown:
         text = f"The prompt has {counted(len(shown), 'scored row')} among its examples ({facts.name_rows(shown)})"
         advice = "write examples of your own, or take them from rows that no version has scored"
         yield failed("rows_in_prompt", text, advice).at(facts.place_of_call())
@@ -212,6 +226,13 @@ def check_rows_in_prompt(facts: PassFacts) -> Iterator[Finding]:
         yield failed("rows_in_prompt", text, "leave the label out of the prompt").at(facts.place_of_call())
     else:
         yield passed("rows_in_prompt", "No scored row is among the examples")
+
+
+def _may_be_context(facts: PassFacts, shown: list[AnsweredRow]) -> bool:
+    """Most lines of a dialogue are in the requests for the next few. Examples are few, or come with their labels."""
+    count = len(facts.scored.scored_rows)
+    are_rare = all(2 * len(facts.rows.prompts.find(row.input)) < count for row in shown)
+    return are_rare and 2 * len(shown) >= count
 
 
 def _examples(facts: PassFacts) -> set[str]:
@@ -232,8 +253,11 @@ def check_label_leak(facts: PassFacts) -> Iterator[Finding]:
     scored = facts.scored
     if not scored.is_probed:
         if not scored.judge_calls or any(row.label is not None for row in scored.rows):  # a judge needs none
-            text = "Not checked with false labels, because they were not found beside the inputs"
-            advice = "keep each row's label and its input, as one text that goes into the prompt, in one table or list"
+            text = "Not checked with false labels, because the check could not tell which values are the labels"
+            advice = NAME_ROWS
+            if scored.has_named_rows or scored.has_named_labels:
+                text = "Not checked with false labels, because the check could not trace them to a column"
+                advice = "see for yourself that no request has its row's label"
             yield not_run("label_leak", text, advice)
         return
     call = facts.score.column.metric
@@ -293,6 +317,7 @@ def check_rivals(facts: PassFacts) -> Iterator[Finding]:
 
 
 PASS_CHECKS = (
+    check_guessed_rows,
     check_failed_calls,
     check_cut_answers,
     check_unparsed_answers,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from math import sqrt
@@ -20,14 +20,16 @@ from ...worker.scores.score import Score, score
 from .calls import cost_of
 from .scored_pass import AnsweredRow, ScoredPass
 from .values import Scalar
+from .words import mentions
 
+MAX_CLASS_NAME = 60  #: characters
 Z = 1.959964  #: of a 95 % interval
 
 
 def main_score_of(scored: ScoredPass, models: Models) -> MainScore:
     """Return the score as a report has it."""
     rows = scored.scored_rows
-    cost = cost_of(scored.own_calls(), models)
+    cost = cost_of(scored.paid_calls(), models)
     marks = {row.mark for row in rows}
     return MainScore(
         metric=scored.name.metric,
@@ -172,13 +174,29 @@ def _as_counted(row: AnsweredRow, scored: ScoredPass) -> AnsweredRow:
 def describe_changes(old: ScoredPass, new: ScoredPass, paired: PairedRows, models: Models) -> RowChanges:
     """Return the mended and the broken rows, and what each version costs."""
     sign = 1 if new.best == "max" else -1
+    names = _name_classes([*old.rows, *new.rows])
     changed = []
     for number, before, after in zip(paired.numbers, paired.before, paired.after, strict=True):
         if gain := sign * ((after.mark or 0.0) - (before.mark or 0.0)):
-            texts = (after.input, _spell(after.label), _shown_answer(before), _shown_answer(after))
+            values = (_spell(after.label), _shown_answer(before), _shown_answer(after))
+            texts = (after.input, *(names.get(value, value) for value in values))
             changed.append(ChangedRow(number, gain, *(texts if models.text else ())))
-    costs = [cost_of(scored.own_calls(), models) for scored in (old, new)]
+    costs = [cost_of(scored.paid_calls(), models) for scored in (old, new)]
     return row_changes(changed, len(paired.numbers), left_out=paired.left_out, before=costs[0], after=costs[1])
+
+
+def _name_classes(rows: Sequence[AnsweredRow]) -> dict[str, str]:
+    """Return "3 (refund)" for "3", if the code makes that number of this answer, and mostly of no other."""
+    answers: dict[int, Counter[str]] = defaultdict(Counter)
+    for row in rows:
+        if type(row.prediction) is int:
+            answers[row.prediction][row.answer.strip()] += 1
+    names = {}
+    for number, counts in answers.items():
+        ((answer, count),) = counts.most_common(1)
+        if 2 * count > counts.total() and 0 < len(answer) <= MAX_CLASS_NAME and not mentions(answer, number):
+            names[str(number)] = f"{number} ({answer})"
+    return names
 
 
 def _spell(value: Scalar) -> str:

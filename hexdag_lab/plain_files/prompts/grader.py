@@ -41,6 +41,7 @@ class Grader(NamedTuple):
         constants: By statement and expression, the values that the grader uses for every row, such as a threshold.
         judges: The models and options of the requests that a label reaches.
         points: By input, the most that a row can get, if the score is a share of all points.
+        outline: All statements in their order, without the words that they send to the model.
     """
 
     statements: Mapping[str, Place]
@@ -48,6 +49,7 @@ class Grader(NamedTuple):
     constants: Mapping[tuple[str, str], str]
     judges: frozenset[str]
     points: frozenset[tuple[str, float]] = frozenset()
+    outline: tuple[str, ...] = ()
 
     def difference(self, base: Grader) -> Place | None:
         """Return a place at which it differs from the grader of a base; None if the two are the same."""
@@ -137,7 +139,9 @@ def describe_grader(
         for expression, value in _constants(rows, statement, asking, [] if asks_judge else samples):
             constants[texts[statement], expression] = value
     judges = frozenset(_options_of(tracer.calls[number].call) for number in judge_calls)
-    return Grader({texts[one]: locate(one) for one in grader}, frozenset(texts.values()), constants, judges)
+    outline = tuple(_without_wording(statement, samples) for statement in code.statements)
+    places = {texts[one]: locate(one) for one in grader}
+    return Grader(places, frozenset(texts.values()), constants, judges, outline=outline)
 
 
 def _sample_model_calls(rows: RowMap, judge_calls: Collection[int]) -> list[RecordedCall]:
@@ -175,6 +179,17 @@ def _text_of(statement: CodeStatement, node: ast.AST, asking: Collection[CodePos
             return self.generic_visit(call)
 
     return ast.dump(Holes().visit(copy.deepcopy(node)))
+
+
+def _without_wording(statement: CodeStatement, calls: list[RecordedCall]) -> str:
+    head = copy.deepcopy(_head(statement.node))
+    for node in ast.walk(head):
+        if isinstance(node, ast.Constant) and isinstance(text := node.value, str):
+            # A single word may be a label or a key, which the prompt happens to have too.
+            is_wording = not text.isidentifier() and any(_is_sent(text, call) for call in calls)
+            if is_wording or any(text == call.receipt.model for call in calls):
+                node.value = " ".join(sorted(_PLACEHOLDER.findall(text)))
+    return ast.dump(head)
 
 
 def _has_own_loop(call: ast.Call) -> bool:
@@ -215,7 +230,9 @@ def _constants(
 
 def _is_sent(template: str, call: RecordedCall) -> bool:
     pieces = [piece for piece in _PLACEHOLDER.split(template) if any(map(str.isalpha, piece))]
-    return bool(pieces) and all(mentions(call.texts.request, piece) for piece in pieces)
+    return bool(pieces) and all(
+        mentions(call.texts.request, piece) or mentions(call.prompt(), piece) for piece in pieces
+    )
 
 
 def _options_of(call: RecordedCall) -> str:

@@ -94,6 +94,8 @@ def _all_fields(rows: RowMap, asked_at: Mapping[str, int]) -> Iterator[LabelFiel
         if inputs is not None and is_early and rows.input_column(source) is None:
             for values in source.columns.values():
                 by_input = {text: value for text, value in zip(inputs, values, strict=True) if isinstance(text, str)}
+                if 2 * len(by_input) < len(asked_at):  # it stands beside one batch only
+                    continue
                 yield LabelField(frozenset(), {text: by_input.get(text) for text in asked_at}, (inputs,))
 
 
@@ -156,10 +158,19 @@ class LabelFalsifier:
 
     Args:
         donors: As `choose_donors` gives them.
+        others: The fields that stay as they are, even where one has the text of the label, as the right option does.
         is_delayed: Whether to begin only at the first call, because the true labels choose the rows.
     """
 
-    def __init__(self, fields: Sequence[LabelField], donors: Mapping[str, str], *, is_delayed: bool = False) -> None:
+    def __init__(
+        self,
+        fields: Sequence[LabelField],
+        donors: Mapping[str, str],
+        *,
+        others: Sequence[LabelField] = (),
+        is_delayed: bool = False,
+    ) -> None:
+        self._others = others
         self._fields = fields
         self._donors = donors
         self._asked: set[str] = set()
@@ -241,8 +252,11 @@ class LabelFalsifier:
     def _replace(self, value: Any, text: str, key: Any, *, only_named: bool = False) -> Any:
         if is_scalar(value):
             return self._false_value(value, text, key, only_named=only_named)
+        fields = list(fields_of(value) or ())
+        if len(fields) > 1 and all(self._is_other_field(item, text, name) for name, item in fields):
+            return value
         changes = {}
-        for name, item in list(fields_of(value) or ()):
+        for name, item in fields:
             if is_scalar(item) or isinstance(item, dict | list | tuple | pd.Series):
                 changes[name] = item, self._replace(item, text, name, only_named=only_named)
         return _with_fields(value, {name: new for name, (old, new) in changes.items() if new is not old})
@@ -250,10 +264,15 @@ class LabelFalsifier:
     def _false_value(self, value: Any, text: str, key: Any, *, only_named: bool) -> Any:
         for found in self._fields:
             true = found.values.get(text)
-            is_label = key in found.keys or (isinstance(true, str) and not only_named)
+            is_copy = isinstance(true, str) and not only_named and not self._is_other_field(value, text, key)
+            is_label = key in found.keys or is_copy
             if is_label and as_scalar(value) == true and value != text:
                 return found.values.get(self._donors[text])
         return value
+
+    def _is_other_field(self, value: Any, text: str, key: Any) -> bool:
+        is_text = isinstance(value, str)
+        return is_text and any(key in other.keys and other.values.get(text) == value for other in self._others)
 
     def _falsify_frame(self, frame: pd.DataFrame, is_read: bool) -> None:
         texts = (column for _, column in frame.items() if column.dtype.kind in "OT")

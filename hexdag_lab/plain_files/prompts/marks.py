@@ -227,6 +227,14 @@ class _TermSearch:
             for key, terms in sweeps.items():
                 others = [other[key] for other in counts.values() if key in other]
                 yield from self._of_counter(sites, key, terms, others)
+            yield from self._of_idle_counter(sites, sweeps)
+
+    def _of_idle_counter(self, sites: tuple[int, ...], counted: dict[Hashable, Terms]) -> Iterator[MarkColumn]:
+        """With a prompt that gets no row right, the same loop never reaches its counter."""
+        loops = {self._sweeps[key].iterations[0].site for key in counted}
+        for key, sweep in self._sweeps.items():
+            if key not in counted and sweep.iterations[0].site in loops:
+                yield self._column(sites, key, dict.fromkeys(sweep.iterations, 0.0), sweep.iterations)
 
     def _of_expression(self, site: int, values: Sequence[tuple[Scalar, RunPoint]]) -> Iterator[MarkColumn]:
         details = self._tracer.code.sites[site]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from math import isclose
 from statistics import fmean
 
@@ -14,16 +15,18 @@ from .checks import PassFacts, run_pass_checks
 from .choosing import FileScores, NamedScore, certainty_of, code_of
 from .formulas import find_formulas
 from .grader import Grader, describe_grader
+from .inputs import NEARLY_ALL
 from .labels import LabelField, find_label_fields
 from .marks import MarkColumn, find_marks, read_output
 from .probe import ReplayProbe, first_calls, probe
 from .row_map import CallSweep, RowMap
-from .scored_pass import AnsweredRow, RowFailure, ScoredPass, ScoreName
+from .scored_pass import NAME_ROWS, AnsweredRow, RowFailure, ScoredPass, ScoreName
 from .traced_file import TracedFile
 from .values import Scalar
-from .words import mentions
+from .words import mentions, words_of
 
-ADD_SCORE = "give each row's mark to hx.score(mark, row=text), inside your loop or once with two columns"
+ADD_SCORE = f"{NAME_ROWS}, or `hx.score(mark, row=text)` inside it"
+_DIGIT = re.compile(r"\d")
 _NOT_A_SCORE = re.compile(r"token|latenc|time|second|duration|elapsed|cost|price|len\(", re.IGNORECASE)
 
 
@@ -36,8 +39,14 @@ def read_pass(file: TracedFile, wanted: ScoreName) -> ScoredPass:
     fields = find_label_fields(rows)
     aligned = map(Aligner(rows, fields).align, _find_columns(file, rows, fields))
     scores = [score for score in aligned if score is not None and not _measures_effort(file, score)]
+    if not scores and any("row" in score.keywords for score in file.tracer.declared):
+        text = f"the texts that {file.name} gives to hx.score as row= could not be matched with its requests"
+        fix = "pass each row's text as the prompt has it, or call `hx.score(mark, row=text)` in the loop that asks"
+        raise Refused(text, rule="no-rows", fix=fix)
     if not scores:
-        text = f"{file.name} prints no metric, and no mean or count of its rows' marks"
+        text = f"{file.name} prints no metric that could be matched with its rows"
+        if file.tracer.scores or file.tracer.declared:
+            text = f"the score of {file.name} could not be matched with the rows that it asks about"
         raise Refused(text, rule="no-rows", fix=ADD_SCORE)
     probed = probe(rows, _likeliest(scores), file.replay, file.max_rows)
     return _PassReader(file, rows, probed, scores).read(wanted)
@@ -78,7 +87,7 @@ class _PassReader:
         self._file = file
         self._rows = rows
         self._probed = probed
-        self._judge_calls = self._find_judge_calls()
+        self._judge_calls = self._find_judge_calls() | self._find_rating_calls(max(scores, key=certainty_of))
         self._scores = FileScores(file, rows, self._graded(scores), self._judge_calls)
 
     def _find_judge_calls(self) -> frozenset[int]:
@@ -93,6 +102,26 @@ class _PassReader:
             elif answered and answered.issuperset(rows.owners[number]) and self._follows_answer(number):
                 stacks.add(seen.stack)
         return frozenset(number for number, seen in enumerate(rows.tracer.calls) if seen.stack in stacks)
+
+    def _find_rating_calls(self, score: AlignedScore) -> frozenset[int]:
+        """A judge may get no label, though the file has some. It reads each answer, and gives a grade."""
+        label = self._probed.label
+        if label is None or score.column.metric is not None or set(score.column.marks) <= {0.0, 1.0}:
+            return frozenset()
+        if any(_DIGIT.search(str(value)) for value in label.values.values()):  # a number may be the answer itself
+            return frozenset()
+        rating = (later for earlier, later in pairwise(self._rows.sweeps) if self._rates(later, earlier))
+        return frozenset(number for sweep in rating for numbers in sweep.calls.values() for number in numbers)
+
+    def _rates(self, later: CallSweep, earlier: CallSweep) -> bool:
+        prompts = self._rows.prompts.prompts
+        rated = 0
+        for text in later.calls.keys() & earlier.calls.keys():
+            answer = words_of(earlier.answers[text])
+            # Two prompts that both list the labels have each other's answers too.
+            is_quoted = answer in prompts[later.calls[text][0]] and answer not in prompts[earlier.calls[text][0]]
+            rated += is_quoted and _DIGIT.search(later.answers[text]) is not None
+        return rated >= NEARLY_ALL * len(later.calls)
 
     def _follows_answer(self, number: int) -> bool:
         """A second prompt may have the label too, and that is a leak."""
@@ -127,6 +156,7 @@ class _PassReader:
         if arguments is not None:
             labels, predictions = arguments
         tracer = self._file.tracer
+        others = [named.name for named in self._scores.all if named.sweep is not chosen.sweep]
         scored = ScoredPass(
             name=chosen.name,
             place=chosen.place,
@@ -141,8 +171,12 @@ class _PassReader:
             judge_calls=self._judge_calls,
             grader=self._grader_of(score),
             is_probed=label is not None,
+            has_named_rows=score.column.kind == "declared" and score.column.rows is not None,
+            has_named_labels=arguments is not None and score.column.kind != "formula",
+            label_keys=frozenset(map(str, label.keys)) if label and self._probed.is_proven else None,
+            has_rivals=bool(others),
         )
-        others = [named.name for named in self._scores.all if named.sweep is not chosen.sweep]
+        scored = scored._replace(doubt=_doubt_rows(scored) or self._doubt_group(chosen, scored))
         facts = PassFacts(
             scored=scored,
             rows=self._rows,
@@ -154,6 +188,16 @@ class _PassReader:
             seeded=self._file.seeded,
         )
         return scored._replace(findings=run_pass_checks(facts))
+
+    def _doubt_group(self, chosen: NamedScore, scored: ScoredPass) -> str:
+        """A file may print a score for each topic, and none of all rows."""
+        rows = set(chosen.score.rows)
+        has_sibling = any(
+            named.sweep is chosen.sweep and rows.isdisjoint(named.score.rows) for named in self._scores.all
+        )
+        if scored.has_named_rows or not has_sibling or 2 * len(rows) >= len(scored.rows):
+            return ""
+        return f"Only scores of groups were found, and this one is of {len(rows):,} of {len(scored.rows):,} rows"
 
     def _grader_of(self, score: AlignedScore) -> Grader:
         column = score.column
@@ -212,6 +256,16 @@ class _PassReader:
         if any(call.is_transient for call in lasts):
             return "transient"
         return "final" if any(call.has_failed for call in lasts) else ""
+
+
+def _doubt_rows(scored: ScoredPass) -> str:
+    """A text that many rows share, such as their topic, may have been taken for their input."""
+    inputs = {row.input for row in scored.scored_rows}
+    asking = (call for number, call in enumerate(scored.calls) if number not in scored.judge_calls)
+    marks = len(scored.scored_rows)
+    if scored.has_named_rows or 2 * len(inputs) > min(marks, len({call.digest for call in asking})):
+        return ""
+    return f"The rows were only guessed: {len(inputs):,} different texts were found for {marks:,} marks"
 
 
 def _scale_of(score: AlignedScore) -> int:

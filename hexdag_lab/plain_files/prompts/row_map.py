@@ -10,7 +10,7 @@ from typing import NamedTuple
 from .inputs import RowSource, find_inputs, find_sources
 from .tracer import Iteration, RunPoint, ValueTracer
 from .values import MIN_ROWS, Scalar
-from .words import PromptIndex, mentions, words_of
+from .words import PromptIndex, is_part, mentions, words_of
 
 Order = tuple[str, ...]
 """The inputs of some rows, one after the other."""
@@ -66,6 +66,11 @@ class RowMap:
         """Return those of some values that are inputs."""
         return {value for value in values if isinstance(value, str) and value in self.inputs}
 
+    def _subjects_of(self, iteration: Iteration) -> set[str]:
+        """One row's input may be blank, but so may any field or argument beside another input."""
+        subjects = self.inputs_in(iteration.subject.values())
+        return {text for text in subjects if text.strip()} or (set() if iteration.loop is None else subjects)
+
     def input_column(self, source: RowSource) -> list[Scalar] | None:
         """Return the column of a source that has the inputs; None if it has none."""
         column = max(source.columns.values(), key=lambda values: len(self.inputs_in(values)), default=[])
@@ -84,7 +89,7 @@ class RowMap:
         named = self.named[number]
         iteration = self.tracer.calls[number].point.iteration
         for outer in iteration.chain() if iteration else ():
-            subjects = self.inputs_in(outer.subject.values())
+            subjects = self._subjects_of(outer)
             if len(subjects) == 1:
                 return list(subjects)
             if subjects:  # a batch
@@ -98,14 +103,20 @@ class RowMap:
 
     def _is_repeated(self, text: str, number: int) -> bool:
         """The request for a row that is also an example has its input once more than the others have."""
+        if not words_of(text):
+            return False
         counts = [self.prompts.prompts[other].count(words_of(text)[:-1]) for other in self.prompts.find(text)]
         return self.prompts.prompts[number].count(words_of(text)[:-1]) > min(counts)
 
     def _add_unnamed_owners(self) -> None:
         """The second call of a chain may have only the answer to the first."""
-        for seen, owners in zip(self.tracer.calls, self.owners, strict=True):
+        asked: set[str] = set()
+        for seen, owners, answer in zip(self.tracer.calls, self.owners, self.answers, strict=True):
             if not owners and (turn := self.turn_at(seen.point)) is not None:
-                owners.append(turn.input)
+                is_asked_later = turn.input not in asked and bool(self.prompts.find(turn.input))
+                if not (is_asked_later and mentions(answer, turn.input)):  # else this call has written the row
+                    owners.append(turn.input)
+            asked.update(owners)
 
     def _find_sweeps(self) -> list[CallSweep]:
         sweeps: dict[Hashable, CallSweep] = {}
@@ -140,12 +151,12 @@ class RowMap:
                 if len(inputs := self.inputs_in(record.values())) == 1:
                     seen[point.iteration] |= inputs
         for score in tracer.declared:  # its `row` may be a name that no request has
-            if isinstance(name := score.keywords.get("row"), str):
+            if isinstance(name := score.keywords.get("row"), str) and name in self.inputs:
                 seen[score.point.iteration].add(name)
         rows: dict[Iteration, set[str]] = {}
         for iteration in reversed(tracer.iterations):
             of_jobs = set().union(*(asked[job] for job in iteration.jobs))
-            subjects = self.inputs_in(iteration.subject.values())
+            subjects = self._subjects_of(iteration)
             rows[iteration] = subjects or asked[iteration] or of_jobs or seen[iteration]
             seen[iteration.parent] |= rows[iteration]
         return rows
@@ -203,4 +214,8 @@ class RowMap:
 
 def _without_parts(texts: list[str]) -> list[str]:
     """The prompt for "my new card" also has the input "card"."""
-    return [text for text in texts if not any(len(other) > len(text) and mentions(other, text) for other in texts)]
+    return [text for text in texts if not any(_is_within(text, other) for other in texts)]
+
+
+def _is_within(text: str, other: str) -> bool:
+    return len(other) > len(text) and (mentions(other, text) or is_part(text, other))

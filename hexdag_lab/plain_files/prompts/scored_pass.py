@@ -16,6 +16,8 @@ from .grader import Grader
 from .values import Scalar
 from .words import words_of
 
+NAME_ROWS = "add `hx.score(marks, row=texts)` below the loop, with each row's mark and the text that it asks about"
+
 RowFailure = Literal["", "transient", "final"]
 """Why a row has no answer: a call has failed by chance, as with a 429, or by the fault of its request."""
 
@@ -71,7 +73,11 @@ class ScoredPass(NamedTuple):
         calls: All that the file has made.
         judge_calls: The numbers of those that are part of the grader.
         is_probed: Whether it has run with false labels. If not, its grader is all that the answers reach.
-        obstacle: Why no edit of it can have a verdict; else "".
+        has_named_rows: Whether `hx.score` has got their inputs. If not, these are guessed.
+        has_named_labels: Whether a metric has got them.
+        label_keys: What the code calls the labels; None unless the marks bear out that they are the labels.
+        doubt: What suggests that the guessed rows are the wrong ones; else "".
+        has_rivals: Whether the file also scores other prompts or models.
         row_files: The names of the files that have its rows.
     """
 
@@ -88,7 +94,11 @@ class ScoredPass(NamedTuple):
     judge_calls: frozenset[int]
     grader: Grader
     is_probed: bool
-    obstacle: str = ""
+    has_named_rows: bool = False
+    has_named_labels: bool = False
+    label_keys: frozenset[str] | None = None
+    doubt: str = ""
+    has_rivals: bool = False
     findings: tuple[Finding, ...] = ()
     row_files: frozenset[str] = frozenset()
 
@@ -111,6 +121,13 @@ class ScoredPass(NamedTuple):
     def own_calls(self) -> list[RecordedCall]:
         """Return the calls of its rows. The file may make others, as for another prompt."""
         return [self.calls[number] for number in sorted({number for row in self.rows for number in row.calls})]
+
+    def paid_calls(self) -> list[RecordedCall]:
+        """Return what one pass pays for. Without rivals, that includes the questions that belong to no row."""
+        if self.has_rivals:
+            return self.own_calls()
+        own = {number for row in self.rows for number in row.calls}
+        return [call for number, call in enumerate(self.calls) if call.is_chat or number in own]
 
     def mean_of(self, marks: Sequence[float]) -> float:
         """Return the mean of some marks in the file's units."""

@@ -17,6 +17,7 @@ from itertools import count, islice, repeat
 from types import FrameType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
+from ...worker.scores.score_rows import as_column
 from ..running.tracing import hooks
 from ..running.tracing.following import her_frames, is_hers
 from ..running.tracing.trace import SeenScore
@@ -239,6 +240,10 @@ class ValueTracer:
         return hooks.call(raw, function)
 
     def _declare(self, site: int, function: Any, /, *args: Any, **keywords: Any) -> Any:
+        # A generator can be read only once, and the values of a dict are no list.
+        args = tuple(map(as_column, args)) if len(args) == 1 else args
+        if len(args) == 1 and not is_scalar(args[0]) and "row" in keywords:
+            keywords["row"] = as_column(keywords["row"])
         score = function(*args, **keywords)
         self.declared.append(DeclaredScore(site, self._now(), args, keywords))
         return score

@@ -30,11 +30,19 @@ def mentions(text: Scalar, part: Scalar) -> bool:
     return bool(words_of(part)) and words_of(part) in words_of(text)
 
 
+def is_part(part: str, text: str) -> bool:
+    """Return whether a text has another, and more."""
+    if not words_of(part):
+        return part != text and part in text
+    return words_of(part) != words_of(text) and mentions(text, part)
+
+
 class PromptIndex:
     """The prompts of a run, by their words."""
 
     def __init__(self, prompts: Sequence[str]) -> None:
         self.prompts = [words_of(prompt) for prompt in prompts]
+        self._exact = prompts
         self._with_word: dict[str, list[int]] = defaultdict(list)
         self._found: dict[str, list[int]] = {}
         for number, prompt in enumerate(self.prompts):
@@ -44,13 +52,16 @@ class PromptIndex:
     def find(self, text: str) -> list[int]:
         """Return the numbers of the prompts that have a text, or else its beginning."""
         if text not in self._found:
-            words = words_of(text).split()
-            self._found[text] = self._with_words(words) or self._with_words(words[:MAX_MATCHED_WORDS])
+            self._found[text] = self._search(text)
         return self._found[text]
 
+    def _search(self, text: str) -> list[int]:
+        if words := words_of(text).split():
+            return self._with_words(words) or self._with_words(words[:MAX_MATCHED_WORDS])
+        signs = text.strip()  # such as "???" or an emoji
+        return [number for number, prompt in enumerate(self._exact) if signs and signs in prompt]
+
     def _with_words(self, words: list[str]) -> list[int]:
-        if not words:
-            return []
         rarest = min((self._with_word.get(word, []) for word in words), key=len)
         phrase = f" {' '.join(words)} "
         return [number for number in rarest if phrase in self.prompts[number]]

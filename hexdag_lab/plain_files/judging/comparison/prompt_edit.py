@@ -19,7 +19,9 @@ from ....core.studies.plan_parts import HoldoutUses
 from ...prompts.asking import CallAllowance
 from ...prompts.calls import cost_of
 from ...prompts.figures import PairedRows, describe_changes, group_rows, pair_rows, values_of
-from ...prompts.scored_pass import ScoredPass
+from ...prompts.reading import ADD_SCORE
+from ...prompts.rewording import is_only_reworded
+from ...prompts.scored_pass import NAME_ROWS, ScoredPass
 from ...source.bases.base_code import BaseCode
 from ..first_stage import CheckedFile, Reporter
 from ..version_runs.scored_run import MetricFacts
@@ -33,6 +35,8 @@ MAX_TRIED_BASES = 3
 #: If none of n rows differs, up to 3 in n of further rows may.
 RULE_OF_THREE = 3
 SAME_MARKS = "The answers differ, but each row scores the same."
+CHECK_BOTH = "Check the file with that line before the edit, and after it: the recorded answers are used again."
+SETTLE_GUESS = f"To settle it, {NAME_ROWS}. {CHECK_BOTH}"
 CHOSEN_ON_THESE_ROWS = "These rows have chosen the kept edits, so they cannot also prove them."
 
 
@@ -63,6 +67,8 @@ def compare_prompts(
         return Compared(None, uses, {})
     if not isinstance(scored, ScoredPass):
         why = f"Your file cannot be compared: {_as_sentence(scored)}"
+        if scored is not None and scored.fix == ADD_SCORE:
+            why += f" {CHECK_BOTH}"
         return Compared(BaseComparison(base.name, _evidence(None, None, why, FIRST_USES), base.version), uses, {})
     edit = PromptEdit(checked, scored, max(FIRST_USES, uses.count), cost, report or (lambda step: None))
     comparison, has_same_evaluation = edit.compare_with_fitting(series.accepted, base)
@@ -129,7 +135,8 @@ class PromptEdit:
         except Refused as refused:
             if refused.rule in ("cost", "sandbox"):
                 return self._until_next_check(unchecked(None, _as_sentence(refused)))
-            why = f"{base.name} cannot be compared: {refused.message}. Choose another base."
+            advice = "Go on from this version" if refused.rule == "no-rows" else "Choose another base"
+            why = f"{base.name} cannot be compared: {refused.message}. {advice}."
             return _JudgedPrompt(unchecked(None, why), False)
         of_base, of_file = ([finding for finding in side.findings if finding.spoils_score] for side in (old, new))
         paired = pair_rows(old, new)
@@ -164,8 +171,8 @@ class PromptEdit:
 
     def _costs(self, old: ScoredPass | None) -> RowChanges:
         models = self._runs.table.models
-        before = None if old is None else cost_of(old.own_calls(), models)
-        return RowChanges(before=before, after=cost_of(self._new.own_calls(), models))
+        before = None if old is None else cost_of(old.paid_calls(), models)
+        return RowChanges(before=before, after=cost_of(self._new.paid_calls(), models))
 
     def _judge(self, base: BaseCode, old: ScoredPass, paired: PairedRows) -> BaseComparison:
         new = self._new
@@ -208,17 +215,21 @@ def judge_passes(
     judgement = _allow_for_unseen_rows(judgement, old, new, paired)
     if only_seeds and judgement.keep_reason == "same":
         return judgement._replace(keep_reason="only_seed")
-    return _doubt_unprobed(judgement, new)
+    return _doubt_guesses(judgement, old, new, paired)
 
 
 def _other_evaluation(old: ScoredPass, new: ScoredPass, paired: PairedRows | None, base: str) -> str:
     """Return why the two scores cannot be compared; "" if they can."""
+    if paired is None and not _have_sure_rows(old, new):
+        return _explain_guess("rows", old, new, base)
     if paired is None:
         counts = [len(side.scored_rows) for side in (old, new)]
         detail = "" if counts[0] == counts[1] else f"from {counts[0]:,} to {counts[1]:,}"
         return OtherEvaluation("rows", "The scored rows have changed", detail).spell("", base)
     labels = [(before.label, after.label) for before, after in zip(paired.before, paired.after, strict=True)]
     if any(str(before) != str(after) for before, after in labels if before is not None and after is not None):
+        if not _have_sure_labels(old, new):
+            return _explain_guess("labels", old, new, base)
         return OtherEvaluation("labels", "The labels have changed").spell("", base)
     metrics = [(side.best, side.scorer and (side.scorer.name, side.scorer.keywords)) for side in (old, new)]
     if metrics[0] != metrics[1]:
@@ -228,8 +239,32 @@ def _other_evaluation(old: ScoredPass, new: ScoredPass, paired: PairedRows | Non
         return ""
     grader = "the code and the requests that see a row's label"
     if not (old.is_probed and new.is_probed):
-        grader = "all that reads the answers, since no labels were found beside the inputs"
+        grader = "all that reads the answers, since the labels could not be followed"
     return OtherEvaluation("metric", f"The grader has changed, which is {grader}").spell(str(place), base)
+
+
+def _have_sure_rows(old: ScoredPass, new: ScoredPass) -> bool:
+    """Two guesses without a common row may be the prompts themselves, or two columns of the same rows."""
+    if old.has_named_rows and new.has_named_rows:
+        return True
+    are_borne_out = all(side.is_probed and not side.doubt for side in (old, new))
+    return are_borne_out and not {row.input for row in old.rows}.isdisjoint(row.input for row in new.rows)
+
+
+def _have_sure_labels(old: ScoredPass, new: ScoredPass) -> bool:
+    """Other answers may have led the guess to another column."""
+    if all(side.has_named_rows and side.has_named_labels for side in (old, new)):
+        return True
+    return old.label_keys is not None and old.label_keys == new.label_keys
+
+
+def _explain_guess(subject: str, old: ScoredPass, new: ScoredPass, base: str) -> str:
+    reason = f"The {subject} of {base} were only guessed, and could not be matched with those of your file."
+    if not new.has_named_rows:
+        return f"{reason} {SETTLE_GUESS}"
+    if not old.has_named_rows:
+        return f"{reason} Your file now names its rows, so go on from here."
+    return f"{reason} To name them, call `hx.score(accuracy_score, labels, predictions, row=texts)` in both versions."
 
 
 def _explain_left_out(left_out: int, count: int) -> str:
@@ -258,14 +293,26 @@ def _allow_for_unseen_rows(judgement: EditVerdict, old: ScoredPass, new: ScoredP
     return judgement._replace(test=test, why=why)
 
 
-def _doubt_unprobed(judgement: EditVerdict, new: ScoredPass) -> EditVerdict:
-    """A judge needs no labels. Without one, they exist, and may have reached the prompt."""
+def _doubt_guesses(judgement: EditVerdict, old: ScoredPass, new: ScoredPass, paired: PairedRows) -> EditVerdict:
+    """Withhold a verdict that a wrong guess may have caused."""
+    has_other_answers = [row.answer for row in old.rows] != [row.answer for row in new.rows]
+    if new.doubt and judgement.verdict == "unclear" and has_other_answers:
+        return _unchecked(judgement, f"{new.doubt}. {SETTLE_GUESS}")
+    # A judge needs no labels. Without one, they exist, and may have reached the prompt.
     if new.is_probed or new.judge_calls or judgement.keep_reason not in ("better", "gain"):
         return judgement
+    if not (new.has_named_rows or new.has_named_labels):
+        return _unchecked(judgement, f"The check could not tell which values are the labels. {SETTLE_GUESS}")
+    if is_only_reworded(old, new, paired):
+        return judgement
     why = (
-        "A leak cannot be ruled out, because the labels were not found beside the inputs. Keep both in one table or "
-        "list, and let the file itself ask for the answers that it scores."
+        "The labels could not be followed, so only an edit that rewords all requests alike gets a verdict. For any "
+        "other, keep each row's text and its label in one record, and compare the answer with that label."
     )
+    return _unchecked(judgement, why)
+
+
+def _unchecked(judgement: EditVerdict, why: str) -> EditVerdict:
     return judgement._replace(verdict="unchecked", why=why, keep_reason=None)
 
 
