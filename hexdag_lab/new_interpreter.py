@@ -6,6 +6,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
+INSIDE = "HEXDAG_RUNS_CELLS"  #: the variable that tells the code of a file that a check or a study is running it
 PACKAGE = Path(__file__).parent
 
 

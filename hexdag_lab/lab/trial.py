@@ -48,7 +48,7 @@ class TrialHandle(Mapping[str, Any]):
 
     @property
     def nodes(self) -> Mapping[str, Tried]:
-        """The current state of each node, with `state`, `seconds`, `why`, `failure` and `sampled`."""
+        """The current state of each node, with `state`, `seconds`, `why`, `failure`, `sampled` and `used_dry_run`."""
         return self._trial.nodes
 
     def wait(self, timeout: float | None = None) -> dict[str, Any]:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
-from functools import partial, wraps
+from functools import cache, partial, wraps
 from types import ModuleType
 from typing import Any, Literal, NamedTuple, Protocol, TypeVar
 from weakref import WeakKeyDictionary
@@ -149,20 +149,21 @@ def start_recording(recorder: Recorder) -> None:
     _current.set(_Scope(recorder, current_steps()))
 
 
+@cache
 def follow_threads() -> None:
-    """Let a new thread, and a job of a thread pool, work for whoever has started it. Call this once."""
+    """Let a new thread, and a job of a thread pool, work for whoever has started it."""
     start = threading.Thread.start
     submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
     @wraps(start)
     def start_in_scope(self: threading.Thread) -> None:
-        if (scope := _current_scope()).recorder is not None:
+        if (scope := _current_scope()) != _NO_SCOPE:
             _of_threads[self] = scope
         start(self)
 
     @wraps(submit)
     def submit_in_scope(self: ThreadPoolExecutor, fn: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
-        if (scope := _current_scope()).recorder is None:
+        if (scope := _current_scope()) == _NO_SCOPE:
             return submit(self, fn, *args, **kwargs)
         with detached():
             return submit(self, _run_job, scope, fn, *args, **kwargs)

@@ -20,7 +20,6 @@ from ..core.dag.node import DIGEST, SOURCE, TEXT_PARAMS
 from ..core.dag.wiring import MANY
 from ..core.machine import messages as ms
 from ..core.runs.attempt import Input, Task
-from ..core.runs.files import Files
 from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
 from ..pickling.pickler import Classes, made_of
@@ -138,7 +137,6 @@ def execute(
                     else:
                         value = _mapped(loaded, arguments, earlier, ctx, points, world, watch)
                 took = max(0.0, seconds() - scope.waited())
-                sampled |= scope.attempt.has_used_dry_run  # such a result never becomes the run's
                 files = watch.files()
                 made = _original(value, world)
                 showing = Showing(cell, world.keep)
@@ -159,7 +157,16 @@ def execute(
             )
             return NOTHING
         del value, params, arguments, earlier, ctx  # a node may return an input, and `apart` counts references to it
-        outcome = _finished(task, made.apart(), took, showing.preview, say, world, sampled, files, showing.output())
+        succeeded = partial(
+            ms.Succeeded,
+            seconds=took,
+            preview=showing.preview,
+            sampled=sampled,
+            files=files,
+            output=showing.output(),
+            used_dry_run=scope.attempt.has_used_dry_run,
+        )
+        outcome = _finished(task, made.apart(), succeeded, say, world)
         showing.follow(task.node, say)
         return outcome
     except BaseException as error:  # the user's code may raise anything
@@ -381,22 +388,10 @@ def _original(value: Any, world: Services) -> Original | Handle:
 
 
 def _finished(
-    task: Task,
-    made: Original | Handle,
-    seconds: float,
-    preview: Kept | None,
-    say: Say,
-    world: Services,
-    sampled: bool,
-    files: Files | None,
-    output: Kept | None,
+    task: Task, made: Original | Handle, succeeded: Callable[..., ms.Succeeded], say: Say, world: Services
 ) -> AttemptOutcome:
     def report(result: Kept) -> None:
-        say(
-            ms.Succeeded(
-                time.time(), task.node, task.fence, seconds, result, world.worker, preview, sampled, files, output
-            )
-        )
+        say(succeeded(time.time(), task.node, task.fence, result=result, worker=world.worker))
 
     # A node with side effects must not run again if its worker dies, so save its result before reporting success.
     at_once = task.durable or (task.durable is None and task.effects and world.keep is not None)

@@ -484,6 +484,7 @@ class Succeeded(_OfAttempt):
     denied: tuple[Denial, ...] = ()
     wrote: tuple[str, ...] = ()
     fingerprint: Fingerprint | None = None
+    used_dry_run: bool = False
 
 
 @record

@@ -35,6 +35,7 @@ class Evaluation:
     denied  what its code asked for in vain, also if it succeeded
     wrote   the first files that it left in its working directory, which were discarded
     fingerprint  of its result, or of its score if it is the objective or the holdout
+    used_dry_run  a stand-in has answered for an action, so the run does not take this result
     """
 
     key: str
@@ -52,6 +53,7 @@ class Evaluation:
     denied: tuple[Denial, ...] = ()
     wrote: tuple[str, ...] = ()
     fingerprint: Fingerprint | None = None
+    used_dry_run: bool = False
 
 
 @record

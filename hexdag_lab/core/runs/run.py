@@ -299,6 +299,7 @@ class Tried:
     fence    of its attempt: below 0, since it belongs to no node of the run
     inputs   the upstreams with the attempts and digests of the results that it got
     sampled  it has run on a sample, or on what a sample gave, so its result is not used
+    used_dry_run  a stand-in has answered for an action in it or above it, so its result is not used either
     """
 
     state: NodeState
@@ -312,6 +313,7 @@ class Tried:
     sampled: bool = False
     files: Files | None = None
     output: Kept | None = None
+    used_dry_run: bool = False
 
 
 @record

@@ -185,11 +185,13 @@ class EarlierSteps(NamedTuple):
         saved: The keys of the steps before its checkpoint, from which the counts go on.
         acted: The items that have acted.
         asking: The scopes that have open requests.
+        recorded: For a sandbox, which cannot ask the lab: the actions to replay.
     """
 
     saved: frozenset[str] = frozenset()
     acted: frozenset[str] = frozenset()
     asking: frozenset[str] = frozenset()
+    recorded: tuple[tuple[StepIntent, StepOutcome], ...] = ()
 
 
 def call_text(name: str, arguments: str, most: int = MAX_CALL_TEXT) -> str:

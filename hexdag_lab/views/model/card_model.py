@@ -247,6 +247,7 @@ def _tried(state: RunState, proposal: Proposal) -> list[str]:
         f"tried by {wording.clean(trial.by, 40)}: {name} {words.get(tried.state.value, tried.state.value.lower())}"
         + (f" in {span(tried.seconds, digits=2)}" if tried.seconds else "")
         + (" on a sample" if tried.sampled else "")
+        + (" with a dry run, so it runs again if approved" if tried.used_dry_run else "")
         + (f": {wording.clean(tried.why, 200)}" if tried.why else "")
         for name, tried in trial.nodes.items()
     ]

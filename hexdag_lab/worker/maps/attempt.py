@@ -82,6 +82,7 @@ class MapAttempt:
         others = dict(arguments)
         self._source = source_of(others.pop(task.each.source), task.each.source)
         parameter = item_parameter(loaded, task.node, task.each.source, named_arguments(loaded, task, others))
+        self._needs_ids = self._is_heard or task.steps is not None
         self._scope, self._items = self._identified(others)
         known = earlier if self._scope == task.each.scope else {}
         self._ended: EndedItems = {item.position: known[item.id] for item in self._items if item.id in known}
@@ -112,7 +113,7 @@ class MapAttempt:
         ids = ContentIds()
         scope = ""
         item_ids = [""] * len(values)
-        if self._is_heard:
+        if self._needs_ids:
             scope = ids.of([self._each.code, *[(name, ids.of(others[name])) for name in sorted(others)]])
             item_ids = ids.of_items(values)
         keys = self._source.keys

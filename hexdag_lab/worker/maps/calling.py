@@ -132,13 +132,14 @@ class ItemCaller:
     def _scope_of(self, item: MapItem, failures: int) -> StepScope:
         node = self._node_scope
         label = item.key if type(item.key) in (int, str) else key_text(item.key)
-        if node.calls is None:  # in a sandbox, items have no ids
-            return StepScope(node.attempt, node.recorder and node.recorder.of_item(label, str(item.position), failures))
+        content = "" if item.id.startswith(UNSTABLE) else item.id.partition(".")[0]
+        if node.calls is None:  # a sandbox
+            recorder = node.recorder and node.recorder.of_item(label, str(item.position), failures)
+            return StepScope(node.attempt, recorder, item_content=content, name=item.scope)
         calls = node.calls.of_item(label, item.id, failures, scope=item.scope)
         self._on_pass(item, calls)
         if item.scope.startswith(UNSTABLE):
             return StepScope(node.attempt, calls, item_content=None)
-        content = "" if item.id.startswith(UNSTABLE) else item.id.partition(".")[0]
         return StepScope(node.attempt, calls, item_content=content)
 
     async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: Clock) -> ItemOutcome:

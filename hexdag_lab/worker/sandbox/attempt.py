@@ -28,6 +28,7 @@ from ...core.runs.experiment import Fingerprint
 from ...core.runs.files import NO_FILES, Files, Stamp
 from ...core.runs.run import Failure
 from ...core.runs.sandbox import Denial, Measure, Sandbox, ScoreComparison, explain_denials
+from ...core.runs.steps import EarlierSteps
 from ...core.runs.surroundings import Surroundings
 from ...core.runs.value import Kept
 from ...model_calls.broker.server import WITHHELD_KEY, Broker
@@ -206,6 +207,7 @@ class _ConfinedAttempt:
             output,
             measure,
             fingerprint=fingerprint,
+            used_dry_run=reply.report.used_dry_run,
         )
         denied = () if self._withheld is None else self._withheld.denials(requests)
         return replace(succeeded, denied=denied, wrote=written(requests, self._directory))
@@ -260,7 +262,7 @@ class _ConfinedAttempt:
         for_child = confined._replace(modules=None, against=None, directory=self._directory)
         for_child = for_child._replace(first_fold=self._first_fold_rule())
         return Job(
-            task=task._replace(inputs=inputs, confined=for_child, calls=None),
+            task=task._replace(inputs=inputs, confined=for_child, calls=None, steps=self._recorded_actions()),
             code=code,
             modules={} if modules is None else json.loads(modules.inline or b""),
             environment=self._variables,
@@ -273,6 +275,16 @@ class _ConfinedAttempt:
             has_broker=self._broker is not None,
             stand_ins=self._stand_ins(),
         )
+
+    def _recorded_actions(self) -> EarlierSteps | None:
+        """The child has no blob store. An action whose result is lost gets its stand-in."""
+        if self._task.steps is None:
+            return None
+        found = []
+        for intent, outcome in self._task.steps.recorded:
+            with suppress(SchemaError):
+                found.append((intent, replace(outcome, value=self._inline(outcome.value, "the result of a tool"))))
+        return EarlierSteps(recorded=tuple(found))
 
     def _first_fold_rule(self) -> FirstFoldRule | None:
         rule = self._confined.first_fold

@@ -35,6 +35,7 @@ from ...core.runs.value import Kept
 from ...model_calls import tap
 from ...model_calls.broker.client import BrokerClient
 from ...model_calls.broker.server import WITHHELD_KEY
+from ...model_calls.recorder import follow_threads
 from ...new_interpreter import PACKAGE
 from ...pickling import clients
 from ...pickling.ship import Loaded, RunCode, run_code, source_in
@@ -46,6 +47,7 @@ from ..results import plain, preview, values
 from ..results.original import Handle
 from ..scores.fingerprint import fingerprint_of
 from ..scores.measure import numbers_of
+from ..steps.tool import only_runs_nodes
 from ..surroundings.settings import WorkerSettings
 from ..unnamed_code import compile_without_files
 from . import landlock, libraries, private_folders, seccomp
@@ -224,6 +226,8 @@ class _Reply:
         if self._confined.look:
             preview.show_more()
         install_clock()
+        follow_threads()
+        only_runs_nodes.set()
         run_code.set(RunCode("", _remember_source, self._stand_in_for))
         world = Services("", self._blobs.__getitem__, self._keep, _no_graph, lambda work: None, hold=self._hold)
         world = world._replace(recent=self._shared, broker=self._connect_to_broker())
@@ -272,7 +276,7 @@ class _Reply:
     def _hear(self, message: object) -> None:
         match message:
             case ms.Succeeded():
-                self._report |= {"end": "succeeded", "seconds": message.seconds}
+                self._report |= {"end": "succeeded", "seconds": message.seconds, "used_dry_run": message.used_dry_run}
                 if message.files is not None:
                     self._report["stamps"] = [astuple(stamp) for stamp in message.files.stamps]
                 self._preview, self._output = message.preview, message.output

@@ -55,6 +55,7 @@ class ChildReport(Checked):
     notes: tuple[SafeText, ...] = ()
     stamps: tuple[tuple[SafeText, SafeText, SafeText, StampKind], ...] | None = None
     first_fold: tuple[StopCause, _Figure | None, _Figure] | None = None
+    used_dry_run: bool = False
 
     def failure(self, sandbox: Sandbox | None) -> Failure:
         """Return its failure, with the fix if a limit is the cause."""

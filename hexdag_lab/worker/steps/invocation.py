@@ -10,7 +10,9 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import nullcontext
+from dataclasses import replace
 from functools import partial
+from itertools import count
 from typing import Any, TypeVar
 
 from ...core.base.errors import HexdagError, NotAllowed, SchemaError
@@ -72,7 +74,7 @@ class Invocation:
     async def run(self) -> Ending:
         calls = self._scope.calls
         if calls is None:  # a sandbox
-            return await (self._dry_run() if self._is_action else self._ending_of(self._call.run))
+            return await (self._in_sandbox() if self._is_action else self._ending_of(self._call.run))
         calls.attempt.may_have_acted = True
         identity = self._identity.identity
         key_of = partial(digest_of, identity)
@@ -120,7 +122,7 @@ class Invocation:
             is_cut=self._is_cut,
             code=self._code().digest,
             params=self._params(),
-            inputs=digest_of(self._attempt.input_ids.values, self._scope.item_content),
+            inputs=self._inputs(),
             needs_vote=needs_vote,
             is_idempotent=self._call.options.idempotent,
             is_unreadable=is_unreadable,
@@ -134,6 +136,9 @@ class Invocation:
         if key not in known:
             known[key] = read_code(function, with_data=not self._is_action)
         return known[key]
+
+    def _inputs(self) -> str:
+        return digest_of(self._attempt.input_ids.values, self._scope.item_content)
 
     def _params(self) -> str:
         """A new parameter is an edit, such as a new prompt. But it may also be the customer in injected `deps`."""
@@ -205,6 +210,18 @@ class Invocation:
             text = f"{self._name} has returned a coroutine, which would run after its end was recorded"
             return Ending(error=SchemaError(f"{text}; declare the tool with async def, and await it there"))
         return Ending(value)
+
+    async def _in_sandbox(self) -> Ending:
+        scope, identity = self._scope, self._identity.identity
+        key = digest_of(identity, next(scope.counts.setdefault(identity, count())))
+        if (scope.name, key) not in self._attempt.recorded:
+            return await self._dry_run()
+        intent, outcome = self._attempt.recorded[scope.name, key]
+        recorded = None
+        if intent.has_inputs_of(replace(intent, inputs=self._inputs(), params=self._params())):
+            with made_of(self._attempt.classes):
+                recorded = ending_of(outcome, lambda kept: kept.inline or b"")
+        return recorded or await self._dry_run()
 
     async def _dry_run(self) -> Ending:
         if self._call.options.dry_run is None:

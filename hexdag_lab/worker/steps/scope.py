@@ -17,7 +17,7 @@ from ...core.base.errors import NoRetry, NotAllowed
 from ...core.base.secrets import secrets_among
 from ...core.runs.attempt import Task
 from ...core.runs.question import Ask, Question
-from ...core.runs.steps import EarlierSteps, StepGrant, StepIntent
+from ...core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
 from ...model_calls.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from ...model_calls.exchange import wait
 from ...model_calls.recorder import Recorder, current_steps, in_scope
@@ -91,6 +91,11 @@ class AttemptSteps:
         return self.task.steps or EarlierSteps()
 
     @cached_property
+    def recorded(self) -> dict[tuple[str, str], tuple[StepIntent, StepOutcome]]:
+        """In a sandbox, the actions of the run by their scopes and keys."""
+        return {(intent.place.scope, intent.key): (intent, outcome) for intent, outcome in self.earlier.recorded}
+
+    @cached_property
     def input_ids(self) -> InputIds:
         return InputIds("", "") if self.read_input_ids is None else self.read_input_ids()
 
@@ -153,6 +158,7 @@ class StepScope:
         error: What its node or item ends with, whatever the code makes of it.
         rejections: How often each call was rejected.
         tools: The function behind each call, which tells two tools of one name apart.
+        name: In a sandbox, that of its scope in the run. `counts` numbers its equal actions there.
     """
 
     attempt: AttemptSteps
@@ -166,6 +172,8 @@ class StepScope:
     is_over: bool = False
     rejections: Counter[str] = field(default_factory=Counter)
     tools: dict[str, Callable[..., Any]] = field(default_factory=dict)
+    name: str = ""
+    counts: dict[str, Iterator[int]] = field(default_factory=dict)
 
     @property
     def root(self) -> StepScope:

@@ -12,6 +12,7 @@ from typing import Any, NoReturn, TypedDict, TypeVar, Unpack, overload
 
 from ...core.base.errors import NotAllowed, SchemaError
 from ...core.base.field_types import brief
+from ...new_interpreter import INSIDE
 from ...pickling.ship import is_async
 from .bound_call import SELF, BoundCall, ToolOptions, name_of, owner_of, without_partial
 from .invocation import Invocation
@@ -94,6 +95,8 @@ def call_tool(
     function: Callable[..., Any], name: str, options: ToolOptions, args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> Any:
     call = BoundCall(function, name, options, args, kwargs)
+    if _needs_stand_in(call):
+        return call.dry_run()
     scope = _scope_for(call)
     if scope is None:
         return call.run()
@@ -104,11 +107,24 @@ async def call_async_tool(
     function: Callable[..., Any], name: str, options: ToolOptions, args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> Any:
     call = BoundCall(function, name, options, args, kwargs)
+    if _needs_stand_in(call):
+        value = call.dry_run()
+        return await value if inspect.isawaitable(value) else value
     scope = _scope_for(call)
     if scope is None:
         return await call.run()
     ending = await Invocation(call, scope, is_async=True).run()
     return ending.result()
+
+
+def _needs_stand_in(call: BoundCall) -> bool:
+    """A check or a study runs a file many times, so none of its actions runs, not even in a lab of its own."""
+    if call.options.read_only or not os.environ.get(INSIDE):
+        return False
+    if call.options.dry_run is None:
+        text = f"would call {call.name}(…), but a check or a study runs no action"
+        _refuse(text, "give the tool a stand-in with hx.tool(dry_run=…)")
+    return True
 
 
 def _scope_for(call: BoundCall) -> StepScope | None:

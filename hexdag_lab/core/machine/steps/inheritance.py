@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Sequence
 from dataclasses import replace
 
-from ...runs.steps import StepOutcome
+from ...runs.steps import EarlierSteps, StepOutcome
 from .. import events as ev
 from ..state import RunState
 from ..step import Step
@@ -50,3 +50,14 @@ def inherit(step: Step, actions: Sequence[StepEntry]) -> None:
     """Journal them in a run that has just started."""
     for start in range(0, len(actions), MAX_IN_EVENT):
         step.emit(ev.ActionsInherited, actions=tuple(actions[start : start + MAX_IN_EVENT]))
+
+
+def steps_for_sandbox(study: RunState, node: str) -> EarlierSteps | None:
+    """Return what an experiment may replay. Its code is not approved, so it gets only that node's results."""
+    recorded = []
+    for entry in actions_to_inherit(study, {node}):
+        is_undone = entry.is_superseded or entry.stamp.cleanups
+        is_inside_tool = entry.intent.place.scope != entry.intent.place.root
+        if entry.outcome is not None and entry.outcome.value is not None and not (is_undone or is_inside_tool):
+            recorded.append((replace(entry.intent, arguments=""), entry.outcome))
+    return EarlierSteps(recorded=tuple(recorded)) if recorded else None

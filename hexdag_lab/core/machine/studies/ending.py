@@ -213,6 +213,7 @@ def finding_for(state: RunState, chosen: ExperimentRecord, fits: Fits, at: float
     authors = [study.author_of(record) for record in study.lineage(chosen.id)]
     authors = [name for name in authors if not (name in state.seats and state.seats[name].human)]
     adopted = _evaluations(state, chosen) if fits.adoptable else []
+    adopted = [one for one in adopted if not one.used_dry_run]  # or its action would never run
     return ms.ProposeFinding(
         at=at,
         id=id_,

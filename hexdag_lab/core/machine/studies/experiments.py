@@ -278,7 +278,7 @@ def report(step: Step, m: ms.Succeeded | ms.Failed | ms.Skipped | ms.Lost | ms.U
         case ms.Succeeded():
             new = replace(old, state=NodeState.SUCCEEDED, seconds=m.seconds, result=m.result, measure=m.measure)
             new = replace(new, preview=m.preview, output=m.output, files=m.files, denied=m.denied, wrote=m.wrote)
-            new = replace(new, fingerprint=m.fingerprint)
+            new = replace(new, fingerprint=m.fingerprint, used_dry_run=m.used_dry_run)
             step.act(ef.Forget(((m.node, m.fence),)))
         case ms.Failed() if m.failure.retry_after is not None:  # a fault of the machine; no code can send this
             new = replace(old, state=NodeState.READY, failure=replace(m.failure, output=None))

@@ -23,6 +23,7 @@ from ..execution.pruning import has_pruned_inputs
 from ..explain.outdated import why_outdated
 from ..state import RunState
 from ..step import Step
+from ..steps.inheritance import actions_to_inherit
 from .planners import planners_of
 from .progress import NEVER, key_of
 from .scope import chain, needed, unfit_graph
@@ -218,6 +219,7 @@ def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
         result = None if basis.attempt == NEVER else basis.saved or rec.result
         known[name] = Outcome(rec.state, files=rec.files, preview=result and rec.preview)
         done |= {} if result is None else {name: result}
+    judges = filter(None, (terms.objective, terms.holdout_node))
     run = ms.StartRun(
         at=step.at,
         run=terms.id,
@@ -230,6 +232,7 @@ def open_study(step: Step, proposal: Proposal, terms: StudyTerms) -> None:
         done=FrozenDict(done),
         known=FrozenDict(known),
         models=state.ledger.models,
+        inherited=actions_to_inherit(state, chain(version.dag, terms.may_change, *judges)),
     )
     step.act(ef.Send(terms.id, ms.StartStudy(step.at, run, terms, proposal.id, planners_of(state, terms))))
 

@@ -25,6 +25,7 @@ from ..execution.attempts import task_of
 from ..execution.readiness import lacks
 from ..state import RunState
 from ..step import Step
+from ..steps.inheritance import steps_for_sandbox
 from .evolve_studies import study_of
 from .pacing import first_fold_rule, reference_of, seconds_left_for
 from .withheld import holdout_only
@@ -236,6 +237,7 @@ def task_for(state: RunState, experiment: ExperimentRecord, found: Progress, nam
         planned=None if planners is None else planners.past_of(name),
     )
     timeout = left if task.timeout is None else min(left, task.timeout)
+    task = task._replace(steps=steps_for_sandbox(state, name))
     calls = CallSettings(state.ledger.models, True, terms.calls.routes)
     return task._replace(confined=confined, calls=calls, timeout=timeout, shares=False, durable=True, runs=None)
 

@@ -13,6 +13,7 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempts import pool_changed
 from ..step import Step
+from ..steps.inheritance import inherit
 from . import columns, ending, experiments, file_data, holdout_uses, intervening, money, team
 from .control import advance_control
 from .evolve_studies import study_of
@@ -49,6 +50,7 @@ def start(step: Step, m: ms.StartStudy) -> None:
         models=run.models,
     )
     step.emit(ev.StudyOpened, terms=m.terms, opening=m.opening, by=run.by, planners=m.planners)
+    inherit(step, run.inherited)
 
 
 def _silent(seat: Seat) -> Seat:

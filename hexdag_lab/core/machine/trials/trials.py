@@ -141,7 +141,8 @@ def _holds(then: RunState, name: str, tried: Tried, sampled: bool) -> bool:
     rec = then.nodes[name]
     if rec.state is not NodeState.READY or rec.submitted or tried.state is not NodeState.SUCCEEDED:
         return False
-    return (sampled or not tried.sampled) and _same(tried.inputs, inputs_of(then, name))
+    is_real = not (tried.sampled or tried.used_dry_run)
+    return (sampled or is_real) and _same(tried.inputs, inputs_of(then, name))
 
 
 def inputs_of(state: RunState, name: str) -> tuple[tuple[str, int, str], ...]:
@@ -168,10 +169,16 @@ def _go_on(step: Step, id_: str) -> None:
         if then is not None and _is_ready(then, name):
             inputs = inputs_of(then, name)
             sampled = any(up in trial.nodes and trial.nodes[up].sampled for up, _, _ in inputs)
+            is_dry = any(up in trial.nodes and trial.nodes[up].used_dry_run for up, _, _ in inputs)
             head = step.state.version
             task = task_of(then, name)._replace(version=head, sees=head, saved=None, shares=False)
             tasks.append(task._replace(fence=tried.fence, durable=True, sample=trial.sample))
-            _note(step, id_, name, replace(tried, state=NodeState.RUNNING, inputs=inputs, sampled=sampled))
+            _note(
+                step,
+                id_,
+                name,
+                replace(tried, state=NodeState.RUNNING, inputs=inputs, sampled=sampled, used_dry_run=is_dry),
+            )
         elif all(other.state is not NodeState.RUNNING for other in trial.nodes.values()) and not tasks:
             _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why="one of its inputs is missing"))
     if tasks:
@@ -209,6 +216,7 @@ def _ended(tried: Tried, m: Any) -> Tried | None:
     match m:
         case ms.Succeeded():
             done = replace(tried, state=NodeState.SUCCEEDED, result=m.result, preview=m.preview, seconds=m.seconds)
+            done = replace(done, used_dry_run=tried.used_dry_run or m.used_dry_run)
             return replace(done, sampled=tried.sampled or m.sampled, files=m.files, output=m.output)
         case ms.Failed():
             return replace(tried, state=NodeState.FAILED, failure=m.failure, why=str(m.failure), seconds=m.seconds)

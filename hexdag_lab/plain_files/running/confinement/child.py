@@ -22,12 +22,12 @@ from typing import IO, Any, NamedTuple
 from ....core.base.errors import Refused
 from ....core.base.safe_text import safe
 from ....core.base.speedups import in_bulk
+from ....new_interpreter import INSIDE as INSIDE
 from ....new_interpreter import command
 from ....runtime.temporary_folders import CELLS_PREFIX, owned, remove_abandoned_cells, remove_folder
 from .preloading import Imports, run_prologue
 from .warm_parent import HEADLESS, Fork, warm_parent
 
-INSIDE = "HEXDAG_RUNS_CELLS"  #: the variable that tells `hx.improve` that its own file is being run
 LAST_LINES = 12  #: of the cells' output, which a refusal shows
 MAX_OUTPUT_BYTES = 2**20
 Sender = Callable[[object], None]
