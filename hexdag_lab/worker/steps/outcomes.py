@@ -11,6 +11,7 @@ from ...core.base.wording import shortened
 from ...core.runs.steps import StepOutcome
 from ...core.runs.value import DATA_CODECS, Kept
 from ...model_calls.exchange import is_unreachable
+from ..error_secrets import secrets_near
 from ..failures import failure_of
 from ..results import values
 from ..results.value_text import value_text
@@ -18,6 +19,7 @@ from ..results.value_text import value_text
 MAX_INLINE = 8 * 1024  #: bytes of a result in the journal; the leader keeps those in memory
 MAX_ERROR = 500  #: characters of an exception in the journal
 MAX_PREVIEW = 1000  #: characters
+MIN_SECRET = 12  #: characters; a shorter one may be a word that a pickle needs, such as "postgres"
 MAX_CAUSES = 10  #: of an exception that are looked at
 
 #: Parts of the names of errors after which a request may or may not have arrived.
@@ -79,7 +81,7 @@ def outcome_of(ending: Ending, seconds: float, store: Callable[[bytes], Kept] | 
     value, why_not = None, ""
     try:
         if store is not None:
-            value = _kept(ending.value if ending.error is None else _storable(ending.error), store)
+            value = _kept(ending, store)
     except Exception as error:  # pickling runs the code of any class, and a blob store may be full
         why_not = error_line(error)
     if ending.error is None:
@@ -94,8 +96,8 @@ def _preview(value: Any, kept: Kept | None) -> str:
     return value_text(value[:MAX_PREVIEW] if isinstance(value, bytes) else value, MAX_PREVIEW)
 
 
-def _kept(value: Any, store: Callable[[bytes], Kept]) -> Kept:
-    codec, data = values.written(value)
+def _kept(ending: Ending, store: Callable[[bytes], Kept]) -> Kept:
+    codec, data = values.written(ending.value) if ending.error is None else _written_error(ending.error)
     if len(data) <= MAX_INLINE:
         return values.kept(codec, data)
     return store(data)._replace(codec=codec)
@@ -113,6 +115,14 @@ def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> Ending | 
 
 
 # -- exceptions
+
+
+def _written_error(error: BaseException) -> tuple[str, bytes]:
+    """The error of an HTTP client holds its request, with the key. Stars of the same length keep the pickle whole."""
+    codec, data = values.written(_storable(error))
+    for secret in (each.encode(errors="replace") for each in secrets_near(error) if len(each) >= MIN_SECRET):
+        data = data.replace(secret, b"*" * len(secret))
+    return codec, data
 
 
 def _storable(error: BaseException) -> object:

@@ -106,10 +106,11 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
             for name, rec in nodes.items():
                 yield from (rec.preview, rec.output, rec.saved, *rec.items.saved, *rec.items.rows)
                 latest, effects = version.number > state.version - keep, version.dag.nodes[name].effects
-                if latest or effects or rec.set_by or rec.decisions:
+                if latest or effects or name in state.steps.actors or rec.set_by or rec.decisions:
                     yield rec.result
                 if rec.submitted and (now := state.nodes.get(name)) and now.submitted and now.fence == rec.fence:
                     yield from (nodes[up].result for up in version.dag.dependencies(name) if up in nodes)
+    yield from (entry.outcome.value for entry in state.steps.entries.values() if entry.outcome is not None)
     yield from (held[2] for held in state.held.values())
     yield from (tried.result for tried in _tried(state, open_=True))
     for proposal in state.proposals.values():
