@@ -23,7 +23,7 @@ class ProposedCall:
         code: Identifies the code of the tool.
         needs_person: Why only people are asked, whatever the policy; empty if the policy decides.
         done_before: If it is off the record, the actions that its scope has run before, a line for each.
-        is_private: Whether its node has `preview=False`.
+        is_private: Whether its node, or one above it, has `preview=False`.
         earlier_run: The latest earlier run in which an equal call has run; empty if none is known.
     """
 

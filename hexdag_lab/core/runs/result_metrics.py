@@ -116,3 +116,14 @@ def _metric_in(text: bytes, metric: str, is_preview: bool) -> float | None:
         return float((data["metrics"] if is_preview else metrics_of(data))[metric])
     except (ValueError, TypeError, LookupError, OverflowError, RecursionError):  # a worker can report anything
         return None
+
+
+def is_hidden(rec: NodeRecord) -> bool:
+    """Whether a result was made under `preview=False`. A spec from the journal lacks that option."""
+    if rec.preview is None or rec.preview.inline is None:
+        return False
+    try:
+        shown = json.loads(rec.preview.inline)
+    except (ValueError, RecursionError):  # a worker can report anything
+        return False
+    return isinstance(shown, dict) and shown.get("kind") == "none" and not shown.get("text")

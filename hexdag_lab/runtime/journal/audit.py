@@ -160,7 +160,7 @@ def _file_changes(state: RunState) -> Iterator[FileChange]:
 def _change_of(state: RunState, proposal: Proposal) -> str:
     if proposal.fix is not None or (proposal.evidence is not None and proposal.evidence.is_of_file):
         return title_of(state, proposal)
-    if proposal.call is not None and proposal.call.is_private:
+    if proposal.call is not None and (proposal.call.is_private or not state.ledger.models.text):
         return proposal.without_call_text().summary
     return proposal.summary if proposal.kind in ("study", "tool_call") else proposal.changeset.summary
 

@@ -327,7 +327,7 @@ def _about_proposal(event: ev.AnyEvent) -> str:
             return f"{proposal.renews} of {proposal.proposer} is renewed as {proposal.id}: {proposal.summary}"
         case ev.ProposalMade():
             proposal = event.proposal
-            return f"{proposal.proposer} proposes {proposal.id}: {proposal.summary}"
+            return f"{proposal.proposer} proposes {proposal.id}: {proposal.without_call_text().summary}"
         case ev.TrialStarted():
             return f"{event.by} tries {event.proposal} out: {_names(event.nodes)}"
         case ev.ProposalApproved() if event.waits:

@@ -11,6 +11,7 @@ from hashlib import sha256
 from ...proposals.proposal import ProposalState
 from ...proposals.tool_call import ProposedCall
 from ...runs.question import RUN_AGAIN, WAS_DONE, Ask, Question
+from ...runs.result_metrics import is_hidden
 from ...runs.steps import MAX_ARGUMENTS, StepGrant, StepIntent, StepOutcome, call_text
 from ...runs.value import Kept
 from ..proposals.tool_votes import approvers, open_tool_vote, rejection_text
@@ -207,7 +208,7 @@ class AnnouncedCall(AnnouncedStep):
             intent.code,
             needs_person=self._why_person(left_out),
             done_before=tuple(str(entry.intent) for entry in done_before),
-            is_private=intent.is_private,
+            is_private=intent.is_private or _has_private_input(self.step.state, self.node),
             earlier_run=self.step.state.steps.earlier_actions.get(intent.digest, ""),
         )
         self.record("waiting", request=open_tool_vote(self.step, call))
@@ -233,6 +234,10 @@ class AnnouncedCall(AnnouncedStep):
         left_out = self.current.left_out() if proposal.call.done_before else []
         supersedes = tuple(entry.id for entry in left_out)
         return self._run(self._call_key(), request=proposal.id, approved_by=approvers(proposal), supersedes=supersedes)
+
+
+def _has_private_input(state: RunState, node: str) -> bool:
+    return any(is_hidden(state.nodes[name]) for name in state.dag.above(node))
 
 
 def _outcome_with(value: object) -> StepOutcome:
