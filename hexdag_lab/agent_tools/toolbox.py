@@ -29,10 +29,12 @@ from ..core.base.limits import MOST_CALLS, RateLimit
 from ..core.dag.changeset import Changeset, Handling
 from ..core.dag.code.display.hidden import HIDDEN
 from ..core.machine.explain.diffs import versions_diff
+from ..core.machine.proposals.electorate import may_vote
 from ..core.machine.proposals.tool_voters import visible_to
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import terms_of
 from ..core.proposals.proposal import ProposalState, made_by, run_of
+from ..core.proposals.tool_call import unread_call
 from ..core.runs.metrics import objective_of
 from ..core.studies.terms import parent_of
 from ..core.votes.ballot import Ballot
@@ -43,6 +45,7 @@ from ..lab.question import QuestionHandle
 from ..lab.run_index import GOING_ON
 from ..lab.source_change import TextEditor, stored_functions
 from ..lab.study.study import Study
+from ..runtime.publish.call_context import why_call_is_private
 from ..runtime.publish.results_shown import Receipt
 from ..worker.question_node import question as ask_node
 from .assistant_view import AssistantView
@@ -485,6 +488,8 @@ class Toolbox:
             return problems(f"choice: {error.errors()[0]['msg']}")
         try:
             self._join(self._run_of(proposal))
+            if decision == "approve" and self._is_unreadable_call(proposal):
+                raise unread_call(proposal, self.agent)
             self.lab.vote(proposal, self.agent, decision, reason, VIA, seen=seen)
         except Refused as error:
             return problems(problem_of(error))
@@ -547,6 +552,16 @@ class Toolbox:
         rivals = rivals_of(state, state.proposals[proposal])
         return {"proposal": proposal, "state": str(handle.state), "seen": handle.effect_digest or "", **rivals}
 
+    def _is_unreadable_call(self, id_: str) -> bool:
+        """The arguments of a tool are data, which only a voter with rows gets."""
+        run = self._run_of(id_)
+        view = run.view
+        proposal = view.state.proposals.get(id_)
+        if proposal is None or proposal.call is None:
+            return False
+        is_allowed = self._seen(run).values and may_vote(view.state, proposal, self.agent)
+        return not is_allowed or bool(why_call_is_private(view, proposal))
+
     def _listed(self, proposal: str) -> dict[str, Any]:
         """A proposal in the inbox. Its author knows what it has sent."""
         if self.lab.proposal(proposal).by != self.agent:
@@ -559,7 +574,8 @@ class Toolbox:
         if proposal not in view.state.proposals:
             raise _unknown(proposal)
         found = visible_to(view.state, view.state.proposals[proposal], self.agent)
-        text = proposal_text(found, view.state, tokens, values=seen.values, hidden=seen.hidden_code)
+        values = seen.values and not self._is_unreadable_call(proposal)
+        text = proposal_text(found, view.state, tokens, values=values, hidden=seen.hidden_code)
         text += thread_text(view.state, found, self.agent, tokens // 2, values=seen.values, hidden=seen.hidden_code)
         tally = str(view.proposals[proposal].tally)
         why = why_of(found) if found.terminal else self.lab.proposal(proposal).why
@@ -576,6 +592,9 @@ def _asked(question: QuestionHandle, seen: AssistantView) -> dict[str, Any]:
     words = seen.question(question.node, question.run_state.questions[question.id].ask.text)
     text = framed(words, f"question of {question.node}", len(words))
     about = {"question": question.id, "text": text, "options": list(question.options), "form": question.form}
+    item = question.run_state.questions[question.id].ask.item
+    if item is not None and seen.values:  # the key of an item is data
+        about["item"] = framed(str(item), question.node)
     return {**about, "to": list(question.to), "seen": question.number}
 
 

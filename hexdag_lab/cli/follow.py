@@ -24,7 +24,7 @@ from ..core.machine.state import RunState
 from ..core.votes.ballot import Choice
 from ..lab import Run
 from ..views.model import wording
-from ..views.model.questions import question_card
+from ..views.model.questions import question_card, typed_result
 from ..views.render import terminal
 
 FRAME = 0.1  #: seconds
@@ -83,7 +83,7 @@ class _Screen:
         self._run, self._console, self._person, self._keys = run, console, person, keys
         self._asked: str | None = None
         self._seen = ""  # the effect digest of the proposal as it is on the screen
-        self._above = ""  # what is printed above the screen: its "diff", or its "card" with the diff
+        self._above = ""  # what is printed above the screen: a "question", a "diff", or a "card" with its diff
         self._said = ""
 
     def draw(self, live: Live) -> bool:
@@ -97,8 +97,9 @@ class _Screen:
             if self._keys is not None:
                 self._keys.forget()  # text from before the question is not an answer
         width, height = self._console.size
+        self._print_long_question(state)
         prompt = self._prompt(self._asked) if self._asked else []
-        height -= len(prompt) + 1
+        height -= terminal.height_of(Group(*prompt), width) + 1
         shown = terminal.run(state, time.time(), width, height, self._asked)
         if proposal is not None and terminal.height_of(shown, width) > height:  # it would hide the question
             live.update(Group(terminal.reminder(state, proposal), *prompt))
@@ -115,6 +116,15 @@ class _Screen:
         live.refresh()
         return bool(state.resting)
 
+    def _print_long_question(self, state: RunState) -> None:
+        """The screen would cut it, and it may have the arguments of an action."""
+        if self._asked is None or self._asked not in state.questions or self._above:
+            return
+        text = Text(question_card(state, state.questions[self._asked], self._person).text)
+        if terminal.height_of(text, self._console.width) > self._console.height // 2:
+            self._console.print(text)
+            self._above = "question"
+
     def listen(self) -> None:
         """Wait a moment for input."""
         if self._keys is None:
@@ -130,6 +140,8 @@ class _Screen:
             return None
         found = [p.id for p in state.open_proposals() if self._person in needed_for(state, p, self._person).names]
         found += [q.id for q in state.open_questions() if self._person in may_answer(state, q)]
+        if self._asked in found and self._asked in state.steps.waits.values():  # other items ask while it is read
+            return self._asked
         return found[0] if found else None
 
     def _prompt(self, asked: str) -> list[Text]:
@@ -137,8 +149,11 @@ class _Screen:
         if asked in self._run.view.state.questions:
             card = question_card(self._run.view.state, self._run.view.state.questions[asked], self._person)
             choice = f" [{'/'.join(card.options)}]" if card.options else f" {card.example}"
-            question = Text.assemble((card.text, "bold"), f"{choice}: ", typed, ("▏", "blink"))
-            return [question, Text(self._said or card.countdown(time.time()), "red" if self._said else "dim")]
+            text = "The question is above" if self._above else card.text
+            asker = card.item and f"{card.asker}: "
+            question = Text.assemble(asker, (text, "bold"), f"{choice}: ", typed, ("▏", "blink"))
+            hint = f"or with its result, {card.result_with}: JSON or text" if card.result_with else ""
+            return [question, Text(self._said or hint or card.countdown(time.time()), "red" if self._said else "dim")]
         question = Text.assemble(
             (f"{self._person}, approve? ", "bold"), "[y]es, [n]o why, [c]hange what: ", typed, ("▏", "blink")
         )
@@ -160,8 +175,11 @@ class _Screen:
         return ""
 
     def _answer(self, asked: str, line: str) -> str:
+        result = ""
+        if self._run.view.state.questions[asked].ask.takes_result:
+            line, _, result = line.partition(":")
         try:
-            self._run.question(asked).answer(self._person, line.strip(), "terminal")
+            self._run.question(asked).answer(self._person, line.strip(), "terminal", result=typed_result(result))
         except HexdagError as error:
             return str(error)
         return ""

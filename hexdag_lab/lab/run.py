@@ -1427,6 +1427,11 @@ def _has_all(state: RunState) -> bool:
     return state.resting and not lost(state)
 
 
+def run_following(graph: LiveGraph) -> Run:
+    """Return the run of a live notebook."""
+    return Run(graph._connection, graph.run_id)
+
+
 def run_holding(proposal: ProposalHandle) -> Run:
     """Return the run that a proposal was made to."""
     return Run(proposal._connection, proposal._run_id)

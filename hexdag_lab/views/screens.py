@@ -29,6 +29,7 @@ from .render.study import study_svg
 from .render.svg import dag_svg, run_svg
 
 PLAIN, HTML, SVG = "text/plain", "text/html", "image/svg+xml"
+MAX_LISTED_CALLS = 3  #: calls of tools in the text below the cards of an inbox
 #: hides JupyterLab's "model not found" above the picture with a CSS class
 _WITHOUT_DEAD_WIDGET = (
     "<style>.jp-OutputArea-child:has(+ .jp-OutputArea-child .{}):not(:has(.hexdag-workbench))"
@@ -154,8 +155,28 @@ def _display_inbox(inbox: InboxList) -> None:
     from .notebook.proposal_outputs import display_until_decided
 
     handles = list(inbox)  # she may change the list
+    calls = [handle for handle in handles if isinstance(handle, ProposalHandle) and handle.kind == "tool_call"]
+    rest = []
+    if calls and _display_approvals(calls[0]) and (unlisted := {call.id for call in calls[MAX_LISTED_CALLS:]}):
+        handles = [handle for handle in handles if handle.id not in unlisted]
+        rest.append(f"… and {len(unlisted):,} more")
     proposals = [handle.followed for handle in handles if isinstance(handle, ProposalHandle)]
-    display_until_decided(lambda: {PLAIN: "[" + ",\n ".join(map(repr, handles)) + "]"}, proposals)
+    display_until_decided(lambda: {PLAIN: "[" + ",\n ".join([*map(repr, handles), *rest]) + "]"}, proposals)
+
+
+def _display_approvals(call: ProposalHandle) -> bool:
+    """Display the cards of all that waits in the lab of a call. Return whether that is possible here."""
+    from IPython.display import publish_display_data
+
+    if not in_kernel():
+        return False
+    try:
+        from .notebook.widget import InboxWidget
+
+        publish_display_data(_bundle_of(InboxWidget(lab_of(run_holding(call)))))
+    except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+        return False
+    return True
 
 
 def _card_pictures(proposal: ProposalHandle, *, css_class: str) -> dict[str, str]:

@@ -14,14 +14,9 @@ from ..views.model.messages import GoMessage
 from ..views.render.svg import run_svg
 from ..views.session.updates import Bench
 from ..views.session.user_session import Identity
-from ..views.session.workbench import PageAddress, Scope, SendToPage, Workbench
+from ..views.session.workbench import DECIDING, PageAddress, SendToPage, Workbench
 from ..views.web.sign_in import has_logins, logged_in
 from .base import RunComponent, check_type
-
-DECIDING = Scope(
-    pages=("Decide", "Review"),
-    actions=("vote", "vote_all", "try", "answer", "edit", "again", "request_review", "extend_study"),
-)
 
 
 class WidgetVoter:

@@ -451,3 +451,21 @@ def test_a_proposal_shows_its_card_with_the_buttons_in_sight_and_a_picture_witho
     expect(picture).to_be_visible(timeout=60_000)
     expect(page.get_by_alt_text("The changed nodes in the graph")).to_be_visible()
     expect(page.get_by_text("model not found")).to_be_hidden()
+
+
+def test_calls_of_a_tool_are_decided_below_their_node_in_the_inbox_and_on_their_own_card(open_notebook: Any) -> None:
+    page = open_notebook(
+        "import hexdag_lab as hx\nlab = hx.Lab(pool='inline', store='memory://')\nrun = lab.live()",
+        "@hx.tool(approve=True)\ndef refund(amount):\n    return amount\n"
+        "@hx.node\ndef solve():\n    print('so', 'far')\n    return refund(100) + refund(20) + refund(3)",
+        "lab.inbox()",
+        "lab.inbox()[0]",
+    )
+    run_cell(page, 0)
+    outputs = page.locator(".jp-Cell .jp-OutputArea")
+    for number, amount in enumerate(("100", "20", "3"), 1):
+        run_cell(page, number)
+        expect(outputs.nth(number).locator(".argument")).to_have_text(amount, timeout=90_000)
+        expect(outputs.nth(1)).to_contain_text("so far", timeout=30_000)
+        outputs.nth(number).get_by_role("button", name="Approve", exact=True).click()
+        expect(outputs.nth(1).get_by_text(("20", "3", "123")[number - 1], exact=True)).to_be_attached(timeout=30_000)

@@ -198,7 +198,7 @@ def test_an_item_that_waits_for_people_is_asking(lab, book, cases, key):
     suspended(run)
     assert outline(run.items(work), "position", "state") == [(1, "asking"), (2, "asking"), (0, "done")]
     assert question.item == key
-    assert asked(run.state, ME)[0]["notes"] == (f"about item {key!r}",)
+    assert asked(run.state, ME)[0]["item"] == str(key)
     question.answer(ME, "so")
     vote.vote(ME, "reject", "too much")
     result(run)

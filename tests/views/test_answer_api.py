@@ -28,12 +28,12 @@ def test_an_answer_counts_as_that_of_its_token_and_what_does_not_fit_is_refused(
         assert run.wait(20) == {"column": "price"}
 
 
-async def posted(lab, bodies):
+async def posted(lab, bodies, route="answer"):
     """The replies of a server on this machine."""
     sockets = bind_sockets(0, "127.0.0.1")
     server = HTTPServer(Application(routes(lab, {"a-token": "dana"})))
     server.add_sockets(sockets)
-    url = f"http://127.0.0.1:{sockets[0].getsockname()[1]}/api/answer"
+    url = f"http://127.0.0.1:{sockets[0].getsockname()[1]}/api/{route}"
     try:
         async with httpx.AsyncClient(headers={"Authorization": "Bearer a-token"}, timeout=30) as client:
             found = [await client.post(url, json=body) for body in bodies]

@@ -77,7 +77,8 @@ class _Vote(_Handler):
             asked = self.get_json_body() or {}
             body = {word: str(asked.get(word, "")) for word in WORDS}
             client = await self.clients.client(str(asked.get("lab", "")), self.agent())
-            self.tell(await client.ask("/api/vote", {**body, "renew": asked.get("renew") is True}))
+            flags = {flag: asked.get(flag) is True for flag in ("renew", "in_bulk")}
+            self.tell(await client.ask("/api/vote", {**body, **flags}))
         except ClientError as error:
             self.refuse(error)
 

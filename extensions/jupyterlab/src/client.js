@@ -37,8 +37,8 @@ export class Client {
     }
   }
 
-  vote(lab, card, choice, reason) {
-    const body = { lab, proposal: card.id, choice, reason, seen: card.seen, renew: card.renewable };
+  vote(lab, card, choice, reason, inBulk) {
+    const body = { lab, proposal: card.id, choice, reason, seen: card.seen, renew: card.renewable, in_bulk: inBulk };
     return this.json('vote', { method: 'POST', body: JSON.stringify(body) });
   }
 

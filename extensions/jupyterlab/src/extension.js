@@ -9,6 +9,7 @@ import * as services from '@jupyterlab/services';
 import * as statusbar from '@jupyterlab/statusbar';
 import * as ui from '@jupyterlab/ui-components';
 import { Widget } from '@lumino/widgets';
+import { joined, keyOf } from '../../../hexdag_lab/views/static/review/tool_calls.tsx';
 import cardStyle from '!../../../hexdag_lab/views/static/workbench/workbench.css?url';
 import { Client } from './client.js';
 import { el } from './dom.js';
@@ -88,8 +89,8 @@ class News {
   take(state) {
     this.labs = state.labs;
     const cards = state.labs.flatMap(lab => lab.inbox).filter(card => card.may_vote);
-    const fresh = cards.filter(card => this.seen !== null && !this.seen.has(card.id));
-    this.seen = new Set(cards.map(card => card.id));
+    const fresh = joined(cards).filter(card => this.seen !== null && !this.seen.has(keyOf(card)));
+    this.seen = new Set(cards.map(keyOf));
     this.running = state.labs.flatMap(lab => lab.runs).filter(run => run.led && run.status === 'RUNNING').length;
     this.waiting = cards.length;
     return fresh;

@@ -5,6 +5,8 @@ import { Card } from '../../../hexdag_lab/views/static/review/card.tsx';
 import baseStyle from '!../../../hexdag_lab/views/static/review/base.css?url';
 import cardStyle from '!../../../hexdag_lab/views/static/review/card.css?url';
 import diffStyle from '!../../../hexdag_lab/views/static/review/diff.css?url';
+import toolStyle from '!../../../hexdag_lab/views/static/review/tool_calls.css?url';
+import { joined, keyOf } from '../../../hexdag_lab/views/static/review/tool_calls.tsx';
 import { el, Kept, place } from './dom.js';
 
 const SHAPES = { RUNNING: '▶', PAUSED: '⏸', SUCCEEDED: '✓', FAILED: '✕', CANCELLED: '∅' };
@@ -58,22 +60,31 @@ function labView(first, acts, style) {
 /** The cards stand in a shadow root, so that JupyterLab's styles do not get in. */
 function cards(lab, acts, style) {
   const node = el('div'), root = node.attachShadow({ mode: 'open' }), box = el('div.wb');
-  root.append(...[style, baseStyle, diffStyle, cardStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
-  const vote = card => async message => {
-    if (message.act !== 'vote') return 'Open the dashboard for this.';
+  root.append(...[style, baseStyle, diffStyle, cardStyle, toolStyle].map(href => el('link', { rel: 'stylesheet', href })), box);
+  const cast = async (...ballot) => {
     try {
-      const answer = await acts.vote(lab, card, message.choice, message.reason);
+      const answer = await acts.vote(lab, ...ballot);
       return answer.answer ? { remark: answer.answer } : '';
     } catch (error) {
       return error.message;
     }
   };
+  const voteOnCalls = async ({ proposals, choice, reason }) => {
+    const answers = [];
+    for (const [id, seen] of proposals) answers.push(await cast({ id, seen }, choice, reason, proposals.length > 1));
+    return answers.find(answer => answer && !answer.remark) ?? answers.find(Boolean) ?? '';
+  };
+  const vote = card => async message => {
+    if (message.act === 'vote_all') return voteOnCalls(message);
+    if (message.act !== 'vote') return 'Open the dashboard for this.';
+    return cast(card, message.choice, message.reason);
+  };
   return {
     node,
-    card: proposal => root.querySelector(`[data-proposal="${CSS.escape(proposal)}"]`),
+    card: proposal => root.querySelector(`[data-proposal="${CSS.escape(proposal)}"], [data-call="${CSS.escape(proposal)}"]`),
     show(inbox) {
       box.classList.toggle('dark', document.body.dataset.jpThemeLight === 'false');
-      render(html`${inbox.map(card => html`<${Card} key=${card.id} card=${{ ...card, editable: false, runs: [] }} folded acts=${vote(card)} />`)}`, box);
+      render(html`${joined(inbox).map(card => html`<${Card} key=${keyOf(card)} card=${{ ...card, editable: false, runs: [] }} folded acts=${vote(card)} />`)}`, box);
     }
   };
 }

@@ -8,14 +8,16 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-from ...core.base.errors import HexdagError
+from ...core.base.errors import AlreadyDecided, HexdagError, Refused
 from ...core.machine.proposals.renewal import renewal_id
 from ...core.proposals.proposal import run_of
+from ...lab import Lab
 from ...lab.lab import connection_of
 from ...lab.proposal import Voted
 from ...lab.tools.saved_votes import count_saved_votes
 from ...text_files import read_text
 from ...views.model.card_model import revision_notes
+from ...views.model.questions import typed_result
 from ..parser import Commands, given, screen, watched
 
 VOTER = 'one or several voters: "right=0.6 count=4 name=bot trust=0.5 family=gpt together=0.8"; repeatable'
@@ -44,6 +46,7 @@ def add(commands: Commands) -> None:
     )
     answer = commands.add("answer", _answer, "answer a node's question", "question")
     answer.add_argument("value", help="one of its options, free text, or JSON for a form")
+    answer.add_argument("--result", default="", help="with 'it was done': what the tool returns, as JSON or text")
     answer.add_argument("--by", default=None, help="the agent who answers; default: your login name")
     answer.add_argument(
         "--key", default=None, metavar="FILE", help="sign with this key; default: the lab's key for the agent"
@@ -70,27 +73,51 @@ def _vote(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
             lab.keys.hold(options.by or lab.owner.id, options.key)
-        limits = {"most_lost": options.most_lost, "most_cost": options.most_cost}
-        if options.renew:
-            old = lab.proposal(options.proposal)
-            new = old.renew(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
-            voted_on, said = renewal_id(old.id), new if isinstance(new, Voted) else None
+        if "," in options.proposal:
+            _vote_on_calls(lab, options)
         else:
-            proposal = lab.proposal(options.proposal)
-            said = proposal.vote(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
-            voted_on = proposal.id
-        run = run_of(voted_on)
-        if said and said.waits and not count_saved_votes(connection_of(lab), run, options.by or lab.owner.id):
-            print(f"{options.proposal}: {said}")
-            return
-        proposal = lab.proposal(voted_on)
-        print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
-        if said and not said.waits:
-            print(said)
-        elif said:
-            state = proposal.run_state
-            for note in revision_notes(state, state.proposals[proposal.id], options.by or lab.owner.id):
-                print(note)
+            _vote_on(lab, options.proposal, options)
+
+
+def _vote_on_calls(lab: Lab, options: argparse.Namespace) -> None:
+    ids = list(dict.fromkeys(id_.strip() for id_ in options.proposal.split(",")))
+    for id_ in ids:
+        if lab.proposal(id_).kind != "tool_call":
+            raise Refused(f"{id_} is no call of a tool", rule="no-tool-call", fix="vote on it alone")
+    late = []
+    for id_ in ids:
+        try:
+            _vote_on(lab, id_, options, in_bulk=len(ids) > 1)
+        except AlreadyDecided:
+            late.append(id_)
+    if late:
+        raise Refused(f"decided before your vote: {', '.join(late)}", rule="decided", fix="see hexdag-lab inbox")
+
+
+def _vote_on(lab: Lab, id_: str, options: argparse.Namespace, *, in_bulk: bool = False) -> None:
+    limits = {"most_lost": options.most_lost, "most_cost": options.most_cost}
+    if options.renew:
+        old = lab.proposal(id_)
+        new = old.renew(options.by or lab.owner, options.choice, options.reason, via="key", **limits)
+        voted_on, said = renewal_id(old.id), new if isinstance(new, Voted) else None
+    else:
+        proposal = lab.proposal(id_)
+        said = proposal.vote(
+            options.by or lab.owner, options.choice, options.reason, via="key", in_bulk=in_bulk, **limits
+        )
+        voted_on = proposal.id
+    run = run_of(voted_on)
+    if said and said.waits and not count_saved_votes(connection_of(lab), run, options.by or lab.owner.id):
+        print(f"{id_}: {said}")
+        return
+    proposal = lab.proposal(voted_on)
+    print(f"{proposal.id}: {proposal.state}, {proposal.tally}")
+    if said and not said.waits:
+        print(said)
+    elif said:
+        state = proposal.run_state
+        for note in revision_notes(state, state.proposals[proposal.id], options.by or lab.owner.id):
+            print(note)
 
 
 def _try(options: argparse.Namespace) -> None:
@@ -105,7 +132,8 @@ def _answer(options: argparse.Namespace) -> None:
     with watched(options.store) as lab:
         if options.key:
             lab.keys.hold(options.by or lab.owner.id, options.key)
-        said = lab.answer(options.question, options.by or lab.owner, options.value, via="key")
+        result = typed_result(options.result)
+        said = lab.question(options.question).answer(options.by or lab.owner, options.value, "key", result=result)
         question = lab.question(options.question)
         print(f"{question.id}: {said or f'{question.state}, {question.answered_by} said {json.dumps(question.value)}'}")
 

@@ -57,7 +57,7 @@ def add(commands: Commands) -> None:
     text = "also allow pages from this HOST:PORT, such as a proxy"
     serve.add_argument("--allow-origin", action="append", metavar="HOST:PORT", help=text)
     inbox = commands.add("inbox", _inbox, "list open proposals and questions, the most urgent first")
-    inbox.add_argument("--full", action="store_true", help="show long reasons in full")
+    inbox.add_argument("--full", action="store_true", help="show long reasons in full, and all calls of tools")
     inbox.add_argument("--expired", action="store_true", help="also show expired proposals that can be renewed")
     inbox.add_argument("--json", action="store_true", help="print the open ones as JSON")
     diff = commands.add("diff", _diff, "show the diff between two versions of a run", "run")
@@ -185,8 +185,9 @@ def _until_input_ends() -> None:
 def _inbox(options: argparse.Namespace) -> None:
     from ...views.model import card_model
     from ...views.model.changed_rows import add_row_texts
-    from ...views.render import terminal
+    from ...views.render import terminal, terminal_calls
     from ...views.session.expired import Renewals
+    from ...views.session.inbox import inbox_groups
 
     console = screen()
     with watched(options.store) as lab:
@@ -194,7 +195,15 @@ def _inbox(options: argparse.Namespace) -> None:
             print(json.dumps(_inbox_as_data(lab), indent=1))
             return
         found = lab.inbox()
+        groups = inbox_groups(found)
         for proposal in found:
+            if proposal.kind == "tool_call":
+                if proposal.id in groups:
+                    state, calls = groups[proposal.id]
+                    width = min(console.width, terminal.WIDEST_CARD)
+                    console.print(terminal_calls.calls_card(state, calls, width, lab.owner.id, is_full=options.full))
+                    console.print(terminal_calls.vote_command(calls), style="dim", soft_wrap=True)
+                continue
             if proposal.kind == "question":
                 console.print(terminal.question(proposal.run_state, proposal.id, time.time(), lab.owner.id))
                 continue
@@ -216,17 +225,23 @@ def _inbox(options: argparse.Namespace) -> None:
 
 
 def _inbox_as_data(lab: Lab) -> list[dict[str, Any]]:
+    from ...views.model.tool_calls import item_data, step_data
+
     found: list[dict[str, Any]] = []
     for item in lab.inbox():
         if item.kind == "question":
             question = item.run_state.questions[item.id]
             found.append({"id": item.id, "kind": item.kind, "by": question.node, "summary": question.ask.text})
+            if question.ask.item is not None:
+                found[-1]["item"] = item_data(question.ask.item)
             continue
         proposal = lab.proposal(item.id)
         terms, evidence = proposal.terms, proposal.evidence
         data = {name: getattr(proposal, name) for name in ("id", "kind", "by", "title", "summary", "reason", "diff")}
         data["terms"] = None if terms is None else terms.lines()
         data["evidence"] = None if evidence is None else evidence.to_dict()
+        if (call := item.run_state.proposals[item.id].call) is not None:
+            data["step"] = step_data(call)
         found.append(data)
     return found
 

@@ -52,3 +52,9 @@ def only_by_its_node(proposal: str, what: str) -> Refused:
     text = f"{proposal} is a call of a tool, which only its node can make, so it cannot be {what}"
     fix = "approve or reject it while it is open; afterwards, run.rerun(node) lets the node ask again"
     return Refused(text, rule="tool-call", fix=fix)
+
+
+def unread_call(proposal: str, voter: str) -> Refused:
+    """Return the refusal of a yes by somebody who is not shown the arguments."""
+    text = f"{voter} may not read the arguments of {proposal}, and so cannot approve it"
+    return Refused(text, rule="unread-call", fix="leave it to a person")

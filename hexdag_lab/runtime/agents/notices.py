@@ -10,6 +10,7 @@ from math import inf
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, urlencode, urlsplit, urlunsplit
 
+from ...core.base.canon import hash_of
 from ...core.base.safe_text import safe_line
 from ...core.evidence.digits import margin_of, rounded_pair
 from ...core.machine.explain.review import new_code, set_by_hand
@@ -58,10 +59,14 @@ def chosen_notices(about: Iterable[str] | None, webhook: bool = False) -> frozen
 
 
 class Notice(NamedTuple):
-    """One thing to tell one person. `id` stays the same however often it is sent."""
+    """One thing to tell one person. `id` stays the same however often it is sent.
+
+    Those with the same `topic`, such as the calls of one tool, are sent as one, which has their ids in `covers`."""
 
     id: str
     body: dict[str, Any]
+    topic: str = ""
+    covers: frozenset[str] = frozenset()
 
 
 def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]:
@@ -76,6 +81,22 @@ def notices(state: RunState, now: float, since: float = inf) -> Iterator[Notice]
         if state.at >= since:
             yield _at_rest(state)
         return
+    by_topic: dict[str, list[Notice]] = {}
+    for notice in _decisions(state, now):
+        by_topic.setdefault(notice.topic or notice.id, []).append(notice)
+    for group in by_topic.values():
+        yield _bundle(group) if group[0].topic else group[0]
+
+
+def _bundle(group: list[Notice]) -> Notice:
+    """One notice for many: that of the oldest, with their number."""
+    first = group[0]
+    ids = [notice.id for notice in group]
+    id_ = first.id if len(group) == 1 else f"{first.id}/{hash_of(ids)[:6].hex()}"
+    return Notice(id_, {**first.body, "id": id_, "count": len(group)}, first.topic, frozenset(ids))
+
+
+def _decisions(state: RunState, now: float) -> Iterator[Notice]:
     for proposal in state.open_proposals():
         electorate = proposal.electorate
         if proposal.state is not ProposalState.OPEN or electorate is None:
@@ -121,6 +142,10 @@ def remind_at(seat: Seat, opened: float, due: float) -> float:
 def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, now: float, due: float | None) -> Notice:
     assert proposal.electorate is not None
     opened = proposal.electorate.opened_at
+    topic = ""
+    if (call := proposal.call) is not None:
+        topic = f"{state.run} {call.node} {call.name} {seat.id} {told}"
+        proposal = proposal.without_call_text()  # customers' data stays in the lab
     id_ = f"{proposal.id}/{seat.id}/{told}/{opened:.3f}"  # a revised proposal is opened again, and so told again
     body: dict[str, Any] = {
         "schema": 1,
@@ -148,7 +173,7 @@ def _notice(told: NoticeKind, state: RunState, proposal: Proposal, seat: Seat, n
     elif (evidence := evidence_now(state, proposal)) is not None:
         body["study"] = list(evidence.lines(steps=False))
         body["evidence"] = replace(evidence, steps=()).to_dict()  # hundreds of steps would not fit a message
-    return Notice(id_, body)
+    return Notice(id_, body, topic)
 
 
 def _question(told: NoticeKind, state: RunState, question: Question, seat: Seat) -> Notice:
@@ -159,7 +184,10 @@ def _question(told: NoticeKind, state: RunState, question: Question, seat: Seat)
         "options": [str(option) for option in question.ask.options], "opened_at": question.at,
         "deadline": question.due, "otherwise": question.ask.default,
     }  # fmt: skip
-    return Notice(id_, body)
+    if question.ask.item is None:
+        return Notice(id_, body)
+    body["item"] = str(question.ask.item)[:WORDS]
+    return Notice(id_, body, f"{state.run} {question.node} {seat.id} {told}")
 
 
 def _at_rest(state: RunState) -> Notice:
@@ -215,6 +243,8 @@ def linked(notice: Notice, address: str) -> Notice:
     """A notice with a link to its subject. `address`: that of a dashboard. Opening the link decides nothing."""
     parts = urlsplit(address)
     page = "Proposals" if notice.body["type"] in DECISIONS else "Run"
+    if notice.topic:
+        page = "Decide"
     where = {"run": notice.body["run"], "page": page, "for": notice.body["person"]}
     query = urlencode({**dict(parse_qsl(parts.query)), **where})
     return notice._replace(body={**notice.body, "link": urlunsplit(parts._replace(query=query))})
@@ -239,7 +269,10 @@ def _wording(body: dict[str, Any]) -> tuple[str, list[str]]:
     what = "asks" if body["kind"] == "question" else "proposes"
     title = f"{person}: run {run} needs you" + (" soon" if body["type"] == NoticeKind.REMINDER else "")
     action = body.get("title" if "evidence" in body else "action", about)
-    lines = [f"{body['by']} {what}: {action}", f"“{body['reason']}”" if body.get("reason") else ""]
+    who = f"item {body['item']} of {body['by']}" if "item" in body else body["by"]
+    lines = [f"{who} {what}: {action}", f"“{body['reason']}”" if body.get("reason") else ""]
+    if body.get("count", 1) > 1:
+        lines.append(f"{body['count']:,} {'questions' if body['kind'] == 'question' else 'calls'} like this wait")
     lines += body.get("study", ())
     lines += [f"Answers: {', '.join(body['options'])}" if body.get("options") else "", body.get("effect") or ""]
     for key, sentence in _TO_READ.items():

@@ -23,6 +23,7 @@ from .notices import DECISIONS, Notice, as_message, notices
 
 PACE = 1.0  #: seconds between looks, and before the second try of a notice; twice as many before each further one
 TRIES = 8  #: of one notice, over about two minutes
+QUIET_LOOKS = 600  #: until a person hears of more calls of a tool, while those of the last notice still wait
 _log = logging.getLogger(__name__)
 
 
@@ -51,6 +52,7 @@ class Notifier:
         self.sent = self.failed = self.lost = 0
         self.trouble = ""
         self._told: set[str] = set()
+        self._bundles: dict[str, tuple[frozenset[str], float]] = {}  # by topic: what was last told, and when
         self._tried: dict[str, tuple[int, float]] = {}  # id -> tries so far, and when the next one is due (monotonic)
         self._ended = threading.Event()
         threading.Thread(target=self._main, name="hexdag-notifier", daemon=True).start()
@@ -72,12 +74,22 @@ class Notifier:
         wanted = {notice.id: notice for notice in found if self._wanted(notice)}
         self._told &= wanted.keys()  # the others are decided, so nobody needs these notices any more
         self._tried = {id_: tried for id_, tried in self._tried.items() if id_ in wanted}
+        topics = {notice.topic for notice in wanted.values()}
+        self._bundles = {topic: told for topic, told in self._bundles.items() if topic in topics}
         for id_, notice in wanted.items():
             tries, due = self._tried.get(id_, (0, 0.0))
-            if id_ in self._told or due > time.monotonic():
+            if id_ in self._told or due > time.monotonic() or self._is_known(notice):
                 continue
             if self._ended.is_set() or not self._try(notice, tries + 1):
                 return  # if the service is down, later notices would fail as well; check the runs before the next try
+            self._bundles[notice.topic] = notice.covers, time.monotonic()
+
+    def _is_known(self, notice: Notice) -> bool:
+        """Whether the person has heard of all in a bundle, or recently of a part that still waits."""
+        told, at = self._bundles.get(notice.topic, (frozenset(), 0.0))
+        if told.isdisjoint(notice.covers):
+            return False
+        return notice.covers <= told or time.monotonic() < at + QUIET_LOOKS * self._pace
 
     def _try(self, notice: Notice, tries: int) -> bool:
         """Whether a notice is done with: it has arrived, or is given up."""

@@ -20,7 +20,6 @@ from ...core.base.errors import Refused
 from ...core.machine.events import AnyEvent
 from ...core.machine.state import RunState
 from ...core.machine.studies.state import StudyState
-from ...core.runs.run import NodeState
 from ...worker.context import Note, Notes
 from ...worker.metrics import Metrics
 from ..journal.journal import Past
@@ -167,7 +166,7 @@ class Feed:
     def measured(self, node: str) -> Metrics | None:
         """The metrics that a running node has reported so far."""
         rec, (attempt, found) = self.state.nodes.get(node), self._metrics.get(node, (0, None))
-        runs = rec is not None and rec.state is NodeState.RUNNING and rec.started == attempt
+        runs = rec is not None and rec.is_under_way and rec.started == attempt
         return found if runs else None
 
     def _note_of(self, line: Line) -> Note:

@@ -5,6 +5,8 @@ Times are in unix seconds, so that the card counts by itself. All texts are clea
 
 from __future__ import annotations
 
+import heapq
+from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any
@@ -21,14 +23,14 @@ from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in, taken_over, terms_of
 from ...core.machine.studies.requests import cannot_read
 from ...core.proposals.proposal import Effect, Estimate, Proposal, ProposalState
-from ...core.runs.run import NodeState
 from ...core.studies.terms import StudyTerms
 from ...core.votes.policy import progress_of
-from . import card_model, tally, wording
+from . import card_model, tally, tool_calls, wording
 from .evidence import evidence_data, fix_data, terms_data
 from .review_data import CardData, FactData, LostWork, ParameterRow, ParameterTable
 
 MOST_ROWS = 50  #: nodes in the table of parameters
+MAX_DECIDED_CALLS = 3  #: calls of tools among the decided cards of a run, which may have thousands
 LONGEST_VALUE = 400  #: characters of a parameter in it
 LONGEST_ROUTINE = 120  #: characters of a line of the diff, if the buttons are to stay in sight above it
 
@@ -39,6 +41,7 @@ def decision(
     """Everything that a voter needs, as `viewer` may see it: a `CardData`, to which screens add their fields.
 
     The API and `run.report` have these cards too, so the texts of changed rows come only `with_texts`."""
+    proposal = tool_calls.shown_to(state, proposal, viewer)
     shown = card_model.card(state, proposal, now, viewer)
     risk, share = tally.risk(state, proposal), tally.share(state, proposal, viewer)
     votes, needed = proposal.tally(state.policy_for(proposal), now, viewer), needed_for(state, proposal, viewer)
@@ -88,7 +91,14 @@ def decision(
         "tried": proposal.id in state.trials,
         "editable": is_editable and proposal.changes_graph,
     }
+    if proposal.call is not None:
+        data["calls"] = tool_calls.calls_data(state, [proposal], viewer)
     return dict(data)
+
+
+def calls_decision(state: RunState, proposals: Sequence[Proposal], now: float, viewer: str) -> dict[str, Any]:
+    """One card for the waiting calls of a tool: that of the oldest, with a row for each."""
+    return decision(state, proposals[0], now, viewer) | {"calls": tool_calls.calls_data(state, proposals, viewer)}
 
 
 def _file_of(state: RunState, proposal: Proposal, study: StudyTerms | None) -> str:
@@ -201,7 +211,7 @@ def lost(state: RunState, proposal: Proposal) -> LostWork | None:
         rec = state.nodes.get(name)
         if rec is None or rec.fence != fence:
             continue
-        if rec.state is NodeState.RUNNING:
+        if rec.is_under_way:
             since.append(rec.began)
         else:
             seconds += rec.seconds
@@ -230,4 +240,10 @@ def added(proposal: Proposal) -> ParameterTable | None:
 def decided(state: RunState, most: int) -> list[Proposal]:
     """The latest decided proposals, the last one first."""
     found = [p for p in state.proposals.values() if p.terminal and p.state is not ProposalState.SUPERSEDED]
-    return sorted(found, key=lambda p: -(p.decided_at or p.at))[:most]
+    changes = [p for p in found if p.call is None]
+    calls = heapq.nlargest(MAX_DECIDED_CALLS, (p for p in found if p.call is not None), key=_decided_at)
+    return heapq.nlargest(most, changes + calls, key=_decided_at)
+
+
+def _decided_at(proposal: Proposal) -> float:
+    return proposal.decided_at or proposal.at

@@ -102,7 +102,7 @@ class Stream:
 
 
 def _open(state: RunState) -> tuple[tuple[str, Changeset], ...]:
-    return tuple((p.id, p.changeset) for p in state.open_proposals())
+    return tuple((p.id, p.changeset) for p in state.open_proposals() if p.call is None)
 
 
 def _counts(items: ItemRecord) -> tuple[int, int, int | None]:

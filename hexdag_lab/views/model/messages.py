@@ -9,7 +9,7 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-from .call_data import CallPages, CallsUnderWay, CallTextData
+from .call_data import CallPages, CallsUnderWay, CallTextData, ConversationData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
 from .review_data import DiffData, ReviewData
@@ -43,6 +43,7 @@ class GoMessage(TypedDict):
     tab: NotRequired[str]
     items: NotRequired[tuple[str, int, int | None]]  # a map, the start of a page of its items, and the opened one
     calls: NotRequired[tuple[str, int, str, bool]]  # the name of a list, and the fields of `CallsAsked`
+    conversation: NotRequired[tuple[str, tuple[int, str, bool] | None]]  # the same for a tool call; "" closes it
     pane: NotRequired[str]
     search: NotRequired[str]
     past: NotRequired[float | None]
@@ -128,10 +129,12 @@ class DoVote(_Do):
 
 
 class DoVoteAll(_Do):
-    """Approve several additions from the catalog, each given as its id and the state that was seen."""
+    """Vote on calls of tools, or on additions from the catalog, each given as its id and the state that was seen."""
 
     act: Literal["vote_all"]
     proposals: list[tuple[str, str]]
+    choice: NotRequired[Literal["approve", "reject", "request_changes", "abstain"]]  # by default "approve"
+    reason: NotRequired[str]
 
 
 class DoTry(_Do):
@@ -149,6 +152,7 @@ class DoAnswer(_Do):
     question: str
     value: str
     seen: int
+    result: NotRequired[str]  # with "it was done", what the tool is to return: JSON, or else text
 
 
 class DoEdit(_Do):
@@ -445,6 +449,7 @@ class ShownParts(TypedDict, total=False):
     calls: CallPages
     call_texts: dict[str, CallTextData]  # by the id of an opened call
     calls_under_way: CallsUnderWay
+    conversation: ConversationData | None
     group: dict[str, Any] | None
     pane: dict[str, Any]
     waves: dict[str, Any]

@@ -34,7 +34,7 @@ def node_panel(view: RunView, name: str, found: NodeMetrics, lines: Sequence[Lin
     return {
         "node": name, "state": rec.state.value, "why": _why(view, name),
         "stale": outdated(state).get(name, ""), "set_by": rec.set_by, "seconds": round(rec.seconds, 3),
-        "began": rec.began if rec.state is NodeState.RUNNING else None, "worker": rec.worker,
+        "began": rec.began if rec.is_under_way else None, "worker": rec.worker,
         "attempt": max(1, rec.started), "version": rec.version, "reused": rec.reuse.origin,
         "function": spec.code.name, "digest": spec.code.digest.hex()[:12],
         "ran": rec.code[:12] if rec.code and rec.code != spec.code.digest.hex() else "",

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Mapping
 from typing import NamedTuple
 
 from ...core.base.wording import counted
 from ...core.machine.state import RunState
-from ...core.proposals.proposal import Proposal
+from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.votes.ballot import Choice
 from ...runtime.publish.receipts import VersionScore
 from .wording import clean, number
@@ -52,6 +53,7 @@ def history_table(state: RunState, scores: Mapping[int, VersionScore]) -> tuple[
     heads = ["version", "by", "change", "reason", "votes", *filter(None, [objective])]
     rows = [[f"v{v.number}", v.by, v.change, v.reason, v.votes, texts.get(v.number, "")] for v in versions(state)]
     rows += [["–", p.by, p.change, p.reason_and_outcome, p.votes, ""] for p in unapplied(state)]
+    rows += [["–", row.by, row.change, "", row.votes, ""] for row in tool_votes(state)]
     return heads, [row[: len(heads)] for row in rows]
 
 
@@ -75,7 +77,8 @@ class UnappliedRow(NamedTuple):
 
 def unapplied(state: RunState) -> tuple[UnappliedRow, ...]:
     """The proposals that are not applied, oldest first."""
-    found = sorted((p for p in state.proposals.values() if p.version is None), key=lambda p: (p.at, p.id))
+    changes = (p for p in state.proposals.values() if p.version is None and p.call is None)
+    found = sorted(changes, key=lambda p: (p.at, p.id))
     return tuple(
         UnappliedRow(
             p.id,
@@ -88,6 +91,22 @@ def unapplied(state: RunState) -> tuple[UnappliedRow, ...]:
         )
         for p in found
     )
+
+
+def tool_votes(state: RunState) -> list[UnappliedRow]:
+    """One row for all votes on a node's calls of a tool, with the id of the latest."""
+    by_tool = defaultdict[tuple[str, str], list[Proposal]](list)
+    for proposal in state.proposals.values():
+        if proposal.call is not None:
+            by_tool[proposal.call.node, proposal.call.name].append(proposal)
+    rows = []
+    for (node, tool), proposals in sorted(by_tool.items()):
+        counts = Counter("approved" if p.state is ProposalState.APPLIED else p.state.lower() for p in proposals)
+        votes = ", ".join(f"{count:,} {outcome}" for outcome, count in sorted(counts.items()))
+        change = f"{counted(len(proposals), 'call')} of {clean(tool, 60)}"
+        latest = max(proposals, key=lambda p: p.at)
+        rows.append(UnappliedRow(latest.id, node, change, "", votes, "", ""))
+    return rows
 
 
 def _votes(proposal: Proposal, state: RunState) -> str:

@@ -84,10 +84,11 @@ class RunsPage(TypedDict):
 
 
 class AgentsPage(TypedDict):
-    """The members of the open run."""
+    """The members of the open run, and the trust that agents have earned for each tool in all runs."""
 
     run: str
     agents: TableData
+    tools: TableData
 
 
 class WorkersPage(TypedDict):

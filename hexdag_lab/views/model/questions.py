@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 from typing import Any, NamedTuple
 
+from ...core.base.safe_text import visible
 from ...core.base.wording import duration
 from ...core.machine.questions.questions import may_answer, text_for
 from ...core.machine.state import RunState
-from ...core.runs.question import Question
+from ...core.runs.question import WAS_DONE, Question
 from . import wording
+from .tool_calls import item_name
 
 
 class QuestionCard(NamedTuple):
@@ -17,9 +19,10 @@ class QuestionCard(NamedTuple):
 
     options   the answers to choose from;  example  for a form: JSON with all its fields, to be filled in
     to        who may answer;  may_answer  whether the viewer may
-    notes     its item, why it is asked again, and which agents have no answer
+    notes     why it is asked again, and which agents have no answer
     default   what counts at the `deadline`, in unix seconds; None: it waits
     seen      the number of the question, which goes along with an answer
+    item      in a map, the one that asks;  result_with  the option that can take the result of an action, if any
     """
 
     id: str
@@ -34,6 +37,13 @@ class QuestionCard(NamedTuple):
     default: str
     deadline: float | None
     seen: int
+    item: str = ""
+    result_with: str = ""
+
+    @property
+    def asker(self) -> str:
+        """Its node, or "item 17 of solve"."""
+        return f"item {self.item} of {self.node}" if self.item else self.node
 
     def countdown(self, now: float) -> str:
         """What counts at the deadline, and when: "no" counts in 2 min; empty without a deadline."""
@@ -45,13 +55,13 @@ def question_card(state: RunState, question: Question, viewer: str = "") -> Ques
     ask, to = question.ask, may_answer(state, question)
     notes = [f"asked again, since {wording.clean(ask.why, 300)}"] if ask.why else []
     notes += [f"{wording.clean(agent, 40)} has no answer: {wording.clean(why, 120)}" for agent, why in question.silent]
-    if ask.item is not None:
-        notes.insert(0, f"about item {wording.clean(repr(ask.item), 120)}")
-    text = text_for(state, question, viewer)
+    # To run an action again is to approve its arguments, so these are never cut.
+    text = visible(text_for(state, question, viewer)) if ask.takes_result else wording.clean(ask.text, 2000)
     return QuestionCard(
-        question.id, state.run, question.node, wording.clean(text, 2000), tuple(map(str, ask.options)),
+        question.id, state.run, question.node, text, tuple(map(str, ask.options)),
         json.dumps(_example(json.loads(ask.form)), ensure_ascii=False) if ask.form else "",
         to, viewer in to, tuple(notes), wording.clean(ask.default or "", 80), question.due, question.number,
+        item_name(ask.item), WAS_DONE if ask.takes_result else "",
     )  # fmt: skip
 
 
@@ -64,6 +74,16 @@ def asked(state: RunState, viewer: str = "") -> list[dict[str, Any]]:
         else wording.NOT_SIGNED_IN.format("answer")
     )
     return [card._asdict() | {"barred": "" if card.may_answer else why} for card in cards]
+
+
+def typed_result(text: str) -> Any:
+    """Return the `result=` of an answer from what a person has typed: JSON, or else text. Nothing gives its default."""
+    if not text.strip():
+        return ...
+    try:
+        return json.loads(text)
+    except (ValueError, RecursionError):
+        return text.strip()
 
 
 _EMPTY: dict[str, Any] = {"string": "", "integer": 0, "number": 0, "boolean": False, "array": [], "object": {}}

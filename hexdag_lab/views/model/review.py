@@ -21,6 +21,9 @@ def review_data(
     state: RunState, proposal: Proposal, now: float, viewer: str = "", *, renewal: Proposal | None = None
 ) -> ReviewData:
     """Return the review of a proposal as `viewer` may see it. `renewal`: its copy, if it has expired and still fits."""
+    if proposal.call is not None:
+        card = decision(state, proposal, now, viewer) | {"live": True}
+        return {**no_review(""), "card": cast(CardData, card)}
     if renewal is None:
         card = decision(state, proposal, now, viewer, with_texts=True)
     else:

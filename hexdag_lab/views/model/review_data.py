@@ -6,6 +6,8 @@ from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
+from .tool_data import ToolCallsData
+
 Tone = Literal["", "ok", "warn", "bad", "dim"]
 
 
@@ -344,6 +346,7 @@ class CardData(Card):
     tried: bool
     editable: bool
     fix: NotRequired[FixData | None]
+    calls: NotRequired[ToolCallsData]  # if it is for calls of a tool, all that is drawn
     live: NotRequired[bool]
     receipt: NotRequired[str]
 

@@ -75,6 +75,7 @@ def risk(state: RunState, proposal: Proposal) -> Risk:
         "discards work": _discards(state, proposal),
     }
     middle = {
+        "calls a tool": proposal.call is not None,
         "lets agents run code in a sandbox": terms is not None,
         "moves a node": proposal.steers is not None,
         "runs new code": reviewed.new_code,

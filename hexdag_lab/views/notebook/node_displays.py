@@ -16,9 +16,11 @@ from typing import Any
 
 from IPython.display import DisplayHandle
 
+from ...core.base.errors import HexdagError
 from ...core.runs.run import NodeState
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
+from ...lab.run import run_following
 from ...lab.waiting import await_previews
 from ...runtime.publish.run_view import RunView
 from ...worker.cell.recording import MOST_DISPLAYS
@@ -41,6 +43,7 @@ class _Area:
     Attributes:
         shown: The outputs that it fills, the line first.
         outputs: The node's outputs, and what they were made from.
+        cards: The output on which people decide its calls of tools, from the first one until its attempt ends.
     """
 
     names: list[str]
@@ -48,6 +51,7 @@ class _Area:
     cell: _CellOutputs
     shown: list[Bundle] = field(default_factory=list)
     outputs: tuple[object, list[Bundle]] = (None, [])
+    cards: list[Bundle] | None = None
 
 
 @dataclass(eq=False)
@@ -189,11 +193,26 @@ class NodeDisplays:
             return [state_lines([("○", name, "is about to run")])]
         mark, words = state_of(view, name, area.since)
         rec, feed = view.state.nodes.get(name), graph.feed
-        live = rec is not None and rec.state is NodeState.RUNNING
+        live = rec is not None and rec.is_under_way
         source = rec, (feed.log.seq, feed.displayed.get(name)) if live else None
         if source != area.outputs[0]:
             area.outputs = source, [] if rec is None else outputs_of(view, name, feed, graph.read, graph.owner)
-        return [state_lines([(mark, name, words)]), *self._offer(view, area), *area.outputs[1]]
+        return [
+            state_lines([(mark, name, words)]),
+            *self._cards(view, area),
+            *self._offer(view, area),
+            *area.outputs[1],
+        ]
+
+    def _cards(self, view: RunView, area: _Area) -> list[Bundle]:
+        """Return the widget for what a node waits for. It stays between two requests, and is empty then."""
+        state, name = view.state, area.names[0]
+        rec = state.nodes.get(name)
+        if rec is None or rec.state not in (NodeState.RUNNING, NodeState.SUSPENDED) or self._is_headless():
+            return []
+        if area.cards is None and any(not step.intent.ends_attempt for step in state.steps.waiting_in(name)):
+            area.cards = _requests_widget(self._graph, name)
+        return area.cards or []
 
     def _offer(self, view: RunView, area: _Area) -> list[Bundle]:
         """Return *Take this version* for a cell's first node, so that no result pushes it out of sight."""
@@ -217,6 +236,17 @@ class NodeDisplays:
         rec = view.state.nodes.get(name)
         said = "" if rec is None else str(rec.failure) if mark == "✗" else view.result_preview(name).text
         return mark, name, f"{words}: {said[:SHORT]}" if said else words
+
+
+def _requests_widget(graph: LiveGraph, node: str) -> list[Bundle]:
+    try:
+        from .widget import RequestsWidget
+
+        widget = RequestsWidget(run_following(graph), node)
+    except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+        return []
+    view = {"version_major": 2, "version_minor": 0, "model_id": widget.model_id}
+    return [Bundle({"text/plain": "Decide with lab.inbox()", "application/vnd.jupyter.widget-view+json": view})]
 
 
 def _filled(bundles: list[Bundle], places: int) -> list[Bundle]:

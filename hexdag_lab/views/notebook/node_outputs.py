@@ -67,8 +67,13 @@ def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
 
 
 def _why_it_waits(view: RunView, name: str) -> str | None:
-    """Return what keeps a node from starting although it has its inputs: a pause, or an agent's hold."""
-    is_ready = view.state.nodes[name].state is NodeState.READY
+    """Return what keeps a node from starting although it has its inputs: a pause, or an agent's hold.
+
+    For one that waits in place, return what it waits for."""
+    rec = view.state.nodes[name]
+    if rec.state is NodeState.SUSPENDED and rec.is_under_way:
+        return view.why(name)
+    is_ready = rec.state is NodeState.READY
     if is_ready and (view.status is RunStatus.PAUSED or view.state.holds):
         return view.why(name)
     return None
@@ -87,7 +92,7 @@ def state_lines(lines: Iterable[tuple[str, str, str]]) -> Bundle:
 def is_own(view: RunView, name: str, owner: str) -> bool:
     """Whether a node's output comes from code that the owner's cells gave it, and so may have HTML and scripts."""
     state, rec = view.state, view.state.nodes[name]
-    version = state.version if rec.state is NodeState.RUNNING else rec.version
+    version = state.version if rec.is_under_way else rec.version
     spec = next((v.dag.nodes.get(name) for v in state.versions if v.number == version), None)
     if spec is None or (spec.agent and spec.agent != owner):
         return False

@@ -22,10 +22,10 @@ from ..model.drafts import SETTLED, offered
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
 from ..render.module import bundle_text
 from ..session.lab_pages import draft_data
-from ..session.proposal_card import ProposalPart
+from ..session.proposal_card import ProposalPart, RequestsPart
 from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
-from ..session.workbench import SendToPage, Workbench
+from ..session.workbench import DECIDING, PageAddress, SendToPage, Workbench
 from .clicks import hear_beside_cells
 
 #: seconds between the greetings in the name of a page that the kernel cannot hear
@@ -104,6 +104,28 @@ class ProposalWidget(BenchWidget):
         user = UserSession(lab, Identity(lab.owner.id, "notebook"))
         warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
         super().__init__(partial(ProposalPart, user, run, proposal, warning=warning), kind="ProposalCard", hides=hides)
+
+
+class RequestsWidget(BenchWidget):
+    """What one node waits for, below its cell."""
+
+    def __init__(self, run: Run, node: str) -> None:
+        lab = lab_of(run)
+        user = UserSession(lab, Identity(lab.owner.id, "notebook"))
+        warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
+        super().__init__(partial(RequestsPart, user, run, node, warning=warning), kind="Requests")
+
+
+class InboxWidget(BenchWidget):
+    """The page *Decide*, for the notebook's owner."""
+
+    def __init__(self, lab: Lab) -> None:
+        identity = Identity(lab.owner.id, "notebook")
+        warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
+        place = PageAddress(page="Decide")
+        super().__init__(
+            partial(Workbench, lab, identity, place=place, warning=warning, scope=DECIDING), kind="Approvals"
+        )
 
 
 # -- A draft in a notebook cell, as on the page Drafts. It is refreshed when a button is pressed or the cell runs again,

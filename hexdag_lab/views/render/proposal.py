@@ -14,11 +14,12 @@ from ...core.evidence.text import method_of, steps_of
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover
 from ...core.proposals.proposal import Proposal
-from ..model import card_model
+from ..model import card_model, tool_calls
 from ..model.evidence import evidence_data
 from .pictures import HTML, SVG, change_svg, listing
 from .prose import prose_html
 from .terminal import study_lines
+from .terminal_calls import remarks_on
 from .verdict_card import FRAME, findings_html, fold_html, lines_html, svg_image, verdict_card_html
 
 SAVED = "The change is shown as it was when the cell ran."
@@ -27,6 +28,8 @@ FOR_BUTTONS = " Run the cell again for its buttons."
 
 def graph_svg(state: RunState, proposal: Proposal) -> str:
     """Draw what a proposal does to the version that it was made on. Empty if it changes no node of a user's graph."""
+    if proposal.call is not None:
+        return ""
     old = state.versions[proposal.base - 1].dag
     change = (proposal.first or proposal.changeset).rebase(old)
     if not isinstance(change, Changeset) or change.target is None:
@@ -40,6 +43,8 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     """Return the card by media type. Anybody may read it, so it has no sealed ballot and no unmasked parameter.
 
     The live card hides the element with `css_class`."""
+    if proposal.call is not None:
+        return {HTML: _call_html(state, tool_calls.shown_to(state, proposal, ""), css_class)}
     card = card_model.card(state, proposal, state.at)
     svg = graph_svg(state, proposal)
     evidence = evidence_now(state, proposal)
@@ -62,6 +67,23 @@ def card_pictures(state: RunState, proposal: Proposal, *, css_class: str) -> dic
     ]
     html = f'<div class="{css_class}" style="{FRAME}">{"".join(parts)}</div>'
     return {HTML: html, SVG: svg} if svg else {HTML: html}
+
+
+def _call_html(state: RunState, proposal: Proposal, css_class: str) -> str:
+    row = tool_calls.call_row(state, proposal, "")
+    about = " · ".join(filter(None, [row["item"] and f"item {row['item']}", proposal.id]))
+    arguments = "\n".join(tool_calls.argument_lines(tool_calls.call_of(proposal)))
+    if row["arguments"] is None:
+        arguments = "Its arguments are on the live card, because of preview=False."
+    notes = [*(line.plain for line in remarks_on(row)), tool_calls.trust_line(state, [proposal])]
+    parts = [
+        f"<p><b>{escape(tool_calls.heading_of([proposal]))}</b> · {escape(about)}</p>",
+        f'<pre style="white-space:pre-wrap;overflow-wrap:anywhere">{escape(arguments)}</pre>',
+        *(f"<div>{escape(note)}</div>" for note in notes if note),
+        "" if proposal.terminal else f"<p><i>{FOR_BUTTONS.strip()}</i></p>",
+    ]
+    # MathJax would read the text between two prices as a formula.
+    return f'<div class="{css_class} tex2jax_ignore mathjax_ignore" style="{FRAME}">{"".join(parts)}</div>'
 
 
 def _evidence_html(evidence: Evidence) -> str:

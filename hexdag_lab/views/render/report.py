@@ -37,6 +37,7 @@ from ..model.messages import LabelsMessage
 from ..model.node_panel import failure_of, shown_as_data
 from ..model.shown_diff import between
 from ..model.spans import spans_of
+from ..model.tool_calls import is_about_call
 from .module import bundle_text
 from .versions import side_by_side
 
@@ -87,7 +88,7 @@ def report(
         "labels": LabelsMessage(t="labels", labels=dict(labels), stale=list(outdated(state)), calls=box_labels(state)),
         "events": [
             [event.seq, wording.clean(text, 300), event.node]
-            for event in (seen_by(event, viewer, state) for event in events)
+            for event in (seen_by(event, viewer, state) for event in events if not is_about_call(state, event))
             if (text := sentence(event, proposals=state.proposals))
         ],
         "lines": [
@@ -150,12 +151,15 @@ class _Cards:
 
     def __init__(self, viewer: str, diffs: _Diffs) -> None:
         self.all: list[dict[str, Any]] = []
+        self.changes: dict[str, None] = {}  # their ids, in order
         self._viewer, self._diffs = viewer, diffs
         self._latest: dict[str, tuple[Proposal, int]] = {}
 
     def of(self, state: RunState) -> list[int]:
-        """Return the indices of the cards of all proposals, open ones first."""
-        found = sorted(state.proposals.values(), key=lambda p: (p.terminal, -(p.decided_at or p.at)))
+        """Return the indices of the cards of all changes, open ones first. Calls of tools are only counted."""
+        found = sorted(
+            (state.proposals[id_] for id_ in self.changes), key=lambda p: (p.terminal, -(p.decided_at or p.at))
+        )
         return [self._index(state, proposal) for proposal in found]
 
     def _index(self, state: RunState, proposal: Proposal) -> int:
@@ -180,6 +184,8 @@ def _frames(
     shown: list[int] = []
     for number, event in enumerate(events, 1):
         state = evolve(state, event)
+        if isinstance(event, ProposalMade) and event.proposal.call is None:
+            cards.changes[event.proposal.id] = None
         if not state.started or (number % step and number < len(events)):
             continue
         messages = stream.update(state) if frames else stream.hello(state)

@@ -37,6 +37,8 @@ from ..model.calls import money_line
 from ..model.questions import question_card
 from ..model.review_data import CheckData
 from ..model.shown_diff import review
+from ..model.tool_calls import grouped, heading_of
+from .terminal_calls import calls_card
 from .terminal_rows import marked_text
 
 STYLES = {
@@ -113,7 +115,8 @@ def run(
         elsewhere = "" if fits(state, shown, width, height) else "above" if ask else "shown by hexdag-lab inbox"
         below.append(card(state, shown, now, width, diff_is=elsewhere))
         height -= len(review(state, shown).diff.lines) if elsewhere and ask else 0
-    below += [_waiting(state, p, now) for p in open_ if p is not shown][:3]
+    others = grouped(state, (p for p in open_ if p is not shown))
+    below += [_waiting(state, group, now) for group in others[:3]]
     lines = sum(height_of(part, width) for part in below)
     rows = min(MOST_ROWS, height - lines - 4)
     graph = [_graph(state, width, rows)] if rows >= 2 else []
@@ -151,11 +154,13 @@ def reminder(state: RunState, proposal: Proposal) -> Group:
     votes = card_model.card(state, proposal, state.at)["votes"]
     said = [Text("; ".join(votes), overflow="ellipsis", no_wrap=True)] if votes else []
     above = Text("its card is above", "bold")
-    return Group(header(state), _waiting(state, proposal, state.at), *verdict, *said, above)
+    return Group(header(state), _waiting(state, [proposal], state.at), *verdict, *said, above)
 
 
-def _waiting(state: RunState, proposal: Proposal, now: float) -> Text:
-    shown = card_model.card(state, proposal, now)
+def _waiting(state: RunState, group: Sequence[Proposal], now: float) -> Text:
+    if group[0].call is not None:
+        return Text(f"◌ {heading_of(group)}", "dim", overflow="ellipsis", no_wrap=True)
+    shown = card_model.card(state, group[0], now)
     return Text(f"◌ {shown['title']} · {shown['tally']}", "dim", overflow="ellipsis", no_wrap=True)
 
 
@@ -256,6 +261,8 @@ def card(
     state: RunState, proposal: Proposal, now: float, width: int = 100, viewer: str = "", *, diff_is: str = ""
 ) -> Panel:
     """A proposal's card with its whole diff; or without it, if `diff_is` says where it is instead."""
+    if proposal.call is not None:
+        return calls_card(state, [proposal], min(width, WIDEST_CARD), viewer)
     shown = card_model.card(state, proposal, now, viewer)
     reason, source, objective = shown["reason"], shown["source"], shown["objective"]
     lines = study_lines(state, proposal, with_texts=True) + [Text(line, "dim") for line in shown["thread"]]
@@ -363,8 +370,15 @@ def _wrapped(line: str, width: int) -> list[str]:
 def question(state: RunState, id_: str, now: float, viewer: str = "") -> Group:
     """An open question, and the command that answers it."""
     card = question_card(state, state.questions[id_], viewer)
-    lines = [Text(card.text, "bold"), Text(f"{card.node} asks {', '.join(card.to) or 'nobody in this run'}", "dim")]
+    if card.to and not card.may_answer:  # with --by, this terminal answers for them, so it reads what they read
+        card = question_card(state, state.questions[id_], card.to[0])
+    lines = [Text(card.text, "bold"), Text(f"{card.asker} asks {', '.join(card.to) or 'nobody in this run'}", "dim")]
     lines += [Text(line, "dim") for line in (card.countdown(now), *card.notes) if line]
+    if card.result_with:
+        for option in card.options:
+            result = " [--result JSON]" if option == card.result_with else ""
+            lines.append(Text(f"hexdag-lab answer {card.id} '{option}'{result}", "dim"))
+        return Group(*lines)
     value = "|".join(card.options) or (f"'{card.example}'" if card.example else "TEXT")
     return Group(*lines, Text(f"hexdag-lab answer {card.id} {safe_line(value)}", "dim"))
 

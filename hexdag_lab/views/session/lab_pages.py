@@ -16,7 +16,7 @@ from ...core.votes.agent import Role
 from ...lab import Lab, Run, SharedDraft
 from ...lab.run_index import GOING_ON, RunRow
 from ..model import drafts, tables, tally
-from ..model.decision import decided, decision, expired
+from ..model.decision import calls_decision, decided, decision, expired
 from ..model.evidence import evidence_data
 from ..model.node_panel import shown_as_data
 from ..model.page_data import (
@@ -33,9 +33,11 @@ from ..model.questions import asked
 from ..model.run_list import run_facts
 from ..model.run_panel import WORDS
 from ..model.shown_diff import between, shown
+from ..model.tool_trust import overruled_line, trust_table
 from ..render.svg import dag_svg
 from ..render.versions import side_by_side
 from .expired import MOST_RUNS, Renewals
+from .inbox import inbox_groups
 from .run_screen import receipt_of
 from .user_session import UserSession
 
@@ -52,6 +54,7 @@ class LabPages:
     def __init__(self, user: UserSession) -> None:
         self._user, self._lab = user, user.lab
         self._standings: dict[str, Any] = {}
+        self._overruled: dict[str, str] = {}  # by proposal; each may need an old run to be read
         self._looked = -TRUST_INTERVAL
         self._renewals, self._runs = Renewals(), RunList(user.lab, user.viewer)
 
@@ -62,14 +65,15 @@ class LabPages:
         cards, alike, waiting = [], [], self._lab.inbox()
         asking = {handle.run_state.run: handle.run_state for handle in waiting if handle.kind == "question"}
         questions = [question for state in asking.values() for question in asked(state, viewer)]
-        for handle in waiting:
-            state = handle.run_state
-            if handle.id in state.proposals:
-                proposal = state.proposals[handle.id]
+        for state, group in inbox_groups(waiting).values():
+            proposal = group[0]
+            if proposal.call is not None:
+                cards.append({**calls_decision(state, group, now, viewer), "live": True})
+            else:
                 cards.append({**decision(state, proposal, now, viewer), "live": True})
                 is_unopposed = not tally.is_opposed(state, proposal, viewer)  # one click must not pass over a no
                 if cards[-1]["needs_you"] and is_unopposed and tally.may_approve_together(state, proposal):
-                    alike.append(handle.id)
+                    alike.append(proposal.id)
         renewals = {new.renews: (state, new) for state, new in self._renewals.of_lab(self._lab, rows)}
         past = []
         for row in list(rows)[-MOST_RUNS:]:
@@ -141,7 +145,16 @@ class LabPages:
                 self._standings |= self._lab.standings(names)
             except HexdagError:  # the store is unavailable, which the screen reports; keep the last known trust
                 self._standings = {name: self._standings.get(name) for name in names}
-        return {"run": state.run, "agents": tables.agents(state, self._standings)}
+        tools = trust_table(self._lab.tool_trust(), self._overruled_line)
+        return {"run": state.run, "agents": tables.agents(state, self._standings), "tools": tools}
+
+    def _overruled_line(self, id_: str) -> str:
+        if id_ not in self._overruled:
+            try:
+                self._overruled[id_] = overruled_line(self._lab.proposal(id_).run_state, id_, self._user.viewer)
+            except HexdagError:  # credit outlasts a deleted run
+                return id_
+        return self._overruled[id_]
 
     def workers(self, state: RunState | None) -> WorkersPage:
         """The workers and regions, and those that can be drained."""

@@ -1,13 +1,19 @@
-"""The server's side of one proposal's card in a cell."""
+"""The server's side of the cards in a cell: that of one proposal, or all that one node waits for."""
 
 from __future__ import annotations
 
 import threading
+import time
 from contextlib import suppress
 
 from ...lab import Run
+from ..model.call_data import ConversationData
+from ..model.decision import calls_decision
 from ..model.messages import DoMessage, GoMessage, ShownParts
+from ..model.questions import asked
+from ..model.tool_calls import grouped
 from ..render.proposal import graph_svg
+from .call_lists import conversation_of
 from .review_pages import ReviewPages
 from .run_parts import RunPart
 from .run_screen import RunScreen
@@ -15,15 +21,51 @@ from .updates import Gone
 from .user_session import UserSession, done, outcome_of
 from .workbench import OUT_OF_SCOPE, SendToPage
 
-ACTIONS = ("vote", "try", "edit", "again", "request_review", "extend_study", "leave_out", "answer_column")
 
+class _DecidingPart(RunPart):
+    """A part with buttons, which allows only its `actions`."""
 
-class ProposalPart(RunPart):
-    """A proposal with its buttons. Its links lead to other proposals of the same run, such as its revision."""
+    actions: tuple[str, ...]
 
-    def __init__(self, user: UserSession, run: Run, proposal: str, send: SendToPage, *, warning: str = "") -> None:
+    def __init__(self, user: UserSession, run: Run, send: SendToPage, *, warning: str) -> None:
         super().__init__(user.lab, run, send)
         self._user, self._warning = user, warning
+        self._conversation: ConversationData | None = None
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        if "conversation" in self._asked:  # read once, because its texts may be long
+            id_, sent = self._asked.pop("conversation")
+            self._conversation = conversation_of(screen.run.view, self._user.viewer, str(id_), sent)
+        me = {"name": self._user.viewer, "cell": True, "warning": self._warning}
+        return {"me": me, "conversation": self._conversation}
+
+    def _act(self, message: DoMessage) -> None:
+        """Act in a thread of its own, because that may wait for a store or a leader."""
+        threading.Thread(target=self._answer, args=(message,), name="hexdag-action", daemon=True).start()
+
+    def _answer(self, message: DoMessage) -> None:
+        text = outcome_of(self._user, self._reopen(), message) if message["act"] in self.actions else OUT_OF_SCOPE
+        with suppress(Gone):
+            self._send(done(message["n"], text))
+
+
+class ProposalPart(_DecidingPart):
+    """A proposal with its buttons. Its links lead to other proposals of the same run, such as its revision."""
+
+    actions = (
+        "vote",
+        "vote_all",
+        "try",
+        "edit",
+        "again",
+        "request_review",
+        "extend_study",
+        "leave_out",
+        "answer_column",
+    )
+
+    def __init__(self, user: UserSession, run: Run, proposal: str, send: SendToPage, *, warning: str = "") -> None:
+        super().__init__(user, run, send, warning=warning)
         self._asked = GoMessage(t="go", proposal=proposal)
         self._reviews = ReviewPages(user, send)
         self._graphs: dict[str, str] = {}  # by proposal; a picture never changes
@@ -33,16 +75,25 @@ class ProposalPart(RunPart):
         if id_ in state.proposals and id_ not in self._graphs:
             self._graphs[id_] = graph_svg(state, state.proposals[id_])
         return {
-            "me": {"name": self._user.viewer, "cell": True, "warning": self._warning},
+            **super()._parts(screen),
             "review": self._reviews.review_in(screen.run, id_),
             "change_svg": self._graphs.get(id_, ""),
         }
 
-    def _act(self, message: DoMessage) -> None:
-        """Act in a thread of its own, because that may wait for a store or a leader."""
-        threading.Thread(target=self._answer, args=(message,), name="hexdag-action", daemon=True).start()
 
-    def _answer(self, message: DoMessage) -> None:
-        text = outcome_of(self._user, self._reopen(), message) if message["act"] in ACTIONS else OUT_OF_SCOPE
-        with suppress(Gone):
-            self._send(done(message["n"], text))
+class RequestsPart(_DecidingPart):
+    """The calls of tools and the questions with which a node waits for people."""
+
+    actions = ("vote_all", "answer")
+
+    def __init__(self, user: UserSession, run: Run, node: str, send: SendToPage, *, warning: str = "") -> None:
+        super().__init__(user, run, send, warning=warning)
+        self._node = node
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        state = screen.run.feed.state
+        viewer = self._user.viewer
+        calls = (p for p in state.open_proposals() if p.call is not None and p.node == self._node)
+        cards = [calls_decision(state, group, time.time(), viewer) | {"live": True} for group in grouped(state, calls)]
+        questions = [question for question in asked(state, viewer) if question["node"] == self._node]
+        return {**super()._parts(screen), "decisions": cards, "questions": questions}

@@ -25,7 +25,7 @@ from ...runtime.publish.run_view import RunView, items_in
 from ..model import models, run_panel
 from ..model.calls import box_labels
 from ..model.changed_rows import add_row_texts
-from ..model.decision import decided, decision, expired
+from ..model.decision import calls_decision, decided, decision, expired
 from ..model.graph import Stream
 from ..model.items import ItemsAsked, item_page
 from ..model.messages import LabelsMessage, ShownParts
@@ -35,6 +35,7 @@ from ..model.replay import Moment, Replay
 from ..model.run_panel import wave_progress
 from ..model.shown_diff import between
 from ..model.spans import Span, Spans
+from ..model.tool_calls import grouped
 from ..render import versions
 from .call_lists import CallLists
 from .expired import Renewals
@@ -182,9 +183,10 @@ class RunScreen:
         """The metrics of all nodes that have some. Only those of running and changed nodes are read."""
         changed = {name for name, _, _ in state.nodes.diff(self._read)}
         for name in changed | self._running:
-            now = rec.state if (rec := state.nodes.get(name)) is not None else None
-            (self._running.add if now is NodeState.RUNNING else self._running.discard)(name)
-            has = now in (NodeState.SUCCEEDED, NodeState.RUNNING)
+            rec = state.nodes.get(name)
+            is_under_way = rec is not None and rec.is_under_way
+            (self._running.add if is_under_way else self._running.discard)(name)
+            has = is_under_way or (rec is not None and rec.state is NodeState.SUCCEEDED)
             if has and (found := dict(view.result_preview(name).metrics)):
                 self._found[name] = found
             else:
@@ -208,22 +210,26 @@ class RunScreen:
     def _decisions(self, moment: Moment) -> list[dict[str, Any]]:
         """The open proposals, and the latest decided ones."""
         state = moment.state
-        found = [*state.open_proposals(), *decided(state, MOST_DECIDED)]
-        cards = [self._card(state, proposal, moment.now) for proposal in found]
-        self._decided = {proposal.id: self._decided[proposal.id] for proposal in found if proposal.terminal}
+        found = decided(state, MOST_DECIDED)
+        cards = [self._open_card(state, group, moment.now) for group in grouped(state, state.open_proposals())]
+        cards += [self._decided_card(state, proposal, moment.now) for proposal in found]
+        self._decided = {proposal.id: self._decided[proposal.id] for proposal in found}
         if moment.live and any(proposal.state is ProposalState.EXPIRED for proposal in found):
             renewals = {new.renews: new for new in self._renewals.of_run(state)}
             cards = [expired(state, renewals[c["id"]], self._viewer) if c["id"] in renewals else c for c in cards]
         receipts = [receipt_of(self.run, card) if moment.live and card["version"] else "" for card in cards]
         return [{**card, "live": moment.live, "receipt": text} for card, text in zip(cards, receipts, strict=True)]
 
-    def _card(self, state: RunState, proposal: Proposal, now: float) -> dict[str, Any]:
-        """That of a decided proposal is made once."""
+    def _open_card(self, state: RunState, group: list[Proposal], now: float) -> dict[str, Any]:
+        if group[0].call is not None:
+            return calls_decision(state, group, now, self._viewer)
+        return decision(state, add_row_texts(self.run, group[0]), now, self._viewer, with_texts=True)
+
+    def _decided_card(self, state: RunState, proposal: Proposal, now: float) -> dict[str, Any]:
+        """It is made once."""
         about = proposal, state.trials.get(proposal.id)
-        if proposal.terminal and (made := self._decided.get(proposal.id)) is not None and all(map(is_, made[0], about)):
+        if (made := self._decided.get(proposal.id)) is not None and all(map(is_, made[0], about)):
             return made[1]
-        if not proposal.terminal:
-            return decision(state, add_row_texts(self.run, proposal), now, self._viewer, with_texts=True)
         card = decision(state, proposal, now, self._viewer)
         self._decided[proposal.id] = about, card
         return card

@@ -12,24 +12,29 @@ from ...built_in_agents.listing import built_in_agent, built_in_names
 from ...core.base.encoding import composed
 from ...core.base.errors import DagError, HexdagError, Refused
 from ...core.base.frozen import FrozenDict
+from ...core.base.wording import first_lines
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
 from ...core.proposals.proposal import run_of
+from ...core.proposals.tool_call import unread_call
 from ...core.replica.conflicts import Resolution
 from ...core.studies.terms import parent_of
 from ...core.votes.agent import Role
-from ...core.votes.ballot import choice_of
+from ...core.votes.ballot import Choice, choice_of
 from ...lab import Lab, Run, SharedDraft, Study
 from ...lab.proposal import Voted
 from ...lab.run_index import GOING_ON
 from ..model import messages, tally
 from ..model.drafts import SETTLED, offered
+from ..model.questions import typed_result
+from ..model.tool_calls import is_unreadable
 from ..model.wording import NOT_SIGNED_IN
 from .review_links import request_review
 
 _log = logging.getLogger(__name__)
 VERBS = ("pause", "resume", "cancel", "finish")
+MAX_ERRORS = 3  #: in the answer to a vote on many proposals
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 
 
@@ -52,6 +57,12 @@ def done(number: int, text: str) -> messages.DoneMessage:
     if isinstance(text, Success):
         message["ok"] = True
     return message
+
+
+def check_readable(lab: Lab, proposal: str, voter: str, choice: Choice) -> None:
+    """Refuse a yes to a call whose arguments the voter is not shown."""
+    if choice is Choice.APPROVE and is_unreadable(lab.proposal(proposal).run_state, proposal, voter):
+        raise unread_call(proposal, voter)
 
 
 class UserSession:
@@ -93,13 +104,25 @@ class UserSession:
         standing = "not a member of this lab" if role is None else f"an {role}"
         return f"{self.identity.agent} is {standing}, so may not {what}; ask an orchestrator"
 
-    def vote(self, proposal: str, choice: str, reason: str, seen: str, most_lost: float | None = None) -> str:
+    def vote(
+        self,
+        proposal: str,
+        choice: str,
+        reason: str,
+        seen: str,
+        most_lost: float | None = None,
+        *,
+        in_bulk: bool = False,
+    ) -> str:
         """Cast a ballot on the proposal in the state that the user has seen. `most_lost`: the seconds of work that may
         be thrown away at most."""
 
         def cast(user: Identity) -> Voted | None:
             said = choice_of(choice)
-            notice = self.lab.vote(proposal, user.agent, said, reason, user.via, seen=seen, most_lost=most_lost)
+            check_readable(self.lab, proposal, user.agent, said)
+            notice = self.lab.vote(
+                proposal, user.agent, said, reason, user.via, seen=seen, most_lost=most_lost, in_bulk=in_bulk
+            )
             return notice if notice and notice.waits else None  # the card shows all else, and keeps it up to date
 
         return self._as_user("vote", cast)
@@ -113,9 +136,13 @@ class UserSession:
 
         return self._as_user("vote", cast)
 
-    def answer(self, question: str, value: Any, seen: int) -> str:
+    def answer(self, question: str, value: Any, seen: int, *, result: Any = ...) -> str:
         """Answer a question, as the user has seen it."""
-        return self._as_user("answer", lambda user: self.lab.answer(question, user.agent, value, user.via, seen))
+
+        def give(user: Identity) -> object:
+            return self.lab.question(question).answer(user.agent, value, user.via, seen=seen, result=result)
+
+        return self._as_user("answer", give)
 
     def propose(self, run: Run, changeset: Callable[[], Changeset], reason: str) -> str:
         """Propose the change that `changeset()` returns; its `HexdagError` becomes the message."""
@@ -196,16 +223,23 @@ def _try(user: UserSession, m: messages.DoTry) -> str:
 
 
 def _answer(user: UserSession, m: messages.DoAnswer) -> str:
-    return user.answer(str(m["question"]), str(m["value"]), int(m["seen"]))
+    result = typed_result(str(m.get("result", "")))
+    return user.answer(str(m["question"]), str(m["value"]), int(m["seen"]), result=result)
 
 
 def _vote_all(user: UserSession, m: messages.DoVoteAll) -> str:
-    """Approve several additions from the catalog, each in the state that the screen shows."""
-    said = [_approve_addition(user, str(id_), str(seen)) for id_, seen in m["proposals"]]
-    return "; ".join(text for text in said if text)
+    """Vote on calls of tools or on additions from the catalog, each in the state that the screen shows."""
+    said = [_vote_among(user, str(id_), str(seen), m) for id_, seen in m["proposals"]]
+    errors = [text for text in said if text and not isinstance(text, Success)]
+    if not errors:
+        return next(filter(None, said), "")
+    lines = first_lines(list(dict.fromkeys(errors)), MAX_ERRORS)
+    if len(errors) < len(said):
+        lines.append("your other votes are cast")
+    return "; ".join(lines)
 
 
-def _approve_addition(user: UserSession, id_: str, seen: str) -> str:
+def _vote_among(user: UserSession, id_: str, seen: str, m: messages.DoVoteAll) -> str:
     if user.identity is None:
         return NOT_SIGNED_IN.format("vote")
     try:
@@ -213,9 +247,12 @@ def _approve_addition(user: UserSession, id_: str, seen: str) -> str:
     except HexdagError as error:
         return str(error)
     proposal = state.proposals[id_]
-    if not tally.may_approve_together(state, proposal):
+    is_call = proposal.call is not None
+    if not is_call and not tally.may_approve_together(state, proposal):
         return f"{id_} does more than add free nodes from the catalog; read its card, and approve it there"
-    return user.vote(id_, "approve", "", seen or proposal.seen)
+    choice = str(m.get("choice", "approve"))
+    in_bulk = is_call and len(m["proposals"]) > 1
+    return user.vote(id_, choice, str(m.get("reason", "")), seen or proposal.seen, in_bulk=in_bulk)
 
 
 def _edit(user: UserSession, m: messages.DoEdit) -> str:

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, Unpack, cast
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
+from ...core.proposals.proposal import run_of
 from ...core.votes.signed import LIFETIME
 from ...lab import Lab, Run
 from ...lab.run import reopener
@@ -22,6 +23,7 @@ from ...lab.run_index import GOING_ON, RunRow
 from ..model.items import ItemsAsked
 from ..model.messages import DoMessage, GoMessage, HistoryRequest, ShownParts, ToPage, ToServer
 from ..model.shown_diff import without_known
+from .call_lists import conversation_of
 from .file_pages import FilePages
 from .lab_pages import LabPages, is_of_file
 from .review_pages import ReviewPages
@@ -67,6 +69,12 @@ class Scope(NamedTuple):
 
     pages: tuple[str, ...]
     actions: tuple[str, ...]
+
+
+DECIDING = Scope(
+    pages=("Decide", "Review"),
+    actions=("vote", "vote_all", "try", "answer", "edit", "again", "request_review", "extend_study"),
+)
 
 
 class Workbench:
@@ -117,6 +125,8 @@ class Workbench:
                 self.updates.do(partial(self._hello, message.get("known")))
             case "graph":
                 self.updates.do(self._greet)
+            case "go" if "conversation" in message:
+                self.updates.do(partial(self._show_conversation, message.copy()))
             case "go":
                 self.updates.do(partial(self._go, message.copy()))
             case "board" | "experiment" if self._scope is None:
@@ -255,6 +265,14 @@ class Workbench:
         self._refresh()
         self._show(place=self._place._asdict())
         self._moved(self._place)
+
+    def _show_conversation(self, message: GoMessage) -> None:
+        id_, asked = message["conversation"]
+        if not id_:
+            self._show(conversation=None)
+            return
+        run = self._lab.open_run(run_of(str(id_))) if self._only is None else self._only()
+        self._show(conversation=conversation_of(run.view, self.user.viewer, str(id_), asked))
 
     def _act(self, message: DoMessage) -> None:
         """Execute an action of the user, and report its outcome."""

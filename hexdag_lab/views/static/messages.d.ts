@@ -74,6 +74,11 @@ export interface GoMessage {
    * @maxItems 4
    */
   calls?: [string, number, string, boolean];
+  /**
+   * @minItems 2
+   * @maxItems 2
+   */
+  conversation?: [string, [number, string, boolean] | null];
   pane?: string;
   search?: string;
   past?: number | null;
@@ -162,13 +167,15 @@ export interface DoVote {
   renew?: boolean;
 }
 /**
- * Approve several additions from the catalog, each given as its id and the state that was seen.
+ * Vote on calls of tools, or on additions from the catalog, each given as its id and the state that was seen.
  */
 export interface DoVoteAll {
   t: "do";
   n: number;
   act: "vote_all";
   proposals: [string, string][];
+  choice?: "approve" | "reject" | "request_changes" | "abstain";
+  reason?: string;
 }
 /**
  * Run the proposed nodes once before the vote.
@@ -190,6 +197,7 @@ export interface DoAnswer {
   question: string;
   value: string;
   seen: number;
+  result?: string;
 }
 /**
  * Replace a proposal by one with only the nodes `kept`, and with `values` as node, parameter and text.
@@ -522,6 +530,7 @@ export interface ShownParts {
     [k: string]: CallTextData;
   };
   calls_under_way?: CallsUnderWay;
+  conversation?: ConversationData | null;
   group?: {
     [k: string]: unknown;
   } | null;
@@ -622,6 +631,15 @@ export interface StreamedAnswer {
   text: string;
 }
 /**
+ * The calls of the node or item that wants to call a tool. The name of the page is the id of that proposal.
+ */
+export interface ConversationData {
+  page: CallPage;
+  texts: {
+    [k: string]: CallTextData;
+  };
+}
+/**
  * All files, and the runs that belong to none, the latest first.
  */
 export interface RunsPage {
@@ -706,11 +724,12 @@ export interface RunObjective {
   value: string;
 }
 /**
- * The members of the open run.
+ * The members of the open run, and the trust that agents have earned for each tool in all runs.
  */
 export interface AgentsPage {
   run: string;
   agents: TableData;
+  tools: TableData;
 }
 /**
  * A table. The first cell of a row names it, and `numbers` are the heads of the columns that hold numbers.
@@ -903,6 +922,7 @@ export interface CardData {
   tried: boolean;
   editable: boolean;
   fix?: FixData | null;
+  calls?: ToolCallsData;
   live?: boolean;
   receipt?: string;
 }
@@ -1159,6 +1179,57 @@ export interface FixData {
   after: string;
   findings: FindingData[];
   remaining: FindingData[];
+}
+/**
+ * The calls that one node makes of one tool. `key` stays while they come and go, and `more` have no row yet.
+ */
+export interface ToolCallsData {
+  key: string;
+  node: string;
+  tool: string;
+  rows: ToolCallRow[];
+  more: number;
+  trust: string;
+}
+/**
+ * A call of a tool, as one viewer may see it.
+ *
+ * Attributes:
+ *     id: That of its proposal.
+ *     item: Empty outside a map.
+ *     arguments: Null if the viewer may not read them.
+ *     why_person: Why only people decide it, if the policy would not say so.
+ *     done_before: If it is off the record, the actions that have run before it.
+ *     status: Its outcome; or else whom it waits for, unless that is the viewer.
+ *     deadline: When the policy decides it, in unix seconds.
+ *     barred: Why the viewer cannot vote on it.
+ */
+export interface ToolCallRow {
+  id: string;
+  item: string;
+  arguments: ArgumentData[] | null;
+  why_person: string;
+  done_before: string[];
+  votes: CallVote[];
+  status: string;
+  deadline: number | null;
+  barred: string;
+}
+/**
+ * An argument in full, with its invisible characters written out.
+ */
+export interface ArgumentData {
+  name: string;
+  text: string;
+  is_number: boolean;
+}
+/**
+ * A ballot on a call.
+ */
+export interface CallVote {
+  voter: string;
+  choice: string;
+  reason: string;
 }
 /**
  * An experiment on the way to the proposed one. `gain` is negative if it made the score worse.

@@ -15,6 +15,7 @@ import sys
 import time
 from collections import defaultdict
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from tornado.http1connection import HTTP1Connection
@@ -22,13 +23,14 @@ from tornado.web import RequestHandler, stream_request_body
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
-from ...core.proposals.proposal import run_of
 from ...core.votes.ballot import choice_of
 from ...lab import Lab
 from ...lab.proposal import ProposalHandle, Voted
 from ..model.decision import decision, expired
 from ..model.questions import question_card
+from ..model.tool_calls import shown_to, step_data
 from ..session.expired import Renewals
+from ..session.user_session import check_readable
 
 POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request waits
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes
@@ -124,7 +126,7 @@ class _Vote(_JsonHandler):
     async def post(self) -> None:
         """Vote on a proposal as the agent of the token. With `"renew": true`, renew an expired one and vote on it.
 
-        takes   `proposal`, `choice`, `reason`, `seen`, `renew`
+        takes   `proposal`, `choice`, `reason`, `seen`, `renew`, `in_bulk`
         gives   `state`, `tally`"""
         try:
             asked = json.loads(self.body)
@@ -134,18 +136,24 @@ class _Vote(_JsonHandler):
                 raise TypeError("all values must be strings")
             if not isinstance(renew := asked.get("renew", False), bool):
                 raise TypeError("renew must be true or false")
+            if not isinstance(in_bulk := asked.get("in_bulk", False), bool):
+                raise TypeError("in_bulk must be true or false")
         except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
             fix = '{"proposal": "run-1/p1", "choice": "approve", "reason": "…", "seen": "…"}'
             return self.refuse(400, f"the ballot is not valid ({error})", fix)
         try:
-            self.tell(**await asyncio.to_thread(self._renew if renew else self._cast, **words))
+            self.tell(
+                **await asyncio.to_thread(self._renew if renew else partial(self._cast, in_bulk=in_bulk), **words)
+            )
         except StoreUnavailable as error:
             self.refuse(503, str(error), "vote again once the store answers")
         except (HexdagError, ValueError) as error:
             self.refuse(409, str(error), str(getattr(error, "fix", "") or ""))
 
-    def _cast(self, proposal: str, choice: str, reason: str, seen: str) -> dict[str, Any]:
-        notice = self.lab.vote(proposal, self.agent, choice_of(choice), reason, VIA, seen=seen)
+    def _cast(self, proposal: str, choice: str, reason: str, seen: str, *, in_bulk: bool) -> dict[str, Any]:
+        said = choice_of(choice)
+        check_readable(self.lab, proposal, self.agent, said)
+        notice = self.lab.vote(proposal, self.agent, said, reason, VIA, seen=seen, in_bulk=in_bulk)
         after = self.lab.proposal(proposal)
         answer = {"state": str(after.state), "tally": str(after.tally)}
         return {**answer, "answer": str(notice)} if notice else answer
@@ -193,15 +201,17 @@ def state_of(lab: Lab, agent: str, renewals: Renewals | None = None) -> dict[str
     return {
         "agent": agent, "runs": [row._asdict() for row in rows],
         **({"expired": renewals_shown} if renewals_shown else {}),
-        "inbox": [card_of(lab, proposal, agent) for proposal in waiting if isinstance(proposal, ProposalHandle)],
+        "inbox": [card_of(proposal, agent) for proposal in waiting if isinstance(proposal, ProposalHandle)],
         "questions": cards,
     }  # fmt: skip
 
 
-def card_of(lab: Lab, proposal: ProposalHandle, agent: str) -> dict[str, Any]:
+def card_of(proposal: ProposalHandle, agent: str) -> dict[str, Any]:
     """An open proposal as a card."""
-    state = lab.open_run(run_of(proposal.id)).view.state
-    return {**decision(state, state.proposals[proposal.id], time.time(), agent), "live": True}
+    state = proposal.run_state
+    shown = shown_to(state, state.proposals[proposal.id], agent)
+    card = {**decision(state, shown, time.time(), agent), "live": True}
+    return card if shown.call is None else {**card, "step": step_data(shown.call)}
 
 
 def tag_of(state: Mapping[str, Any]) -> str:

@@ -9,9 +9,9 @@ import { count, Pager } from "./pager.tsx";
 import { useRevealed } from "./reveal.ts";
 
 export type CallParts = Pick<ShownParts, "calls" | "call_texts" | "calls_under_way">;
-type Props = { page: CallPage; label: string; parts: CallParts; go: Go };
+type Props = { page: CallPage; label: string; parts: CallParts; go: Go; hasVersions?: boolean };
 
-export function Calls({ page, label, parts, go }: Props) {
+export function Calls({ page, label, parts, go, hasVersions = true }: Props) {
   const { name, first, opened, failed, only_failed: onlyFailed } = page;
   return (
     <section class="calls">
@@ -35,6 +35,7 @@ export function Calls({ page, label, parts, go }: Props) {
           <Call
             key={row.id}
             row={row}
+            hasVersion={hasVersions}
             text={row.id === opened ? parts.call_texts?.[row.id] : undefined}
             toggle={() => go({ calls: [name, first, row.id === opened ? "" : row.id, onlyFailed] })}
           />
@@ -55,8 +56,10 @@ export function RunCalls({ parts, go }: { parts: CallParts; go: Go }) {
   return <Calls page={page} label="Calls of the run" parts={parts} go={go} />;
 }
 
-function Call({ row, text, toggle }: { row: CallRow; text: CallTextData | undefined; toggle: () => void }) {
-  const figures = [row.tokens, row.seconds >= 0.05 && duration(row.seconds), `v${row.version}`];
+type CallProps = { row: CallRow; hasVersion: boolean; text: CallTextData | undefined; toggle: () => void };
+
+function Call({ row, hasVersion, text, toggle }: CallProps) {
+  const figures = [row.tokens, row.seconds >= 0.05 && duration(row.seconds), hasVersion && `v${row.version}`];
   const revealed = useRevealed(Boolean(text));
   return (
     <li class={row.fault ? "failed" : ""} ref={revealed}>

@@ -73,7 +73,7 @@ export interface MapProgress {
 export interface ItemData {
   position: number;
   key: string;
-  state: "waiting" | "running" | "done" | "rescued" | "failed";
+  state: "waiting" | "asking" | "running" | "done" | "rescued" | "failed";
   item: string;
   result: string;
   error: string;

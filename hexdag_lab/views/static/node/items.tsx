@@ -10,7 +10,7 @@ import { useRevealed } from "./reveal.ts";
 /** Asks for the page that starts at `first`, with the item at position `opened`. */
 type Turn = (first: number, opened: number | null) => void;
 
-const SIGNS = { waiting: "○", running: "▶", done: "✓", rescued: "↩", failed: "✕" };
+const SIGNS = { waiting: "○", asking: "◔", running: "▶", done: "✓", rescued: "↩", failed: "✕" };
 
 export function Progress({ of: { total, done, failed, summary } }: { of: MapProgress }) {
   if (total === null) return null;

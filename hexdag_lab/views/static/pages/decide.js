@@ -3,7 +3,8 @@
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
 import { Card } from "../review/card.tsx";
-import { Question } from "../review/question.tsx";
+import { Questions } from "../review/question.tsx";
+import { decisionsIn, keyOf } from "../review/tool_calls.tsx";
 import { ago } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 
@@ -24,13 +25,13 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
   const together = cards.filter((card) => alike.includes(card.id));
   const approveAll = async () =>
     say(await acts({ act: "vote_all", proposals: together.map((card) => [card.id, card.seen]) }));
-  const count = cards.length + questions.length;
+  const count = decisionsIn(cards) + questions.length;
   const runs = [...new Set(cards.map((card) => card.file || card.run))].join(", ");
   const oldest = Math.min(...cards.map((card) => card.at));
   /** @type {(card: Listed, form?: { compact?: boolean, folded?: boolean }) => unknown} */
   const drawn = (card, form) =>
     html`<${Card}
-      key=${card.id}
+      key=${keyOf(card)}
       card=${card}
       acts=${acts}
       ...${form}
@@ -54,7 +55,7 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
       ${together.length > 1 && html`<button type="button" onClick=${approveAll}>${all}</button>`}
     </header>
     ${said && html`<p role="status" class="bad">${said}</p>`}
-    ${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}
+    <${Questions} all=${questions} acts=${acts} />
     ${count === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list}
   </main>`;
 }

@@ -16,6 +16,8 @@ export function Agents({ data }) {
       <span class="dim">in ${data.run}</span>
     </header>
     <${Sheet} label="Agents" ...${data.agents} />
+    ${data.tools.rows.length > 0 && html`<h3>Trust for tools, over all runs</h3>`}
+    <${Sheet} label="Trust for tools" ...${data.tools} />
   </main>`;
 }
 

@@ -13,6 +13,7 @@ import { Terms } from "./evidence.tsx";
 import { Advice, Changes, Checks, Facts, Lost, Notes } from "./facts.tsx";
 import { Objective, outcomeOf, Scores, Since, Vote, Votes, Waits } from "./facts.tsx";
 import { useSeen } from "./hooks.ts";
+import { DecidedCall, ToolCalls } from "./tool_calls.tsx";
 
 export type CardProps = {
   card: CardData;
@@ -30,6 +31,8 @@ const SIDES = { approve: "for", reject: "against", request_changes: "asked for c
 
 export function Card({ card, acts, compact = false, folded = false, open }: CardProps) {
   const deciding = useDeciding(card, acts);
+  if (card.calls && isDecided(card)) return <DecidedCall card={card} calls={card.calls} />;
+  if (card.calls) return <ToolCalls card={card} calls={card.calls} acts={acts} />;
   const Form = isDecided(card) && (folded || !card.renewable) ? Decided : compact ? Compact : Whole;
   return <Form card={card} deciding={deciding} open={open} />;
 }

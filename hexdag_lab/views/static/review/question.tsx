@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Acts } from "../pages/actions.d.ts";
 import { duration, now } from "../workbench/format.js";
 import { useClock } from "../workbench/parts.js";
-import { Barred, Said } from "./controls.tsx";
+import { Barred, Link, Said } from "./controls.tsx";
 import { Notes } from "./facts.tsx";
 import { useAction } from "./hooks.ts";
 
@@ -22,23 +22,50 @@ export type Asked = {
   default: string;
   seen: number;
   barred: string;
+  item: string;
+  result_with: string;
 };
 type Fields = Record<string, unknown>;
+
+const FIRST_QUESTIONS = 5; // a hundred items may ask at once
+
+export function Questions({ all, acts }: { all: Asked[]; acts: Acts }) {
+  const [showsAll, setShowsAll] = useState(false);
+  const hidden = showsAll ? [] : all.filter((asked) => asked.item).slice(FIRST_QUESTIONS);
+  return (
+    <>
+      {all
+        .filter((asked) => !hidden.includes(asked))
+        .map((asked) => (
+          <Question key={asked.id + asked.seen} asked={asked} acts={acts} />
+        ))}
+      {hidden.length > 0 && (
+        <p class="hx-part">
+          <Link act={() => setShowsAll(true)}>Show all {all.length} questions</Link>
+        </p>
+      )}
+    </>
+  );
+}
 
 export function Question({ asked, acts }: { asked: Asked; acts: Acts }) {
   useClock(asked.deadline !== null);
   const { said, busy, send } = useAction(acts);
-  const answer = (value: string) => send({ act: "answer", question: asked.id, value, seen: asked.seen });
+  const [result, setResult] = useState("");
+  const answer = (value: string) =>
+    send({
+      act: "answer",
+      question: asked.id,
+      value,
+      seen: asked.seen,
+      ...(result && value === asked.result_with && { result }),
+    });
+  const asker = asked.item ? `item ${asked.item} of ${asked.node}` : asked.node;
   return (
-    <article
-      class="hx-part card question"
-      data-question={asked.id}
-      tabIndex={-1}
-      aria-label={`Question of ${asked.node}`}
-    >
+    <article class="hx-part card question" data-question={asked.id} tabIndex={-1} aria-label={`Question of ${asker}`}>
       <h3>{asked.text}</h3>
       <p class="dim">
-        {asked.node} in {asked.run} asks {asked.to.join(", ") || "nobody in this run"}
+        {asker} in {asked.run} asks {asked.to.join(", ") || "nobody in this run"}
         {asked.deadline !== null && (
           <b class="warn">
             {" "}
@@ -48,6 +75,15 @@ export function Question({ asked, acts }: { asked: Asked; acts: Acts }) {
       </p>
       <Notes texts={asked.notes} tone="warn" />
       <footer>
+        {asked.result_with && !asked.barred && (
+          <input
+            class="reason"
+            placeholder="if it was done: its result, as JSON or text"
+            aria-label="Result"
+            value={result}
+            onInput={(event) => setResult(event.currentTarget.value)}
+          />
+        )}
         {asked.barred ? (
           <Barred why={asked.barred} />
         ) : asked.options.length ? (

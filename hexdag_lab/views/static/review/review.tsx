@@ -15,6 +15,7 @@ import { useSeen } from "./hooks.ts";
 import { Host } from "./host.ts";
 import { counted } from "./numbers.ts";
 import { Sharing } from "./sharing.tsx";
+import { ToolCalls } from "./tool_calls.tsx";
 
 /** `pages`: the only pages that the host has, if it lacks some. `graph`: a picture of the changed nodes. */
 type Props = { data: ReviewData; acts: Acts; go: Go; pages?: string[] | null; graph?: ComponentChildren };
@@ -26,6 +27,13 @@ const MOST_STEPS = 15; // until all are asked for
 
 export function Review({ data, acts, go, pages, graph }: Props) {
   const to: To = (change) => (!pages || pages.includes(change.page) ? () => go(change) : undefined);
+  if (data.card?.calls) {
+    return (
+      <main class="page">
+        <ToolCalls key={data.card.id} card={data.card} calls={data.card.calls} acts={acts} />
+      </main>
+    );
+  }
   if (data.card) return <Proposal key={data.card.id} card={data.card} data={data} acts={acts} to={to} graph={graph} />;
   return (
     <main class="hx-part review">

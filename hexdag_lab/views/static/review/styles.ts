@@ -6,8 +6,9 @@ import CARD from "./card.css";
 import ROWS from "./changed_rows.css";
 import DIFF from "./diff.css";
 import REVIEW from "./review.css";
+import TOOLS from "./tool_calls.css";
 
 export const DIFF_STYLE = BASE + DIFF;
 export const TABLE_STYLE = DIFF_STYLE + TABLE;
-export const CARD_STYLE = TABLE_STYLE + CARD + ROWS;
+export const CARD_STYLE = TABLE_STYLE + CARD + ROWS + TOOLS;
 export const REVIEW_STYLE = CARD_STYLE + REVIEW;

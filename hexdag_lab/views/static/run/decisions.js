@@ -3,6 +3,7 @@
 import { html } from "htm/preact";
 import { useRef, useState } from "preact/hooks";
 import { Card } from "../review/card.tsx";
+import { keyOf } from "../review/tool_calls.tsx";
 
 /** @typedef {{ id: string, by: string, state: string }} Proposal */
 
@@ -19,8 +20,8 @@ export const isOpen = (card) => !DECIDED.includes(card.state);
  * @param {boolean} pointed
  */
 function ordered(cards, before, pointed) {
-  if (!pointed || cards.some((card) => !before.includes(card.id))) return cards;
-  return cards.toSorted((a, b) => before.indexOf(a.id) - before.indexOf(b.id));
+  if (!pointed || cards.some((card) => !before.includes(keyOf(card)))) return cards;
+  return cards.toSorted((a, b) => before.indexOf(keyOf(a)) - before.indexOf(keyOf(b)));
 }
 
 /** @param {{ cards: Proposal[], viewer: string, show: (card: Proposal) => unknown }} props */
@@ -42,10 +43,10 @@ export function Decisions({ cards, viewer, acts, review }) {
   const [pointed, setPointed] = useState(false);
   const order = useRef(/** @type {string[]} */ ([]));
   const shown = ordered(cards, order.current, pointed);
-  order.current = shown.map((card) => card.id);
+  order.current = shown.map(keyOf);
   /** @param {Proposal} card */
   const show = (card) =>
-    html`<${Card} key=${card.id} card=${card} acts=${acts} open=${review && (() => review(card.id))} folded />`;
+    html`<${Card} key=${keyOf(card)} card=${card} acts=${acts} open=${review && (() => review(card.id))} folded />`;
   return html`<div onPointerEnter=${() => setPointed(true)} onPointerLeave=${() => setPointed(false)}>
     <${Listed} cards=${shown} viewer=${viewer} show=${show} />
   </div>`;

@@ -6,6 +6,8 @@ import { FileHistory } from "../file/history.tsx";
 import { FileWaves } from "../file/page.tsx";
 import { Compare } from "../pages/compare.js";
 import { GraphPicture } from "../pages/versions.js";
+import { Questions } from "../review/question.tsx";
+import { Decisions } from "../run/decisions.js";
 import { Review } from "../review/review.tsx";
 import { WaveList } from "../run/waves.js";
 import { Board } from "../study/board.tsx";
@@ -98,6 +100,12 @@ function ProposalCard({ bench, parts }) {
 }
 
 /** @param {Props} props */
+function Requests({ bench, parts: { questions = [], decisions = [] } }) {
+  const acts = bench.acts.bind(bench);
+  return html`<${Questions} all=${questions} acts=${acts} /><${Decisions} cards=${decisions} acts=${acts} />`;
+}
+
+/** @param {Props} props */
 function History({ bench, parts }) {
   if (!parts.file_history) return null;
   return html`<h3>History of ${parts.file_history.name}</h3>
@@ -108,4 +116,15 @@ function History({ bench, parts }) {
 const CellWaves = ({ parts }) => (parts.file_waves ? html`<${FileWaves} of=${parts.file_waves} hasName />` : null);
 
 /** @type {Record<string, (props: Props) => unknown>} */
-export const VIEWS = { Waves, NodeResult, Calls, VersionDiff, StudyBoard, StudyCell, ProposalCard, History, CellWaves };
+export const VIEWS = {
+  Waves,
+  NodeResult,
+  Calls,
+  VersionDiff,
+  StudyBoard,
+  StudyCell,
+  ProposalCard,
+  Requests,
+  History,
+  CellWaves,
+};

@@ -7,6 +7,7 @@ import { CompareFile } from "../file/compare.tsx";
 import { FilePage } from "../file/page.tsx";
 import { render as graphWidget } from "../graph/graph.js";
 import { RunCalls } from "../node/calls.tsx";
+import { WithConversations } from "../node/conversations.tsx";
 import { GroupPanel } from "../node/group.tsx";
 import { NodePanel } from "../node/panel.tsx";
 import { Compare } from "../pages/compare.js";
@@ -16,7 +17,8 @@ import { Icon } from "../pages/icons.js";
 import { Agents, Workers } from "../pages/members.js";
 import { Moments } from "../pages/moments.js";
 import { Runs } from "../pages/runs.js";
-import { Question } from "../review/question.tsx";
+import { Questions } from "../review/question.tsx";
+import { decisionsIn } from "../review/tool_calls.tsx";
 import { Review } from "../review/review.tsx";
 import { restoreSources, scrolledThrough } from "../review/sources.ts";
 import { followTheme } from "../review/theme.ts";
@@ -141,7 +143,7 @@ function Run({ bench, parts, Frame = "main" }) {
   useEffect(() => { turn(selected ? "node" : "decisions"); }, [selected]);
   if (!run) return html`<main class="page">${parts.nav?.runs.length ? html`<${Empty}>Loading …<//>` : html`<h2>Run</h2><${NoRuns} />`}</main>`;
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
-  const waiting = questions.length + decisions.filter(isOpen).length;
+  const waiting = questions.length + decisionsIn(decisions.filter(isOpen));
   const names = [["decisions", waiting === 0 ? "Decisions" : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
   const open = names.some(([name]) => name === side) ? side : "decisions";
   return html`<${Frame} class="run"><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
@@ -149,7 +151,7 @@ function Run({ bench, parts, Frame = "main" }) {
     <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "calls" ? html`<${RunCalls} parts=${parts} go=${go} />` : open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} parts=${parts} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
-        : html`${questions.map((asked) => html`<${Question} key=${asked.id + asked.seen} asked=${asked} acts=${acts} />`)}<${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} review=${me.cell ? undefined : (proposal) => go({ page: "Review", proposal })} />
+        : html`<${Questions} all=${questions} acts=${acts} /><${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} review=${me.cell ? undefined : (proposal) => go({ page: "Review", proposal })} />
           ${waiting === 0 && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
           ${run.failures.length > 0 && html`<${Failed} failures=${run.failures} go=${go} />`}
           ${waiting > 0 && me.keys && html`<${Keys} bench=${bench} />`}`}</div></aside>
@@ -186,6 +188,10 @@ function App({ bench, View }) {
     bench.say({ t: "hello" });
     return () => { cancelAnimationFrame(due); bench.changed = () => {}; };
   }, []);
+  return html`<${WithConversations} parts=${bench.parts} go=${(change) => bench.go(change)}><${Pages} bench=${bench} View=${View} /><//>`;
+}
+
+function Pages({ bench, View }) {
   const parts = asItStands(bench.parts, Boolean(bench.gone)), { me, place, nav, notice } = parts;
   if (!me || (!me.cell && !place)) return html`<${Unanswered} isRun=${!View} />`;
   bench.box.classList.add(me.cell ? "single" : "pages");

@@ -1,0 +1,208 @@
+"""Calls of tools that are put to the vote, as plain data for cards and terminals."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ...core.base.safe_text import visible
+from ...core.machine import events as ev
+from ...core.machine.explain.needed import needed_for
+from ...core.machine.proposals.electorate import may_vote
+from ...core.machine.proposals.tool_voters import is_left_to_agents, visible_to
+from ...core.machine.proposals.tool_votes import approvers
+from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal, ProposalState
+from ...core.proposals.tool_call import ProposedCall
+from ...core.votes.ballot import OBJECTIONS
+from ...core.votes.policies.people import deadline_of
+from .tool_data import ArgumentData, CallVote, ToolCallRow, ToolCallsData
+from .wording import NOT_SIGNED_IN, clean
+
+MAX_ROWS = 100
+MAX_CARD_TEXT = 300_000  #: characters of arguments on a card; a row is whole, or waits for its turn
+MAX_NAME = 60
+MAX_REASON = 500
+UNREADABLE = "You may not read the arguments of this call, so you cannot approve it. Leave it to a person."
+
+
+def call_of(proposal: Proposal) -> ProposedCall:
+    assert proposal.call is not None
+    return proposal.call
+
+
+def is_person(state: RunState, viewer: str) -> bool:
+    return viewer in state.seats and state.seats[viewer].human
+
+
+def shown_to(state: RunState, proposal: Proposal, viewer: str) -> Proposal:
+    """Return a proposal without what a viewer may not read. `preview=False` leaves a call to the run's people."""
+    if proposal.call is None or is_person(state, viewer):
+        return proposal
+    proposal = visible_to(state, proposal, viewer)
+    call = call_of(proposal)
+    if call.arguments and not _is_private(state, proposal):
+        return proposal
+    hidden = replace(call.without_text(), item=None)
+    ballots = tuple(replace(ballot, reason="") for ballot in proposal.ballots)
+    return replace(proposal, call=hidden, ballots=ballots, why="")
+
+
+def _is_private(state: RunState, proposal: Proposal) -> bool:
+    call = call_of(proposal)
+    dag = state.versions[proposal.base - 1].dag
+    above = dag.above(call.node) if call.node in dag else ()
+    return call.is_private or any(dag.nodes[name].preview is False for name in above)
+
+
+def is_unreadable(state: RunState, id_: str, viewer: str) -> bool:
+    """Whether a proposal is a call whose arguments one of its voters is not shown."""
+    proposal = state.proposals[id_]
+    call = shown_to(state, proposal, viewer).call
+    return may_vote(state, proposal, viewer) and call is not None and not call.arguments
+
+
+def grouped(state: RunState, proposals: Iterable[Proposal]) -> list[list[Proposal]]:
+    """Return the open proposals of each card: a change alone, and a node's calls of one tool together."""
+    groups: dict[str, list[Proposal]] = {}
+    for proposal in proposals:
+        if not is_left_to_agents(state, proposal):
+            groups.setdefault(card_key(state, proposal), []).append(proposal)
+    return list(groups.values())
+
+
+def card_key(state: RunState, proposal: Proposal) -> str:
+    call = proposal.call
+    if call is None or proposal.terminal:
+        return proposal.id
+    return f"{state.run} {call.node} {call.name}"
+
+
+def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> ToolCallsData:
+    """Return the card of a group. Calls on which the viewer has voted come last, so that they block no others."""
+    rows = []
+    room = MAX_CARD_TEXT
+    for proposal in sorted(proposals, key=lambda proposal: viewer in proposal.cast())[:MAX_ROWS]:
+        room -= len(call_of(proposal).arguments)
+        if room < 0:
+            break
+        rows.append(call_row(state, shown_to(state, proposal, viewer), viewer))
+    call = call_of(proposals[0])
+    return {
+        "key": card_key(state, proposals[0]),
+        "node": call.node,
+        "tool": clean(call.name, MAX_NAME),
+        "rows": rows,
+        "more": len(proposals) - len(rows),
+        "trust": trust_line(state, proposals),
+    }
+
+
+def heading_of(proposals: Sequence[Proposal]) -> str:
+    """Return "solve wants to call refund, 3 times"."""
+    call = call_of(proposals[0])
+    verb = "asked" if proposals[0].terminal else "wants"
+    text = f"{call.node} {verb} to call {clean(call.name, MAX_NAME)}"
+    return text if len(proposals) == 1 else f"{text}, {len(proposals):,} times"
+
+
+def item_name(item: object) -> str:
+    return "" if item is None else clean(str(item), MAX_NAME)
+
+
+def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
+    call = call_of(proposal)
+    electorate = proposal.electorate
+    policy = state.policy_for(proposal)
+    votes = [
+        CallVote(voter=clean(one.voter, MAX_NAME), choice=one.choice.value, reason=clean(one.reason, MAX_REASON))
+        for one in proposal.seen_by(viewer, policy)
+    ]
+    arguments = None
+    if call.arguments:
+        arguments = [_argument(name, value) for name, value in json.loads(call.arguments).items()]
+    why_person = call.needs_person if electorate is None else electorate.needs_person
+    return {
+        "id": proposal.id,
+        "item": item_name(call.item),
+        "arguments": arguments,
+        "why_person": why_person and f"Only a person may decide ({visible(why_person)})",
+        "done_before": [visible(line) for line in call.done_before],
+        "votes": votes,
+        "status": _status(state, proposal, viewer),
+        "deadline": None if electorate is None or proposal.terminal else deadline_of(policy, electorate),
+        "barred": _barred(state, proposal, viewer),
+    }
+
+
+def _argument(name: str, value: Any) -> ArgumentData:
+    text = value if _needs_no_quotes(value) else json.dumps(value, ensure_ascii=False)
+    lines = map(visible, text.split("\n"))
+    return {"name": visible(name), "text": "\n".join(lines), "is_number": type(value) in (int, float)}
+
+
+def _needs_no_quotes(value: object) -> bool:
+    """The text "false" must not pass for the value, and blanks at the ends must show."""
+    if not isinstance(value, str) or value.lower() in ("", "true", "false", "null"):
+        return False
+    return value == value.strip(" \t") and value[0] not in '"[{\n'
+
+
+def argument_lines(call: ProposedCall) -> list[str]:
+    """Return each argument in full on one line, where no value can imitate another argument."""
+    arguments = json.loads(call.arguments or "{}")
+    return [visible(f"{name}={json.dumps(value, ensure_ascii=False)}") for name, value in arguments.items()]
+
+
+def step_data(call: ProposedCall) -> dict[str, Any]:
+    """Return a call for programs, with the names of `proposal.step`."""
+    item = item_data(call.item)
+    return {"node": call.node, "item": item, "name": call.name, "arguments": json.loads(call.arguments or "null")}
+
+
+def item_data(item: object) -> int | str | None:
+    return item if isinstance(item, int | str | None) else str(item)
+
+
+def _status(state: RunState, proposal: Proposal, viewer: str) -> str:
+    if not proposal.terminal:
+        needed = needed_for(state, proposal, viewer)
+        return f"Waits for {needed.words()}" if needed.names and viewer not in needed.names else ""
+    if proposal.state is ProposalState.APPLIED:
+        return clean(f"Approved by {', '.join(approvers(proposal))}", MAX_REASON)
+    against = [ballot.voter for ballot in proposal.ballots if ballot.choice in OBJECTIONS]
+    if proposal.state is ProposalState.REJECTED and against:
+        return clean(f"Rejected by {', '.join(against)}", MAX_REASON)
+    return clean(f"Not run: {proposal.why or proposal.state.lower()}", MAX_REASON)
+
+
+def _barred(state: RunState, proposal: Proposal, viewer: str) -> str:
+    if not viewer:
+        return NOT_SIGNED_IN.format("vote")
+    if not may_vote(state, proposal, viewer):
+        return f"You cannot vote, because {clean(viewer, MAX_NAME)} is not among the voters on this call."
+    return "" if call_of(proposal).arguments else UNREADABLE
+
+
+def trust_line(state: RunState, proposals: Sequence[Proposal]) -> str:
+    """Return how the agents stand with the tool of some calls; empty unless they can earn trust."""
+    policy = state.tools.vote.earned_trust
+    credit = next(filter(None, map(state.tools.credit_for, reversed(proposals))), None)
+    if policy is None or credit is None:
+        return ""
+    checks = f"check {float(policy.spot_checks * 100):.3g} % of the approvals"
+    return f"{credit}. People {checks}." if credit.is_trusted else f"{credit}. After that, people {checks}."
+
+
+def is_about_call(state: RunState, event: ev.AnyEvent) -> bool:
+    """Whether an event is one of the several that each vote on a call makes."""
+    if isinstance(event, ev.ProposalMade):
+        return event.proposal.call is not None
+    if isinstance(event, ev.NodeParked):
+        return not event.gave_up
+    if isinstance(event, ev.StepReached | ev.NodeUnparked):
+        return True
+    proposal = state.proposals.get(event.proposal) if event.proposal else None
+    return proposal is not None and proposal.call is not None

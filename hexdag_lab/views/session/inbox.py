@@ -1,0 +1,23 @@
+"""The proposals of a lab's inbox, card by card."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal
+from ...lab.proposal import ProposalHandle
+from ...lab.question import QuestionHandle
+from ..model.tool_calls import card_key
+
+
+def inbox_groups(inbox: Iterable[ProposalHandle | QuestionHandle]) -> dict[str, tuple[RunState, list[Proposal]]]:
+    """Return the proposals of each card with their run, by the id of the first. Calls of one tool share a card."""
+    groups: dict[str, tuple[RunState, list[Proposal]]] = {}
+    for handle in inbox:
+        state = handle.run_state
+        proposal = state.proposals.get(handle.id)
+        if proposal is not None and not proposal.terminal:  # it may have been decided since
+            _, group = groups.setdefault(card_key(state, proposal), (state, []))
+            group.append(proposal)
+    return {group[0].id: (state, group) for state, group in groups.values()}
