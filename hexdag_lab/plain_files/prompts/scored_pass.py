@@ -94,13 +94,14 @@ class ScoredPass(NamedTuple):
     judge_calls: frozenset[int]
     grader: Grader
     is_probed: bool
+    doubt: str = ""
+    findings: tuple[Finding, ...] = ()
+    row_files: frozenset[str] = frozenset()
+    # Studies store it as a pickle, by position, so new fields go last.
     has_named_rows: bool = False
     has_named_labels: bool = False
     label_keys: frozenset[str] | None = None
-    doubt: str = ""
     has_rivals: bool = False
-    findings: tuple[Finding, ...] = ()
-    row_files: frozenset[str] = frozenset()
 
     @property
     def scored_rows(self) -> list[AnsweredRow]:
