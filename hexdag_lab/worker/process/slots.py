@@ -109,6 +109,18 @@ class SlotClaim:
             Context().run(self.lend)  # the attempts that start in its place must not inherit its context
 
 
+def _make_room(idle_runs: list[list[Waiter]]) -> str:
+    """Give up the attempts of the first run that can free its slot. Return the reason if none can."""
+    why = ""
+    for waiters in idle_runs:
+        why = max(waiter.why_keeps_slot() for waiter in waiters)
+        if not why:
+            for waiter in waiters:
+                waiter.give_up(NEEDED)
+            break
+    return why
+
+
 class Slots:
     """The slots of one worker. Thread-safe."""
 
@@ -137,7 +149,10 @@ class Slots:
             with self._changed:
                 if self._admit(seat):
                     return
-                if (why := self._make_room()) != explained:
+                idle = [list(self._waiting[run].values()) for run in self._idle_runs()]
+            why = _make_room(idle)  # without the lock, which a withdrawal takes while it holds its own
+            with self._changed:
+                if why != explained:
                     explained = why
                     explain(why)
                     self._leave_pool(seat)  # the run that keeps the slot must still be able to use it
@@ -168,18 +183,6 @@ class Slots:
         """Return whether a run has no room here, because of attempts that the pool no longer counts."""
         with self._changed:
             return bool(self._uncounted) and not self._has_room(run)
-
-    def _make_room(self) -> str:
-        """Give up the run that has waited longest. Return the reason if all idle ones keep their slots."""
-        why = ""
-        for run in self._idle_runs():
-            waiters = self._waiting[run].values()
-            why = max(waiter.why_keeps_slot() for waiter in waiters)
-            if not why:
-                for waiter in waiters:
-                    waiter.give_up(NEEDED)
-                break
-        return why
 
     def _leave_pool(self, seat: SlotClaim) -> None:
         seat.has_left_pool = True
