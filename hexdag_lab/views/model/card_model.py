@@ -132,8 +132,6 @@ def standing(state: RunState, proposal: Proposal, viewer: str = "") -> tuple[str
     if proposal.renews and proposal.id in state.proposals:
         notes.append(f"renews {proposal.renews}, which had expired")
     notes += filter(None, [describe_weightless_owner(state, proposal)])
-    if proposal.call is not None and proposal.call.earlier_run:
-        notes.append(f"an equal call has run in {proposal.call.earlier_run}")
     notes += _unmarked(state, proposal)
     notes += _dropped(state, proposal)
     notes += _tried(state, proposal)

@@ -124,11 +124,14 @@ def call_row(state: RunState, proposal: Proposal, viewer: str) -> ToolCallRow:
     if call.arguments:
         arguments = [_argument(name, value) for name, value in json.loads(call.arguments).items()]
     why_person = call.needs_person if electorate is None else electorate.needs_person
+    warnings = [f"Only a person may decide ({visible(why_person)})"] if why_person else []
+    if call.earlier_run:
+        warnings.append(f"An equal call has run in {call.earlier_run}")
     return {
         "id": proposal.id,
         "item": item_name(call.item),
         "arguments": arguments,
-        "why_person": why_person and f"Only a person may decide ({visible(why_person)})",
+        "why_person": ". ".join(warnings),
         "done_before": [visible(line) for line in call.done_before],
         "votes": votes,
         "status": _status(state, proposal, viewer),
