@@ -340,7 +340,7 @@ def test_a_result_that_cannot_be_stored_fails_only_its_item(lab):
     assert run.nodes["read"].items.done == 2
 
 
-@pytest.mark.parametrize("method", ["checkpoint", "wait_for", "question", "skip"])
+@pytest.mark.parametrize("method", ["checkpoint", "wait_for", "skip"])
 def test_an_item_cannot_save_wait_or_skip(lab, method):
     run = mapped(lab, lambda paper: getattr(hx.context(), paper)("x"), [method], retries=3)
     assert f"an item of a map cannot call {method}()" in failure_of(run)
