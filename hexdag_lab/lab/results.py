@@ -15,7 +15,7 @@ from typing import Any
 
 from ..core.base.errors import HexdagError, NotFinished, RunFailed, StaleWarning, StoreUnavailable, UnknownNode
 from ..core.base.safe_text import safe
-from ..core.base.wording import first_few
+from ..core.base.wording import counted, first_few
 from ..core.machine import messages as ms
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.execution.pruning import is_pruned
@@ -97,11 +97,20 @@ def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
     finished = results_of(connection, view, readable=True)
     bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
     warn_of_outdated(view, finished)
-    error = RunFailed(f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else ""), {})
+    text = f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else "")
+    error = RunFailed(text + "".join(_finished_items(view.state, name) for name in view.nodes), {})
     error.results = finished
     failed = [rec for _, rec in sorted(view.state.nodes.items()) if rec.state is NodeState.FAILED and rec.failure]
     first = min(failed, key=lambda rec: rec.excused, default=None)
     raise error if first is None or first.failure is None else caused_by(error, first.failure)
+
+
+def _finished_items(state: RunState, name: str) -> str:
+    """Say how to read what a map has finished before it failed or was cancelled; empty for other nodes."""
+    rec = state.nodes[name]
+    if rec.state is NodeState.SUCCEEDED or not rec.items.done:
+        return ""
+    return f"; run.items({name!r}).results() has {counted(rec.items.done, 'finished item')}"
 
 
 def remake_lost(connection: Connection, state: RunState) -> bool:
@@ -130,7 +139,9 @@ def awaited_result(connection: Connection, run_id: str, name: str, timeout: floa
             rec = state.nodes[node]
             if rec.state is NodeState.FAILED and rec.failure and (node == name or not rec.excused):
                 text = f"{node} failed" if node == name else f"{name} has no result, because {node} failed"
-                error = _error(safe(f"{text}: {rec.failure.message}") if rec.failure.message else text, rec.failure)
+                if rec.failure.message:
+                    text = safe(f"{text}: {rec.failure.message}")
+                error = _error(text + _finished_items(state, node), rec.failure)
                 raise caused_by(_with_details(error, rec.failure), rec.failure)
     view = RunView(state, connection.client.reader(run_id))
     _warn_of_missing_metrics(view, [name] if name in state.nodes else [])

@@ -36,13 +36,14 @@ from ..core.dag.node import name_of as node_name
 from ..core.dag.options import Amount, exact
 from ..core.dag.structure.entry import existing_nodes
 from ..core.machine import messages as ms
-from ..core.machine.events import AnyEvent, ResultsPruned
+from ..core.machine.events import AnyEvent, ResultsPruned, VersionCommitted
 from ..core.machine.evolve import replayed
 from ..core.machine.execution import pruning
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.explain.diffs import version_code
 from ..core.machine.explain.pass_cost import versions_cost
 from ..core.machine.explain.story import OrderedEvent, chronicle, story
+from ..core.machine.explain.work import version_at_end
 from ..core.machine.proposals import other_results
 from ..core.machine.state import RunState, Version
 from ..core.proposals.steer import GRACE, End, Move
@@ -57,10 +58,18 @@ from ..pickling.pickler import made_of
 from ..runtime.publish.call_list import CallList
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.item_list import ItemList
+from ..runtime.publish.item_values import state_in
 from ..runtime.publish.node_output import Line
 from ..runtime.publish.receipts import with_study_scores
 from ..runtime.publish.replay_notes import replay_notes
-from ..runtime.publish.results_shown import Comparison, comparison, nodes_compared, refused
+from ..runtime.publish.results_shown import (
+    Comparison,
+    comparison,
+    item_changes,
+    item_changes_between,
+    nodes_compared,
+    refused,
+)
 from ..runtime.publish.run_view import NodeView, RunView, diff_in, step_reader
 from ..runtime.publish.step_list import RecordedStep
 from ..runtime.publish.tracing import TracedSpans
@@ -336,19 +345,26 @@ class Run:
         await_previews(self.feed, [node_name(name)])
         return self.view.result_preview(node_name(name))
 
-    def items(self, node: NodeRef) -> ItemList:
+    def items(self, node: NodeRef, version: int | None = None) -> ItemList:
         """Return the items of a map as they are now, with their states, results and errors. Failed ones come first.
 
         Args:
             node: The map's name or function.
+            version: The number of an earlier version, to read the items that it had.
 
         Raises:
-            UnknownNode: If the run has no such node.
+            UnknownNode: If the run has no such node or version.
             SchemaError: If the node has no `each=`.
 
         Example:
-            >>> run.items("read").table()
+            >>> run.items("read").to_pandas()
         """
+        if version is not None:
+            name = self._known(node, self.version(self._as_version(version)).dag)
+            last = version_at_end(self.state, self._as_version(version), name)
+            if last < self.state.version:  # only the journal has the steps of earlier passes
+                commits = (event for event in self.events() if isinstance(event, VersionCommitted))
+                return self.at(next(event.seq for event in commits if event.version > last) - 1).items(name)
         name = self._known(node)
         await_previews(self.feed, list(self.dag.dependencies(name)))  # they tell whether the items may be shown
         return self.view.items(name)
@@ -1202,14 +1218,15 @@ class Run:
             if isinstance(run, Run):
                 await_previews(run.feed)
         if isinstance(a, Run) and isinstance(b, Run):
-            return comparison(a.view, b.view, (a.id, b.id))
+            return comparison(a.view, b.view, (a.id, b.id)).with_item_changes(item_changes(a.view, b.view))
         if type(a) is int and type(b) is int:
             from .version_evidence import version_evidence  # it loads NumPy
 
             one, two = (self.in_state(self._in_version(self.state, number)) for number in (a, b))
             found = comparison(one, two, (f"v{a}", f"v{b}")).with_cost(versions_cost(self.state, a, b))
             evidence, is_private = version_evidence(self._connection, self.in_state(self.state), a, b, self._scores)
-            return with_study_scores(found, one.state, two.state).with_evidence(evidence, is_private=is_private)
+            found = with_study_scores(found, one.state, two.state).with_evidence(evidence, is_private=is_private)
+            return found.with_item_changes(item_changes_between(self.view, a, b))
         if isinstance(a, int | Run | None) or isinstance(b, int | Run | None):
             raise refused((a, b))
         return nodes_compared(self.view, self.node(a).name, self.node(b).name)
@@ -1372,9 +1389,7 @@ class Run:
         return checked_state(self._connection, self.state.run)
 
     def _in_version(self, state: RunState, number: int) -> RunState:
-        """Return a state with the graph of a version, and the outcomes of its nodes when the next one replaced it."""
-        found = self.version(number)
-        return state._replace(dag=found.dag, nodes=found.nodes or state.nodes, inputs=found.inputs)
+        return state_in(state, self.version(number).number)
 
     def _as_version(self, what: Any) -> Any:
         """Return 7 for "v7", unless a node has that name. Other values are returned as they are."""

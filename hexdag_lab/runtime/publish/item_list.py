@@ -5,11 +5,11 @@ A map can have 100,000 items. So the reader reads each batch once, and the list 
 
 from __future__ import annotations
 
+import warnings
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from importlib import import_module
 from itertools import islice
-from typing import Any, get_args, overload
+from typing import Any, Protocol, get_args, overload
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
@@ -18,6 +18,9 @@ from ...core.runs.items import ItemIds, ItemRow, ItemState
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.runs.steps import StepPlace
 from ...core.runs.value import Kept
+from ...worker.maps.outcomes import MAX_LABEL, MAX_TEXT
+from ...worker.results.value_text import is_cut
+from .item_frames import import_pandas
 
 FIRST = ("failed", "rescued", "asking", "running")  #: items in these states lead the list, in this order
 MAX_PRINTED = 10  #: items in a repr
@@ -25,6 +28,14 @@ MAX_LINE = 120  #: characters of an item in a repr
 MAX_ITEMS = 2**31  #: a larger total is a faulty report, and might not fit `len`
 
 ReadBatch = Callable[[Kept], Any]
+
+
+class WholeValues(Protocol):
+    """Reads the values of which rows have only the beginning."""
+
+    def results(self) -> dict[Any, Any]: ...
+
+    def to_pandas(self, listed: ItemList) -> Any: ...
 
 
 class ItemList(Sequence[ItemRow]):
@@ -42,11 +53,12 @@ class ItemList(Sequence[ItemRow]):
         rows: Mapping[int, ItemRow],
         leading: Sequence[int],
         *,
+        values: WholeValues | None = None,
         shows_items: bool,
         unreadable: str = "",
         asking: Collection[int] = (),
     ) -> None:
-        self._asking = asking
+        self._asking, self._values = asking, values
         self.node, self.unreadable = node, unreadable
         self._rec, self._rows, self._leading, self._shows_items = rec, rows, leading, shows_items
         # For each leading item, how many others come before it. That finds the n-th of the others by bisection.
@@ -85,17 +97,33 @@ class ItemList(Sequence[ItemRow]):
             row = ItemRow(position, row.key, "asking", row.item)
         return row if self._shows_items else row._replace(item="")
 
-    def table(self) -> Any:
-        """Return a pandas DataFrame with a row for each item, indexed by its position.
+    def results(self) -> dict[Any, Any]:
+        """Return the whole results so far, by the position of each item in its list, or by its key in a dict."""
+        assert self._values is not None
+        return self._values.results()
+
+    def to_pandas(self) -> Any:
+        """Return a pandas DataFrame of the whole values, in the order of the items, indexed by position or key.
+
+        Its columns are state, item, result, error, calls, actions, cost and seconds, and item.x or result.x for each
+        field. The figures are those of an item's latest pass, in which a replayed step counts but costs nothing.
 
         Raises:
             HexdagError: If pandas is not installed.
         """
-        try:
-            pd: Any = import_module("pandas")
-        except ImportError as error:
-            raise HexdagError("a table of items needs pandas: pip install pandas") from error
-        return pd.DataFrame(list(self), columns=ItemRow._fields).set_index("position")
+        assert self._values is not None
+        return self._values.to_pandas(self)
+
+    def table(self) -> Any:
+        """Return a pandas DataFrame with the previews of each item, indexed by its position. It warns if any is cut.
+
+        Raises:
+            HexdagError: If pandas is not installed.
+        """
+        rows = list(self)
+        if any(is_cut(row.item, MAX_LABEL) or is_cut(row.result, MAX_TEXT) for row in rows):
+            warnings.warn(f".table() has cut long values of {self.node}; .to_pandas() has them whole", stacklevel=2)
+        return import_pandas().DataFrame(rows, columns=ItemRow._fields).set_index("position")
 
     def __repr__(self) -> str:
         if self._rec.items.total is None and self._rec.state is NodeState.SUCCEEDED:
@@ -165,7 +193,14 @@ class ItemReader:
         return unreadable
 
     def items(
-        self, node: str, rec: NodeRecord, read: ReadBatch, *, shows_items: bool, asking: Collection[StepPlace] = ()
+        self,
+        node: str,
+        rec: NodeRecord,
+        read: ReadBatch,
+        *,
+        values: WholeValues | None = None,
+        shows_items: bool,
+        asking: Collection[StepPlace] = (),
     ) -> ItemList:
         """Return the items of a node. `asking` are the passes that wait for people."""
         unreadable = self.update(rec, read)
@@ -174,7 +209,9 @@ class ItemReader:
         states = [state for state in FIRST if _still_holds(state, rec)]
         total = _total(rec)
         leading = [position for state in states for position in sorted(positions[state]) if position < total]
-        return ItemList(node, rec, self.rows, leading, shows_items=shows_items, unreadable=unreadable, asking=held)
+        return ItemList(
+            node, rec, self.rows, leading, values=values, shows_items=shows_items, unreadable=unreadable, asking=held
+        )
 
     @property
     def has_keys(self) -> bool:

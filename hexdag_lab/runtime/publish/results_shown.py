@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from difflib import get_close_matches
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from ...core.base.errors import SchemaError
@@ -12,14 +13,18 @@ from ...core.base.field_types import full_repr
 from ...core.base.safe_text import safe
 from ...core.base.wording import natural
 from ...core.dag.code.source.text_nodes import is_text
+from ...core.dag.dag import Dag
 from ...core.dag.diff import Diff, PassCost, diff
-from ...core.dag.node import TEXT_PARAMS
+from ...core.dag.node import TEXT_PARAMS, NodeRef, name_of
 from ...core.evidence.evidence import Evidence
 from ...core.machine.explain.pass_cost import GraphPass, pass_cost
+from ...core.machine.explain.work import version_at_end
 from ...core.runs.run import NodeState
 from ...worker.metrics import as_json, as_number
 from ...worker.results.preview import NONE, Preview
-from .run_view import RunView, settings_of
+from .item_changes import ItemChanges
+from .item_values import state_in
+from .run_view import RunView, settings_of, shows_results, values_in
 
 NAMED_METRICS = 5  #: metrics that are suggested for a mistyped one
 
@@ -106,6 +111,43 @@ class Comparison(NamedTuple):
         judged.is_private = is_private
         return judged
 
+    @property
+    def item_changes(self) -> Mapping[str, ItemChanges]:
+        """For each map that both sides have.
+
+        :meta private:"""
+        return {}
+
+    def with_item_changes(self, changes: Mapping[str, ItemChanges]) -> Comparison:
+        """Return it with `item_changes`, which `_replace` and `with_evidence` do not keep.
+
+        :meta private:"""
+        if not changes:
+            return self
+        judged = _JudgedComparison(*self)
+        judged.found = self.evidence
+        judged.is_private = self.shown_evidence is None
+        judged.changes = changes
+        return judged
+
+    def changed_items(self, node: NodeRef) -> Any:
+        """Return a pandas DataFrame of the items of a map whose results differ, with `item`, `before` and `after`.
+
+        Items are matched by their keys, or in a list by their content. The index has their later positions or keys.
+        Items that only one side has are in `attrs["added"]` and `attrs["dropped"]`.
+
+        Args:
+            node: The map's name or function.
+
+        Raises:
+            SchemaError: If it is not a map on both sides.
+        """
+        name = name_of(node)
+        if name not in self.item_changes:
+            maps = ", ".join(self.item_changes) or "none"
+            raise SchemaError(f"{name!r} is not a map (each=) in both {' and '.join(self.names)}; their maps: {maps}")
+        return self.item_changes[name].to_pandas()
+
     def as_data(self) -> dict[str, Any]:
         """Return the comparison as plain data. It has a "cost" and "evidence" only if these are known."""
         return {
@@ -129,6 +171,8 @@ class Comparison(NamedTuple):
         lines += [f"  {change.node}.{change.name}: {_text(change)}" for change in (*self.metrics, *self.settings)]
         told = {change.node for change in self.metrics}
         lines += [f"  {n}: {a.text} -> {b.text}" for n, (a, b) in self.previews.items() if n not in told]
+        for node, changes in self.item_changes.items():
+            lines += [f"  {line}" for line in changes.lines(node, with_texts=with_texts)]
         graph = str(self.graph)
         lines += [f"  {line}" for line in graph.splitlines()]
         if self.shown_evidence is not None:
@@ -140,10 +184,15 @@ class Comparison(NamedTuple):
 
 
 class _JudgedComparison(Comparison):
-    """Has its evidence beside the tuple, because a further field would break programs that unpack a comparison."""
+    """Has its findings beside the tuple, because a further field would break programs that unpack a comparison."""
 
     found: Evidence | None = None
     is_private: bool = False
+    changes: Mapping[str, ItemChanges] = MappingProxyType({})
+
+    @property
+    def item_changes(self) -> Mapping[str, ItemChanges]:
+        return self.changes
 
     @property
     def evidence(self) -> Evidence | None:
@@ -178,6 +227,33 @@ def comparison(old: RunView, new: RunView, names: tuple[str, str]) -> Comparison
     nodes = sorted({*old.state.nodes, *new.state.nodes}, key=natural)
     found = _compared(old, new, [(name, name) for name in nodes], names)
     return found.with_cost(pass_cost(*(GraphPass(view.dag, view.state.nodes) for view in (old, new))))
+
+
+def item_changes(old: RunView, new: RunView) -> dict[str, ItemChanges]:
+    """The changes in the maps of two runs."""
+    return {name: _changes_of_map(old, new, name) for name in _shared_maps(old.dag, new.dag)}
+
+
+def item_changes_between(view: RunView, one: int, two: int) -> dict[str, ItemChanges]:
+    """The changes in the maps of two versions."""
+
+    def side(number: int, name: str) -> RunView:
+        return view.in_state(state_in(view.state, version_at_end(view.state, number, name)))
+
+    names = _shared_maps(view.version(one).dag, view.version(two).dag)
+    return {name: _changes_of_map(side(one, name), side(two, name), name) for name in names}
+
+
+def _shared_maps(old: Dag, new: Dag) -> list[str]:
+    maps = (name for name, spec in new.nodes.items() if spec.each and name in old and old.nodes[name].each)
+    return sorted(maps, key=natural)
+
+
+def _changes_of_map(old: RunView, new: RunView, name: str) -> ItemChanges:
+    def shows_values() -> bool:
+        return shows_results(old, name) and shows_results(new, name)
+
+    return ItemChanges(values_in(old, name), values_in(new, name), shows_values=shows_values)
 
 
 def nodes_compared(view: RunView, one: str, two: str) -> Comparison:

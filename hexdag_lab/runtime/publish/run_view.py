@@ -50,6 +50,7 @@ from ...worker.metrics import Metrics, numbers_from_json
 from ...worker.results.preview import NONE, Preview, preview_of
 from .call_list import CallList
 from .item_list import ItemList, ItemReader
+from .item_values import MapValues
 from .settings import defaults_of, flat, input_shown, inputs_of
 from .step_list import RecordedStep, proposed_step
 from .step_reader import StepReader
@@ -686,7 +687,21 @@ def items_in(view: RunView, name: str, reader: ItemReader) -> ItemList:
     is_hidden = any(_hides_result(view, wire.up) for wire in entry.wires if wire.param == entry.spec.each)
     waiting = view.state.steps.waiting_in(name)
     asking = [step.intent.place for step in waiting if not is_decided(view.state, step.request)]
-    return reader.items(name, rec, partial(view._read, name, rec.fence), shows_items=not is_hidden, asking=asking)
+    read = partial(view._read, name, rec.fence)
+    return reader.items(name, rec, read, values=values_in(view, name), shows_items=not is_hidden, asking=asking)
+
+
+def values_in(view: RunView, name: str) -> MapValues:
+    """Return a reader of a map's whole values."""
+    return MapValues(view.state, name, view._read)
+
+
+def shows_results(view: RunView, name: str) -> bool:
+    """Whether screens may show the results of a map's items. A worker reports none under a `preview` option."""
+    if view.state.nodes[name].items.total is None:
+        return not _hides_result(view, name)
+    done = [row for row in view.items(name) if row.state in ("done", "rescued")]
+    return not done or any(row.result for row in done)
 
 
 def step_reader(view: RunView, *, previews: bool = True) -> StepReader:

@@ -45,12 +45,14 @@ class ItemOutcome(NamedTuple):
         value: Its result, unless it has failed.
         failure: Its error, also if `on_error` has stood in.
         files: The path, kind and signature of each file that its result was made from.
+        seconds: How long its last try took; None under release 0.6.
     """
 
     state: ItemState
     value: Any = None
     failure: Failure | None = None
     files: Sequence[Sequence[str]] = ()
+    seconds: float | None = None
 
 
 EndedItems = dict[int, ItemOutcome]
@@ -74,7 +76,7 @@ def _encode(items: Sequence[MapItem], ended: EndedItems) -> Kept:
     rows = []
     for position, outcome in ended.items():
         files = [list(file) for file in outcome.files]
-        rows.append([items[position].id, outcome.state, outcome.value, encode(outcome.failure), files])
+        rows.append([items[position].id, outcome.state, outcome.value, encode(outcome.failure), files, outcome.seconds])
     return values.encode(rows)
 
 
@@ -88,7 +90,7 @@ def _storable(outcome: ItemOutcome) -> ItemOutcome:
 
 def decode_batch(rows: Iterable[Sequence[Any]]) -> dict[str, ItemOutcome]:
     """Return the outcomes of a batch by the ids of their items."""
-    return {id_: ItemOutcome(state, value, decode(failure), files) for id_, state, value, failure, files in rows}
+    return {id_: ItemOutcome(state, value, decode(failure), *rest) for id_, state, value, failure, *rest in rows}
 
 
 # -- for the journal and for screens

@@ -89,7 +89,7 @@ class ItemReporter:
 
     def end(self, position: int, outcome: ItemOutcome, seconds: float) -> None:
         """Add the outcome of an item to the next report."""
-        self._ended[position] = outcome
+        self._ended[position] = outcome._replace(seconds=round(seconds, 4))
         self._unfinished -= 1
         if seconds >= QUICK:
             self._has_slow_item, self._ahead = True, 0

@@ -63,6 +63,15 @@ def ended_in(state: RunState, number: int, names: Iterable[str]) -> Ended:
     return Ended(records, not waiting)
 
 
+def version_at_end(state: RunState, number: int, name: str) -> int:
+    """Return the version in which a node of version `number` has ended, was replaced, or is still at work."""
+    while number < state.version and records_in(state, number)[name].state not in SETTLED:
+        if name in affected_in(state, number + 1) or name not in records_in(state, number + 1):
+            break
+        number += 1
+    return number
+
+
 def current_results(dag: Dag, then: Mapping[str, NodeRecord], ended: Ended) -> dict[str, NodeRecord]:
     """Return the nodes that succeeded, without those that are stale in the records `then`, or below a stale one."""
     stale = {name for name in {*ended.records, *dag.above(*ended.records)} if then[name].stale}

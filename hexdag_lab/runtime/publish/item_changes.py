@@ -1,0 +1,167 @@
+"""`ItemChanges`: the items of a map whose results differ between two versions, two runs, or a run and a trial."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import counted, dots_more, first_few, shortened
+from ...worker.maps.identity import ContentIds
+from ...worker.maps.outcomes import key_text
+from ...worker.results.value_text import value_text
+from .item_frames import fields_of, frame_of
+from .item_values import MapValues
+
+MAX_LISTED = 10  #: items in a text
+MAX_VALUE = 100  #: characters of a result there
+CONTEXT = 30  #: characters before the first difference of two texts
+
+
+class ItemError(str):
+    """Stands for the result of an item that has failed."""
+
+    __slots__ = ()
+
+
+class ChangedItem(NamedTuple):
+    """`position` and `key` are those on the later side."""
+
+    position: int
+    key: Any
+    before: Any
+    after: Any
+
+
+class ItemChanges:
+    """Compares the items that both sides have, wherever they stand in their lists.
+
+    Args:
+        shows_values: Tells whether its text may have results, and not only keys.
+    """
+
+    def __init__(self, before: MapValues, after: MapValues, *, shows_values: Callable[[], bool] = bool) -> None:
+        self._before, self._after, self.shows_values = before, after, shows_values
+
+    @cached_property
+    def _earlier(self) -> dict[int, int]:
+        """The earlier position of each item that both have, by its later one."""
+        old = {identity: position for position, identity in enumerate(self._before.identities)}
+        return {position: old[identity] for position, identity in enumerate(self._after.identities) if identity in old}
+
+    @cached_property
+    def _compared(self) -> list[ChangedItem]:
+        old, new = _outcomes(self._before), _outcomes(self._after)
+        ended = ((now, then) for now, then in self._earlier.items() if now in new and then in old)
+        return [ChangedItem(now, self._after.keys[now], old[then], new[now]) for now, then in ended]
+
+    @cached_property
+    def changed(self) -> list[ChangedItem]:
+        return [item for item in self._compared if not is_same(item.before, item.after)]
+
+    @property
+    def added(self) -> list[Any]:
+        if not self._before.has_started:
+            return []
+        return [key for position, key in enumerate(self._after.keys) if position not in self._earlier]
+
+    @property
+    def dropped(self) -> list[Any]:
+        if not self._after.has_started:
+            return []
+        kept = set(self._earlier.values())
+        return [key for position, key in enumerate(self._before.keys) if position not in kept]
+
+    def to_pandas(self) -> Any:
+        changed = self.changed
+        items = self._after.items() if changed else []
+        columns = {
+            "item": [items[item.position] for item in changed],
+            "before": [item.before for item in changed],
+            "after": [item.after for item in changed],
+        }
+        frame = frame_of([item.key for item in changed], columns)
+        frame.attrs.update(added=self.added, dropped=self.dropped)
+        return frame
+
+    @property
+    def summary(self) -> str:
+        """The counts in words: "2 of 200 items changed, 1 added (200)"."""
+        if not (self._before.has_started and self._after.has_started):
+            return "its items are not compared, because one side has not started"
+        parts = [f"{len(self.changed):,} of {counted(len(self._compared), 'item')} changed"]
+        for verb, keys in (("added", self.added), ("dropped", self.dropped)):
+            if keys:
+                parts.append(f"{len(keys):,} {verb} ({first_few(list(map(key_text, keys)), MAX_LISTED)})")
+        if unfinished := len(self._earlier) - len(self._compared):
+            parts.append(f"{unfinished:,} not finished on both sides")
+        return ", ".join(parts)
+
+    def lines(self, node: str, *, with_texts: bool) -> Iterator[str]:
+        """Yield the counts, and a line for each of the first changed items."""
+        if self._before.digest and self._before.digest == self._after.digest:
+            return
+        try:
+            yield safe_line(f"{node}: {self.summary}")
+        except (HexdagError, OSError) as error:
+            yield safe_line(f"{node}: its items cannot be compared: {error}")
+            return
+        with_texts = with_texts and self.shows_values()
+        for item in self.changed[:MAX_LISTED]:
+            line = f"  item {key_text(item.key)}"
+            if with_texts:
+                line += f": {_difference(item.before, item.after)}"
+            yield safe_line(line)
+        if len(self.changed) > MAX_LISTED:
+            yield f"  {dots_more(len(self.changed) - MAX_LISTED)}; .changed_items({node!r}) has all"
+
+
+def _outcomes(values: MapValues) -> dict[int, Any]:
+    errors = {row.position: ItemError(f"failed: {row.error}") for row in values.rows if row.state == "failed"}
+    return values.results_by_position | errors
+
+
+def _difference(before: Any, after: Any) -> str:
+    """Show where two values differ, which may be far from their beginning."""
+    old, new = fields_of(before), fields_of(after)
+    if old and new:
+        same = {name for name in old if name in new and is_same(old[name], new[name])}
+        before, after = ({name: value for name, value in side.items() if name not in same} for side in (old, new))
+    texts = [value if isinstance(value, str) else value_text(value, 10 * MAX_VALUE) for value in (before, after)]
+    differing = (at for at, (one, two) in enumerate(zip(*texts, strict=False)) if one != two)
+    start = next(differing, min(map(len, texts))) - CONTEXT
+    if start > CONTEXT:
+        texts = ["…" + text[start:] for text in texts]
+    return " -> ".join(shortened(text, MAX_VALUE) for text in texts)
+
+
+def is_same(one: Any, two: Any) -> bool:
+    """Compare by content. NaN equals NaN, and a class that a notebook has defined again is the same class."""
+    try:
+        return _is_equal(one, two)
+    except Exception:  # `==` runs the code of any class, and a value may contain itself
+        ids = ContentIds()
+        return ids.of(one) == ids.of(two)
+
+
+def _is_equal(one: Any, two: Any) -> bool:
+    old, new = fields_of(one), fields_of(two)
+    is_same_class = type(one).__name__ == type(two).__name__
+    if old is not None and new is not None:
+        return is_same_class and old.keys() == new.keys() and all(_is_equal(old[name], new[name]) for name in old)
+    if isinstance(one, list | tuple) and isinstance(two, list | tuple):
+        return len(one) == len(two) and all(map(_is_equal, one, two))
+    if is_same_class and hasattr(one, "equals"):  # tables
+        return bool(one.equals(two))
+    if hasattr(one, "tolist") or hasattr(two, "tolist"):  # arrays
+        return _is_equal(*(value.tolist() if hasattr(value, "tolist") else value for value in (one, two)))
+    if isinstance(one, bool) != isinstance(two, bool):
+        return False
+    if one == two or (one != one and two != two):
+        return True
+    if is_same_class and type(one).__eq__ is object.__eq__:
+        ids = ContentIds()
+        return ids.of(one) == ids.of(two)
+    return False

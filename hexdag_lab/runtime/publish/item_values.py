@@ -1,0 +1,212 @@
+"""`MapValues`: the whole items and results of a map, also of one that has not ended. Reading them may load pickles."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Hashable, Sequence
+from contextlib import suppress
+from functools import cached_property, partial
+from typing import Any
+
+from ...core.base.errors import HexdagError, NotFinished
+from ...core.base.safe_text import safe
+from ...core.machine.state import RunState
+from ...core.runs.items import ItemRow
+from ...core.runs.run import NodeState
+from ...core.runs.value import Kept
+from ...worker.maps.identity import UNSTABLE, ContentIds
+from ...worker.maps.outcomes import ItemOutcome, decode_batch
+from ...worker.maps.source import ItemSource, source_of
+from .item_frames import field_columns, frame_of
+from .item_list import ItemList, ItemReader
+from .step_list import RecordedStep
+from .step_reader import StepReader
+
+WITH_RESULT = ("done", "rescued")
+
+
+def state_in(state: RunState, number: int) -> RunState:
+    """Return a state with the graph of a version, and the outcomes of its nodes when the next one replaced it."""
+    version = state.versions[number - 1]
+    return state._replace(dag=version.dag, nodes=version.nodes or state.nodes, inputs=version.inputs)
+
+
+def upstream_of(state: RunState, node: str) -> str | None:
+    """Return the node whose result a map goes over; None if its list is an input or a parameter."""
+    entry = state.dag.entries[node]
+    return next((wire.up for wire in entry.wires if wire.param == entry.spec.each), None)
+
+
+def read_source(state: RunState, node: str, read: Callable[[str, int, Kept], Any]) -> ItemSource:
+    """Return the items that a map gets in a state. Raises `HexdagError` if they cannot be read."""
+    spec = state.dag.nodes[node]
+    name = str(spec.each)
+    if (up := upstream_of(state, node)) is not None:
+        rec = state.nodes[up]
+        if rec.result is None:
+            raise NotFinished(f"{up} has no result: it is {rec.state}")
+        return source_of(read(up, rec.fence, rec.result), up)
+    kept = state.inputs.get(f"{node}.{name}")
+    if kept is None and name not in spec.params:
+        kept = state.inputs.get(name)
+    return source_of(spec.params.get(name) if kept is None else read(name, 0, kept), name)
+
+
+class MapValues:
+    """Reads each value when it is first needed. All lists are in the order of the map's source."""
+
+    def __init__(self, state: RunState, node: str, read: Callable[[str, int, Kept], Any]) -> None:
+        self._state, self._node, self._read = state, node, read
+        self._rec = state.nodes[node]
+        self._read_batch = partial(read, node, self._rec.fence)
+        self._why_no_items = ""
+
+    @property
+    def has_started(self) -> bool:
+        return self._rec.items.total is not None or self._rec.result is not None
+
+    @property
+    def digest(self) -> str:
+        """That of the node's result; empty if it has none."""
+        return "" if self._rec.result is None else self._rec.result.sha256
+
+    @cached_property
+    def _reader(self) -> ItemReader:
+        reader = ItemReader()
+        reader.update(self._rec, self._read_batch)
+        return reader
+
+    @cached_property
+    def rows(self) -> list[ItemRow]:
+        listed = self._reader.items(self._node, self._rec, self._read_batch, shows_items=True)
+        if listed.unreadable and self._whole is None:
+            raise NotFinished(listed.unreadable)
+        count = len(listed) if self._whole is None else len(self._whole.values)
+        return [listed.at(position) for position in range(count)]
+
+    @cached_property
+    def _whole(self) -> ItemSource | None:
+        """The node's result. If that was pruned or lost, the outcomes of its items are still there."""
+        if self._rec.state is not NodeState.SUCCEEDED or self._rec.result is None:
+            return None
+        try:
+            return source_of(self._read_batch(self._rec.result), f"the result of {self._node}")
+        except (HexdagError, OSError):
+            if self._rec.items.total is None:
+                raise
+            return None
+
+    @cached_property
+    def _state_at_start(self) -> RunState:
+        """A stale result may be that of another list than the present one."""
+        return state_in(self._state, self._rec.version) if self._rec.stale else self._state
+
+    @cached_property
+    def _source(self) -> ItemSource | None:
+        if not self.rows:
+            return ItemSource([])
+        try:
+            source = read_source(self._state_at_start, self._node, self._read)
+        except (HexdagError, OSError) as error:
+            self._why_no_items = str(error)
+            return None
+        if len(source.values) != len(self.rows):
+            self._why_no_items = "its result was not made from the list that the run has"
+            return None
+        return source
+
+    @cached_property
+    def _dict_keys(self) -> list[Any] | None:
+        if self._reader.ids and not self._reader.has_keys:
+            return None
+        if (shaped := self._whole or self._source) is not None:
+            return shaped.keys
+        return [row.key for row in self.rows] if self._reader.has_keys else None
+
+    @cached_property
+    def keys(self) -> Sequence[Any]:
+        """The key of each item in its dict, or else its position."""
+        return self._dict_keys or range(len(self.rows))
+
+    def items(self) -> list[Any]:
+        """Return the items. If they cannot be read, each is None, and a warning says why."""
+        if self._source is not None:
+            return self._source.values
+        warnings.warn(safe(f"the items of {self._node} are left empty: {self._why_no_items}"), stacklevel=4)
+        return [None] * len(self.rows)
+
+    @cached_property
+    def _content_ids(self) -> dict[int, str]:
+        """A result that was reused, or made by release 0.6, has no reported ids. Nor has an item before it starts."""
+        reported = {position: ids.content for position, ids in self._reader.ids.items()}
+        if len(reported) == len(self.rows) or self._source is None:
+            return reported
+        return dict(enumerate(ContentIds().of_items(self._source.values))) | reported
+
+    @cached_property
+    def identities(self) -> Sequence[Hashable]:
+        """What finds each item in another version: its key, the item that a map above made it from, or its content."""
+        if self._dict_keys is not None:
+            return self._dict_keys
+        state = self._state_at_start
+        up = upstream_of(state, self._node)
+        if up is not None and state.dag.nodes[up].each is not None and not state.nodes[up].set_by:
+            above = MapValues(state, up, self._read).identities
+            if len(above) == len(self.rows):
+                return above
+        ids = (self._content_ids.get(row.position, UNSTABLE) for row in self.rows)
+        return [position if id_.startswith(UNSTABLE) else id_ for position, id_ in enumerate(ids)]
+
+    @cached_property
+    def _outcomes(self) -> dict[int, ItemOutcome]:
+        if self._rec.items.total is None:
+            return {}
+        by_id: dict[str, ItemOutcome] = {}
+        for batch in self._rec.items.saved:
+            by_id |= decode_batch(self._read_batch(batch))
+        ended = (row.position for row in self.rows if row.state in (*WITH_RESULT, "failed"))
+        ids = {position: self._content_ids.get(position, "") for position in ended}
+        return {position: by_id[id_] for position, id_ in ids.items() if id_ in by_id}
+
+    @cached_property
+    def results_by_position(self) -> dict[int, Any]:
+        if self._whole is not None:
+            return dict(enumerate(self._whole.values))
+        done = [row.position for row in self.rows if row.state in WITH_RESULT]
+        if any(position not in self._outcomes for position in done):
+            raise NotFinished(f"the results of {self._node} cannot be matched with its items; run.retry() makes them")
+        return {position: self._outcomes[position].value for position in done}
+
+    def results(self) -> dict[Any, Any]:
+        return {self.keys[position]: result for position, result in self.results_by_position.items()}
+
+    def to_pandas(self, listed: ItemList) -> Any:
+        positions = range(len(self.rows))
+        items = self.items()
+        results = list(map(self.results_by_position.get, positions))
+        steps = self._steps()
+        seconds = {}
+        with suppress(HexdagError, OSError):
+            seconds = {position: outcome.seconds for position, outcome in self._outcomes.items()}
+        columns = {
+            "state": [listed.at(position).state for position in positions],
+            "item": items,
+            "result": results,
+            "error": [row.error or None for row in self.rows],
+            "calls": [sum(step.kind == "model" for step in own) for own in steps],
+            "actions": [sum(step.is_action and step.state == "done" for step in own) for own in steps],
+            "cost": list(map(_cost_of, steps)),
+            "seconds": list(map(seconds.get, positions)),
+        }
+        return frame_of(self.keys, columns | field_columns("item", items) | field_columns("result", results))
+
+    def _steps(self) -> list[list[RecordedStep]]:
+        reader = StepReader(self._state, self._read_batch, lambda _: "only its figures are read")
+        passes = reader.passes(self._node)
+        return [list(reader.of_pass(passes.entries(row.key))) for row in self.rows]
+
+
+def _cost_of(steps: Sequence[RecordedStep]) -> float:
+    """It is NaN if a price is unknown."""
+    costs = (step.cost for step in steps if step.kind == "model")
+    return sum((float("nan") if cost is None else cost for cost in costs), 0.0)
