@@ -117,10 +117,11 @@ test-model-clients: install ## the newest releases of the libraries that call mo
 
 test-frameworks: install ## tools under the newest agent frameworks, from environments of their own
 	@sh .ci/frameworks
-	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py
+	.venv-frameworks/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/worker/test_global_agents.py
 	@# CrewAI brings the oldest json5 that we allow.
 	.venv-crewai/bin/python -m pytest --timeout 600 tests/tools/test_frameworks.py tests/test_json_text.py \
 		tests/agents/test_hosts.py
+	.venv-crewai/bin/python -m pytest --timeout 600 tests/worker/test_global_agents.py -k crewai
 
 soak: install ## people and agents at work while things break: MINUTES=60 STORE=etcd
 	$(BIN)/python -m tests.soak $(or $(MINUTES),10) --store $(or $(STORE),sqlite) $(ARGS)

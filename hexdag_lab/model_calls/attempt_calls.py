@@ -210,7 +210,7 @@ class AttemptCalls:
         self.waits = Waits(self.scope)
         self.may_wait, self.may_have_acted = may_wait, False
         self.pid = os.getpid()
-        self._is_private, self._notes_routes = is_private, notes_routes
+        self.is_private, self._notes_routes = is_private, notes_routes
         self._news: SimpleQueue[_News] = SimpleQueue()
         self._waiting: list[AttemptTicket] = []
         self._known_routes: set[tuple[str, ...]] = set()
@@ -240,7 +240,7 @@ class AttemptCalls:
             self.put(None)
 
     def show(self, ticket: AttemptTicket, text: str) -> None:
-        if self.settings.models.text and not self._is_private:
+        if self.settings.models.text and not self.is_private:
             self.link.show(ticket.id, encodable(masked_known(text, ticket.request.secrets)))
 
     def reserve_for_agent(self, intent: CallIntent) -> Future[CallGrant]:
@@ -402,7 +402,7 @@ class AttemptCalls:
             return
         self._note_price(ticket.scope, recorded)
         self.may_have_acted |= bool(recorded.tools)
-        receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=self._is_private)
+        receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=self.is_private)
         response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
         self._news.put(_Replayed(ticket, receipt, response))
 
@@ -429,7 +429,7 @@ class AttemptCalls:
                 receipt = replace(receipt, tools=tuple(names))
             texts.append(CallTexts.of(ticket.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
-            receipts.append(replace(receipt, is_replayable=is_whole and not receipt.error, is_private=self._is_private))
+            receipts.append(replace(receipt, is_replayable=is_whole and not receipt.error, is_private=self.is_private))
         batch = self._store(texts)
         if batch is None:
             return [replace(receipt, is_replayable=False) for receipt in receipts]

@@ -22,6 +22,7 @@ from ..core.machine import messages as ms
 from ..core.runs.attempt import Input, Task
 from ..core.runs.run import Bookmark
 from ..core.runs.value import Kept
+from ..model_calls.attempt_calls import AttemptCalls
 from ..pickling.pickler import Classes, made_of
 from ..pickling.ship import Loaded, load, parameters_of
 from .agent_node import Given
@@ -44,7 +45,7 @@ from .maps.identity import ContentIds
 from .maps.outcomes import ItemOutcome
 from .maps.own_agents import with_own_agents
 from .metrics import Metrics
-from .node_calls import calls_of, recording_steps
+from .node_calls import calls_of, recording_loading, recording_steps
 from .process.awaiting import Awaiting
 from .process.import_clock import ImportClock, clock
 from .process.shared_loop import off_the_loop
@@ -99,15 +100,21 @@ def execute(
         say(Note(time.time(), task.node, task.fence, text, None, task.attempt, stream, left_out, passing))
 
     try:
-        loaded = load(code, task.code.partition(".")[0])
-        began = time.perf_counter()  # the imports of a new worker are not the node's work
+        # Only the loaded code tells whether its calls may be shown.
+        calls = None if world.answers is None else calls_of(task, say, world, is_private=True)
         points = SafePoints(task, world.worker, say, world.answers)
-        sampled = task.sample and loaded.sample is not None
         try:
+            with recording_loading(calls, world):
+                loaded = with_own_agents(load(code, task.code.partition(".")[0]), code, task, say)
+            began = time.perf_counter()  # the imports of a new worker are not the node's work
+            sampled = task.sample and loaded.sample is not None
             with printing(tell, cell.copy) as printed, cell.recording(printed):
-                with imports, Watch(task, say, own_process=world.threads is not None) as watch:
+                with (
+                    imports,
+                    Watch(task, say, own_process=world.threads is not None) as watch,
+                    recording_loading(calls, world),
+                ):
                     loaded, params, classes = _prepared(loaded, task, world)
-                loaded = with_own_agents(loaded, code, task, say)
                 with imports, made_of(classes):
                     arguments, restored = _arguments(task, params, upstream, world), _restored(task, world)
                     earlier = {} if task.each is None else earlier_outcomes(task.each, world.fetch)
@@ -126,7 +133,7 @@ def execute(
                         points.reach(_saved(state, world), _with_metrics(bookmark, metrics, world))
 
                 asked = loaded.fn.fn if isinstance(loaded.fn, Given) else None
-                scope = _node_scope(task, say, world, loaded, classes, upstream)
+                scope = _node_scope(task, say, world, loaded, classes, upstream, calls)
                 ctx = RunContext(
                     task, world.worker, arguments, restored, printed.before(say), partial(world.dag, task), save, scope,
                     asked=asked, returns=loaded.out_model, metrics=metrics,
@@ -285,13 +292,20 @@ def _input_ids(
 
 
 def _node_scope(
-    task: Task, say: Say, world: Services, loaded: Loaded, classes: Classes, upstream: Mapping[str, AttemptOutcome]
+    task: Task,
+    say: Say,
+    world: Services,
+    loaded: Loaded,
+    classes: Classes,
+    upstream: Mapping[str, AttemptOutcome],
+    calls: AttemptCalls | None,
 ) -> StepScope:
     def log(text: str) -> None:
         say(Note(time.time(), task.node, task.fence, text, attempt=task.attempt))
 
     is_private = loaded.preview is False
-    calls = None if world.answers is None else calls_of(task, say, world, is_private=is_private)
+    if calls is not None:
+        calls.is_private = is_private
     read_ids = partial(_input_ids, task, loaded, classes, upstream, world)
     attempt = AttemptSteps(task, calls, world.withdrawal, classes, read_ids, log, is_private, task.is_exclusive)
     return StepScope(attempt, world.broker if calls is None else calls.scope)

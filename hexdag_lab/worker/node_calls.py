@@ -17,7 +17,8 @@ from ..core.runs.surroundings import RunNotice
 from ..core.runs.value import Kept
 from ..model_calls import tap
 from ..model_calls.attempt_calls import AttemptCalls, LabLink
-from .context import CodeBlob, Note, Say
+from ..model_calls.recorder import recording
+from .context import CodeBlob, Note, Say, Suspend
 from .process.jobs import follow_jobs
 from .process.seeded_states import set_aside_states
 from .process.slots import SlotClaim
@@ -103,6 +104,28 @@ def _lend_slot_while_idle(attempt: AttemptSteps, calls: AttemptCalls, seat: Slot
 
     attempt.holds_scarce |= bool(seat.scarce)
     calls.waits.on_idle = on_idle
+
+
+@contextmanager
+def recording_loading(calls: AttemptCalls | None, world: Services) -> Iterator[None]:
+    """Record the calls that loading code makes, as a module does that builds an index.
+
+    They are no steps of the node, because a worker that has the code already does not repeat them."""
+    if calls is None:
+        with recording(world.broker):
+            yield
+        return
+    tap.install()
+    scope = calls.scope_of(None, "loading", 0)
+    may_wait, calls.may_wait = calls.may_wait, False  # a wait would keep all other attempts from loading their code
+    try:
+        with recording(scope):
+            yield
+    finally:
+        calls.flush()
+        calls.may_wait = may_wait
+        if scope.refusal:
+            raise Suspend("", lacks_money=scope.refusal)
 
 
 @contextmanager

@@ -1,6 +1,6 @@
 """A notebook's agents, graphs with a saver and vector stores work as globals, and the items of a map stay apart.
 
-Rows whose library is missing are skipped. `make test-model-clients` has more of them.
+Rows whose library is missing are skipped. `make test-frameworks` has more of them.
 """
 
 import importlib
@@ -14,6 +14,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.dag.code.identity.function_code import code_of
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
+from tests.runtime.kit import until
 from tests.worker.notebook_cells import new_notebook
 
 pytestmark = pytest.mark.slow
@@ -248,3 +249,26 @@ def test_a_vector_store_travels_with_its_vectors(cells, endpoint, library, made,
     assert endpoint.asked[-1].body["model"] == "small"
     before = code_of(names["find"])
     assert code_of(cells(made.replace("a fact", "another"))["find"]) != before
+
+
+INDEX = """
+from openai import OpenAI
+index = OpenAI().chat.completions.create(model='gpt-4o', messages=[], max_tokens=1000)
+client = OpenAI()
+def search(): return client and index.choices[0].message.content
+"""
+
+
+@pytest.mark.dask
+def test_what_a_module_pays_on_a_worker_waits_for_the_budget_and_is_on_the_bill(cells, endpoint, tmp_path):
+    (tmp_path / "own_agents.py").write_text(INDEX)
+    importlib.invalidate_caches()
+    names = cells("import own_agents", "def find(): return own_agents.search()")
+    endpoint.asked.clear()
+    with hx.Lab(workers=1, store="memory://") as lab:
+        run = lab.start(hx.Dag.of(names["find"]), budget=0.000001)
+        until(lambda: run.nodes["find"].state == "SUSPENDED", seconds=100)
+        assert not endpoint.asked
+        run.raise_budget(1)
+        assert "hello" in run.wait(100)["find"]
+        assert len(run.calls) == len(endpoint.asked) == 1

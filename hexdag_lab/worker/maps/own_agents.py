@@ -11,15 +11,20 @@ from ...core.runs.attempt import Task
 from ...core.runs.surroundings import RunNotice
 from ...pickling.ship import Loaded, is_async, load, traits_of
 from ..agent_node import Given
+from ..source import SourceText
 
 
 def with_own_agents(loaded: Loaded, code: bytes, task: Task, warn: Callable[[RunNotice], object]) -> Loaded:
     """Return the code of a map so that each item loads its own copy, if it has such an agent. Else warn of it."""
+    if task.each is None:
+        return loaded
     traits = traits_of(code)
-    if task.each is None or traits is None or not traits.agent:
+    if traits is None and isinstance(loaded.fn, SourceText):
+        traits = traits_of(loaded.fn.replaced)
+    if traits is None or not traits.agent:
         return loaded
     in_turn = task.each.concurrency == 1  # these items may be meant as one conversation
-    if in_turn or not traits.is_agent_copied or isinstance(loaded.fn, Given):
+    if in_turn or not traits.is_agent_copied or isinstance(loaded.fn, Given | SourceText):
         text = f"the items of {task.node!r} share `{traits.agent}`, which keeps its conversation"
         fix = "if they must not see each other's messages, create it inside the function"
         warn(RunNotice(f"{task.node} shares {traits.agent}", f"{text}; {fix}"))

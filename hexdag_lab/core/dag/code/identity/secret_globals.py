@@ -85,8 +85,8 @@ def _hints_in(statement: PastStatement) -> tuple[_Hint, ...]:
                 pairs = list(zip(targets, values, strict=False))
             case ast.Assign(targets, value):
                 pairs = [(target, value) for target in targets]
-            case ast.AnnAssign(target, value=ast.expr() as value):
-                pairs = [(target, value)]
+            case ast.AnnAssign(annotated, value=ast.expr() as value):
+                pairs = [(annotated, value)]
             case _:
                 continue
         for target, value in pairs:
