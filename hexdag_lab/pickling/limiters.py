@@ -41,7 +41,10 @@ def reduced(value: Any) -> tuple[Any, ...] | None:
         return getattr, (value.__self__, value.__name__)
     if type(value) not in _KINDS:
         return None
-    name = variable_of(value) or _invented_names.setdefault(value, uuid4().hex)
+    name = variable_of(value)
+    if not name and type(value) is asyncio.Lock:  # it guards the inside of an object, of which each node has a copy
+        return asyncio.Lock, ()
+    name = name or _invented_names.setdefault(value, uuid4().hex)
     limit = getattr(value, "_bound_value", getattr(value, "_value", 1))
     return shared, (type(value).__name__, name, limit)
 

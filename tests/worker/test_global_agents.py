@@ -267,8 +267,8 @@ def test_what_a_module_pays_on_a_worker_waits_for_the_budget_and_is_on_the_bill(
     endpoint.asked.clear()
     with hx.Lab(workers=1, store="memory://") as lab:
         run = lab.start(hx.Dag.of(names["find"]), budget=0.000001)
-        until(lambda: run.nodes["find"].state == "SUSPENDED", seconds=100)
+        until(lambda: run.status == "PAUSED", seconds=100)
         assert not endpoint.asked
-        run.raise_budget(1)
+        run.raise_budget(cost=1)
         assert "hello" in run.wait(100)["find"]
         assert len(run.calls) == len(endpoint.asked) == 1

@@ -18,8 +18,9 @@ def on_worker(value, run="a run"):
 
 
 @pytest.mark.parametrize("kind", [asyncio.Semaphore, asyncio.BoundedSemaphore, asyncio.Lock])
-def test_use_changes_no_digest_and_the_nodes_of_a_run_share_one(kind):
+def test_use_changes_no_digest_and_the_nodes_of_a_run_share_one(kind, monkeypatch):
     gate = kind()
+    monkeypatch.setitem(globals(), "gates", [gate])
 
     async def ask():
         async with gate:
@@ -34,6 +35,11 @@ def test_use_changes_no_digest_and_the_nodes_of_a_run_share_one(kind):
     assert code_of(ask) == before
     first, second, other = (asyncio.run(twice(on_worker(ask, run))) for run in "aab")
     assert first is second is not other
+
+
+def test_a_lock_inside_a_librarys_object_is_copied_with_it():
+    condition = asyncio.Condition()
+    assert on_worker(condition)._lock is not on_worker(condition)._lock
 
 
 def test_a_waiter_that_is_cancelled_loses_no_place():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from functools import cache
-from itertools import islice
+from itertools import islice, product
 from types import MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -68,11 +68,10 @@ def _finder_for(reading: Reading) -> _ClientFinder:
 
 
 def variable_of(value: Any) -> str:
-    """Return the first of the user's global variables that has a value, as "__main__.gate"; "" if there is none."""
-    for names in _own_namespaces():
-        for name, held in list(names.items()):
-            if held is value and not name.startswith("__") and name not in _RESULTS:
-                return f"{names.get('__name__')}.{name}"
+    """Return the first of the user's global variables that holds a value, as "__main__.gates[0]"; else ""."""
+    for depth, names in product(range(_MAX_DEPTH + 1), _own_namespaces()):
+        for name, path in _variables_with(value, names, depth):
+            return f"{names.get('__name__')}.{name}{path}"
     return ""
 
 
@@ -175,10 +174,8 @@ class _ClientFinder:
 
     def _places(self, client: Any, depth: int) -> Iterator[_Place]:
         for names in self._namespaces:
-            for name, value in list(names.items()):
-                if not name.startswith("__") and name not in _RESULTS:
-                    paths = [path for path, part in _parts_of(value, depth) if part is client]
-                    yield from (_Place(self._recipes_of(names), name, path) for path in paths[:1])
+            for name, path in _variables_with(client, names, depth):
+                yield _Place(self._recipes_of(names), name, path)
 
     def _recipes_of(self, names: dict[str, Any]) -> Recipes:
         if id(names) not in self._recipes:
@@ -270,6 +267,14 @@ _is_library_file = cache(is_library_file)
 
 def _globals_of(value: Any) -> dict[str, Any] | None:
     return vars(value) if type(value) is ModuleType else None  # looking at a lazy module would load it
+
+
+def _variables_with(wanted: Any, names: dict[str, Any], depth: int) -> Iterator[tuple[str, str]]:
+    """Yield the variables that hold a value `depth` levels down, each with the path to it."""
+    for name, value in list(names.items()):
+        if not name.startswith("__") and name not in _RESULTS:
+            paths = [path for path, part in _parts_of(value, depth) if part is wanted]
+            yield from ((name, path) for path in paths[:1])
 
 
 def _parts_of(value: Any, depth: int) -> Iterator[tuple[str, Any]]:
