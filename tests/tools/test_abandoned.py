@@ -135,7 +135,7 @@ def test_the_tool_timeout_of_pydantic_ai_withdraws_the_request(lab, book):
         return (await ai.Agent(FunctionModel(model), tools=[refund], tool_timeout=1).run("refund")).output
 
     run = start(lab, work)
-    until(lambda: [vote.state for vote in run.proposals] == ["WITHDRAWN"])
+    until(lambda: [vote.state for vote in run.proposals.values()] == ["WITHDRAWN"])
     open_gate(book)
     assert (result(run), lines(book)) == ("too late", [])
 

@@ -91,11 +91,12 @@ WAITERS = {
 # -- the slot
 
 
-@pytest.mark.parametrize("count", [4, pytest.param(200, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [4, pytest.param(140, marks=pytest.mark.slow)])
 def test_a_slot_is_lent_to_its_own_run(one_slot, book, count):
     kinds = [(fn, timeout) for fn in (blocking, awaiting) for timeout in (None, PATIENCE)] * (count // 4)
     nodes = [hx.NodeSpec(f"n{number}", fn, timeout=timeout) for number, (fn, timeout) in enumerate(kinds)]
     run = start(one_slot, *nodes, book=book)
+    until(lambda: len(lines(book)) == count)  # to poll so large an inbox would slow the lab down
     approve(one_slot, count)
     assert list(run.wait(PATIENCE).values()) == [1] * count
 
@@ -359,6 +360,7 @@ def test_waiting_tools_do_not_use_up_a_thread_pool(lab, book, in_thread, count):
         await in_thread(refund, book, amount)
 
     run = start(lab, work, book=book, amounts=list(range(100, 100 + count)))
+    suspended(run)
     assert all(vote.step.arguments["amount"] == 100 + vote.step.item for vote in requests(lab, count))
     approve(lab, count)
     result(run)

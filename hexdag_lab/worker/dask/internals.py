@@ -289,7 +289,7 @@ def _reassign(key: str, address: str, run_mark: str, dask_scheduler: Any) -> boo
 
     def is_free(worker: Any) -> bool:
         taken = len(worker.processing) - (lenders(worker) if may_borrow else 0)
-        return worker.address != address and taken < worker.nthreads
+        return bool(worker.address != address and taken < worker.nthreads)
 
     before = task.worker_restrictions, task.host_restrictions
     try:

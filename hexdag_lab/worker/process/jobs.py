@@ -95,7 +95,7 @@ class _ExecutorJob(Job):
     def __init__(self, executor: ThreadPoolExecutor) -> None:
         super().__init__()
         self._executor: ThreadPoolExecutor | None = executor  # None once the job has ended
-        self._queue = executor._work_queue
+        self._queue: Any = executor._work_queue
         self.timed_out_at: float | None = None  #: None while its caller is not known to be absent
         self._waits = 0
         self._spare: threading.Thread | None = None
@@ -160,7 +160,7 @@ class _ExecutorJob(Job):
                     _spare_threads.release()
                     return None
             with suppress(Empty):
-                work: Any = self._queue.get(timeout=POLL_INTERVAL)
+                work = self._queue.get(timeout=POLL_INTERVAL)
                 if work is not None:
                     return work
                 self._queue.put(work)  # it is meant for the pool's own threads

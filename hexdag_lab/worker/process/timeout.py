@@ -114,7 +114,7 @@ class RunningCall:
         """Whether the caller is this call's own code, and not a thread or a task that it has started."""
         if self._place is None or self._place[0] is not threading.current_thread():
             return False
-        frames = (frame for frame, _ in traceback.walk_stack(None))
+        frames = [frame for frame, _ in traceback.walk_stack(None)]
         return asyncio._get_running_loop() is None or self._coroutine_frame in frames
 
     def stalled(self) -> float:

@@ -62,7 +62,7 @@ class Withdrawal:
         finally:
             with self._lock:
                 self._actions -= 1
-                if self._is_interrupted and not self._actions and self._running is not None:
+                if self.has_interrupted and not self._actions and self._running is not None:
                     self._running.withdraw()
 
     def interrupt(self) -> None:
