@@ -193,6 +193,7 @@ class AttemptCalls:
     Attributes:
         scope: That of the node itself.
         may_have_acted: Whether it waits for money in place, because to start it again could repeat an effect.
+        has_unrecorded_calls: Whether it has made a call that a further attempt would have to send again.
     """
 
     def __init__(
@@ -209,6 +210,7 @@ class AttemptCalls:
         self.scope = CallScope(self, scope="")
         self.waits = Waits(self.scope)
         self.may_wait, self.may_have_acted = may_wait, False
+        self.has_unrecorded_calls = False
         self.pid = os.getpid()
         self.is_private, self._notes_routes = is_private, notes_routes
         self._news: SimpleQueue[_News] = SimpleQueue()
@@ -327,6 +329,7 @@ class AttemptCalls:
         ticket.place = of_request, scope.take_count(of_request, partial(scope.key_of, of_request))
         key = scope.key_of(*ticket.place)
         digest = key if models.text else ""
+        self.has_unrecorded_calls = not (models.text and models.replay)
         intent = intent_for(ticket.id, request, models)
         scope.has_priced_calls |= intent.amount is not None
         ticket.intent = replace(

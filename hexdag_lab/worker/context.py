@@ -399,7 +399,10 @@ class RunContext:
         if self._item_failures is not None or scope.outer is not None or not attempt.is_own_code():
             return False
         has_checkpoint = bool(self.saved) or self.task.saved is not None
-        return has_checkpoint or attempt.holds_scarce or not attempt.calls.may_have_acted
+        if has_checkpoint or attempt.holds_scarce:
+            return True
+        # After fresh calls, the answer would not stand, and people would be asked twice.
+        return not (attempt.calls.may_have_acted or attempt.calls.has_unrecorded_calls)
 
     def _scope_here(self) -> StepScope:
         """Return the pass of this context, or the one inside the tool that runs here."""

@@ -153,10 +153,10 @@ def test_a_failed_call_is_not_replayed_and_its_retry_takes_its_place(inline_lab,
 
 
 @pytest.mark.parametrize(
-    ("effects", "models", "calls"),
-    [(False, MODELS, 1), (True, MODELS, 2), (False, hx.Models(replay=False), 2), (False, hx.Models(text=False), 2)],
+    ("effects", "models"),
+    [(False, MODELS), (True, MODELS), (False, hx.Models(replay=False)), (False, hx.Models(text=False))],
 )
-def test_a_wait_for_an_answer_is_free_unless_replay_is_off(model, effects, models, calls):
+def test_a_wait_for_an_answer_is_free(model, effects, models):
     @hx.node(effects=effects)
     def draft(url: str):
         text = ask(url, "draft")
@@ -167,16 +167,16 @@ def test_a_wait_for_an_answer_is_free_unless_replay_is_off(model, effects, model
         until(lambda: run.questions)
         next(iter(run.questions.values())).answer("dana", "yes")
         run.wait(60)
-    assert len(model.asked) == calls
+    assert len(model.asked) == 1
 
 
-def test_a_node_with_effects_is_replayed_after_a_refusal(inline_lab, model):
+def test_a_node_with_effects_goes_on_after_a_refusal(inline_lab, model):
     @hx.node(effects=True)
     def post(url: str):
         return [ask(url, step) for step in range(3)]
 
     run = inline_lab.start(hx.Dag.of(post), inputs={"url": model.url}, budget=0.1)
-    until(lambda: run.status == "PAUSED" and not run.state.outstanding)
+    until(lambda: run.status == "PAUSED" and run.nodes["post"].state == "SUSPENDED")
     run.raise_budget(cost=1)
     assert run.wait(60) == {"post": ["0", "1", "2"]}
 
