@@ -76,7 +76,7 @@ class LatestPasses:
         has = f"{self._node} has {counted(total, 'item')} ({first_few(list(self.positions), MAX_NAMED)})"
         raise SchemaError(f"{has}, but not {brief(item)}; give a position in its list, or a key of its dict")
 
-    def to_rerun(self, items: Iterable[Any]) -> tuple[RerunItem, ...]:
+    def to_rerun(self, items: Any) -> tuple[RerunItem, ...]:
         """Name items by their ids, so that a rerun finds the same ones, even if the list changes before it starts."""
         node = self._node
         if self._state.dag.nodes[node].each is None:
