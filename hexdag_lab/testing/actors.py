@@ -36,6 +36,7 @@ class Home(Protocol):
     now: float
     dag: Dag
     policy: Policy
+    tool_policy: Policy | None
     seats: tuple[Seat, ...]
     names: list[str]
     busy: bool
@@ -73,7 +74,7 @@ class Actors:
         schedule = rng.choice(("ready", "ready", "waves"))
         start = ms.StartRun(
             home.now, "sim", home.dag, FrozenDict(), home.policy, home.seats, owner, owner, schedule,
-            crowd.budget(self._more, home.dag) if home.busy else None,
+            crowd.budget(self._more, home.dag) if home.busy else None, tool_policy=home.tool_policy,
         )  # fmt: skip
         self.home.ask(lambda: start, lambda _: self.home.tell(self.home.pool.offer()))
         voices = (crowd.OWNER, "bea", "cal", "dan", "eve", "eve", "hal", "fay", "zoe")

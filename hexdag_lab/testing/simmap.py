@@ -58,11 +58,14 @@ class SimMap:
     def _todo(self) -> list[int]:
         return [item for item in range(self._total) if item not in self.done and item not in self.failed]
 
+    def next_items(self, allowed: int) -> list[int]:
+        return self._todo[: min(allowed, self.report.starts)]
+
     def go_on(self, allowed: int, rng: Random) -> bool:
         """Run the items that the answer to `report` allows, and make the next one. Return False if there is none."""
         if not self.report.starts:
             return False
-        started = self._todo[: min(allowed, self.report.starts)]
+        started = self.next_items(allowed)
         failed = {item for item in started if rng.random() < FAILING}
         done = set(started) - failed
         self.done |= done

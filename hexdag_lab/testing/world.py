@@ -10,6 +10,7 @@ continues from its journal. The same seed gives the same journal, byte for byte,
 to reproduce a failure.
 
 With `studies=`, people also open studies, in which agents experiment, within the terms and outside of them.
+With `tools=True`, nodes and items call models and tools, and wait for people: `desk.ledger` has the law for that.
 
 Use it to test your own policy, `World(seed, policy=mine).run()`, or a change of the core. It does not model speed.
 """
@@ -29,7 +30,7 @@ from ..core.dag.dag import Dag
 from ..core.machine import decide
 from ..core.machine import effects as ef
 from ..core.machine import messages as ms
-from ..core.machine.events import AnyEvent, NodeKept, NodeSucceeded
+from ..core.machine.events import AnyEvent, NodeKept, NodeSucceeded, StepEnded
 from ..core.machine.evolve import replayed
 from ..core.machine.invariants import violations
 from ..core.machine.state import RunState
@@ -43,6 +44,8 @@ from . import crowd, study_actors
 from .actors import Actors
 from .audit import audit, differences
 from .confined_pool import ConfinedPool
+from .desk.people import TOOL_POLICIES, DeskPeople
+from .desk.pool import DeskPool, SimDesk
 from .outcome import START, SeenTransitions, SimulatedRun, WorldBroken, in_words
 from .simmap import audit_items, with_maps
 from .simpool import Broken, SimLeases, SimPool
@@ -53,8 +56,9 @@ Apply = Callable[[RunState, Any], tuple[RunState, list[Any], list[ef.Effect]]]
 RUN = "sim"  #: the id of the run
 MAX_STEPS = 20_000  #: a simulation that has not ended by then has failed
 MAX_SECONDS = 100_000.0  #: the same in simulated seconds
+STEPS_FOR_TOOLS = 4  #: a node with tools needs about this many times the steps, and has to end between two crashes
 #: what can change a run that rests
-_WAKING = (*ms.COMMANDS, ms.ResultKept, ms.Lost, ms.ProposeFinding, ms.ReviseFinding)
+_WAKING = (*ms.COMMANDS, ms.ResultKept, ms.Lost, ms.ProposeFinding, ms.ReviseFinding, ms.CallsReported)
 
 
 class _Command:
@@ -99,6 +103,7 @@ class World:
         studies: How many studies people try to open. They need the nodes of `study_actors.pipeline`, which is then the
             default graph.
         holds: Whether an agent holds the nodes below those that end, until it has looked at them.
+        tools: Whether nodes and items call models and tools, and ask questions.
     """
 
     def __init__(
@@ -117,6 +122,7 @@ class World:
         second_thoughts: int | None = None,
         studies: int = 0,
         holds: bool = False,
+        tools: bool = False,
     ) -> None:
         self.seed, self.rng, self.now = seed, Random(seed), START
         self.more = Random(f"{seed}/more")
@@ -128,7 +134,12 @@ class World:
         dag = study_actors.pipeline() if studies and dag is None else dag
         self.second_thoughts = seed % 4 if second_thoughts is None else second_thoughts
         self.crashes = rng.choice((0.0, 0.02, 0.05, 0.1)) if crashes is None else crashes
-        self.dag = crowd.graph(rng, rng.randrange(3, 14)) if dag is None else dag
+        if tools and crashes is None:
+            self.crashes /= STEPS_FOR_TOOLS
+        self.desk = SimDesk(seed) if tools else None
+        self.desk_people = None if self.desk is None else DeskPeople(self, self.desk.ledger)
+        self.tool_policy: Policy | None = rng.choice(TOOL_POLICIES) if tools else None
+        self.dag = crowd.graph(rng, rng.randrange(3, 6 if tools else 14)) if dag is None else dag
         if maps:
             self.dag = with_maps(self.dag, Random(f"{seed}/maps"))
         self.policy = named(
@@ -163,6 +174,8 @@ class World:
         try:
             self.actors.begin()
             self.study_actors.begin(self.studies)
+            if self.desk_people is not None:
+                self.desk_people.begin()
             while self.agenda:
                 self._next()
             self._check_end()
@@ -182,6 +195,8 @@ class World:
 
     def post(self, message: ms.Message, command: _Command | None = None, *, run: str = RUN) -> None:
         """Send the controller a message: usually soon, sometimes late, sometimes twice."""
+        if self.desk_people is not None:
+            self.desk_people.overhear(message)
         copies = 2 if self.rng.random() < 0.08 else 1
         for _ in range(copies):
             late = self.rng.random() < 0.05
@@ -271,7 +286,8 @@ class World:
             raise Broken(f"{type(message).__name__} got {len(answers)} answers")
         if after is not state and (wrong := violations(after)):
             raise Broken("; ".join(wrong))
-        if state.resting and made and not isinstance(message, _WAKING):
+        is_late_outcome = all(isinstance(event, StepEnded) for event in made)
+        if state.resting and not is_late_outcome and not isinstance(message, _WAKING):
             raise Broken(f"the run rested, and nobody asked for anything, yet there is {made[0].kind}")
         batch.states[run], batch.touched[run] = after, None
         batch.replies += [(command, answer) for answer in answers]
@@ -288,7 +304,10 @@ class World:
                 self.confined[run] = ConfinedPool(self, rng, report, self.states[run].dag)
                 self.inbox.append((run, self.confined[run].offer(), None))
             self.journals[run].append(dumps(event))
-        self.events += [event for run, event in batch.events if run == RUN]
+        events = [event for run, event in batch.events if run == RUN]
+        self.events += events
+        if self.desk_people is not None:
+            self.desk_people.look(events)
         self._write_index([effect for _, effect in batch.effects])
 
     def _begin(self, effects: list[tuple[str, ef.Effect]]) -> None:
@@ -390,7 +409,10 @@ class World:
 
     def _new_pool(self) -> SimPool:
         self.life += 1
-        return SimPool(self, f"w{self.life}.", self.rng.randrange(1, 5), self.rng.choice((0, 8, 16)))
+        name, workers, lookahead = f"w{self.life}.", self.rng.randrange(1, 5), self.rng.choice((0, 8, 16))
+        if self.desk is None:
+            return SimPool(self, name, workers, lookahead)
+        return DeskPool(self, name, workers, lookahead, self.desk)
 
     # -- others
 

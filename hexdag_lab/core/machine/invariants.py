@@ -16,6 +16,7 @@ from .execution.concurrency import MAIN, lane_of
 from .execution.holds import HeldNodes, holders, may_hold_below
 from .execution.readiness import lacks
 from .state import RunState
+from .steps.announced import is_decided
 from .studies.ranking import library_margin
 from .studies.state import StudyState
 
@@ -27,7 +28,7 @@ def violations(state: RunState) -> list[str]:
     if (study := state.study) is not None:  # the nodes of its graph never run
         return [*_experiments(study), *_evaluations(study), *_ending(state, study), *_money(state)]
     parts = (_nodes, _counts, _queues, _at_work, _items, _order, _claims, _holds, _versions, _proposals, _money)
-    return [text for part in parts for text in part(state)]
+    return [text for part in (*parts, _steps, _waits) for text in part(state)]
 
 
 def _nodes(state: RunState) -> Iterator[str]:  # noqa: C901
@@ -77,6 +78,46 @@ def _money(state: RunState) -> Iterator[str]:
         yield "money is reserved for a call that is not under way"
     if ledger.totals.cost != sum(entry.receipt.cost or 0 for entry in ledger.entries.values()):
         yield "the calls of the run have cost another sum than their receipts"
+
+
+def _steps(state: RunState) -> Iterator[str]:
+    steps = state.steps
+    actions = [entry for entry in steps.entries.values() if entry.intent.kind == "action"]
+    if set(steps.running) != {entry.id for entry in actions if entry.state == "running"}:
+        yield "the list of running actions is wrong"
+    started = [entry for entry in actions if entry.call and not entry.is_replay]
+    for entry in started:
+        if entry.may_have_acted and entry.key not in steps.scope(entry.node, entry.intent.place.scope).tools:
+            yield f"{entry.node} has forgotten its action {entry.intent}"
+        if entry.intent.needs_vote and not entry.approved_by and entry.call == entry.id:
+            yield f"{entry.intent} has started without a yes"
+        vote = state.proposals.get(entry.request)
+        if vote is None or vote.call is None:
+            continue
+        if vote.state is not ProposalState.APPLIED or vote.call.digest != entry.intent.digest:
+            yield f"{entry.intent} has started, but {vote.id} has not approved it"
+    used = [entry.request for entry in started if entry.request]
+    if len(used) != len(set(used)):
+        yield "one yes has started two actions"
+
+
+def _waits(state: RunState) -> Iterator[str]:
+    steps = state.steps
+    for id_, request in steps.waits.items():
+        entry = steps.entries[id_]
+        if entry.state != "waiting" or (request not in state.proposals and request not in state.questions):
+            yield f"{entry.intent} is listed as waiting for {request}, and is {entry.state}"
+        if entry.node not in state.nodes or state.nodes[entry.node].state in SETTLED:
+            yield f"{entry.node} has ended, but waits for {request}"
+    for id_ in state.open:
+        if state.proposals[id_].call is not None and id_ not in steps.waits.values():
+            yield f"{id_} is open, but no call waits for it"
+    for name in sorted(steps.parked | steps.given_up):
+        rec = state.nodes[name]
+        if rec.state is not NodeState.SUSPENDED or rec.submitted != (name in steps.parked):
+            yield f"{name} is listed as waiting, and is {rec.state}"
+        if name in steps.given_up and all(is_decided(state, entry.request) for entry in steps.waiting_in(name)):
+            yield f"{name} has given up its attempt, and nothing will start it again"
 
 
 def _claims(state: RunState) -> Iterator[str]:

@@ -1,0 +1,112 @@
+"""`DeskLedger`: what has really happened, and what people have said. It knows nothing of the core's record.
+
+It raises `Broken` if an action runs again without a person, runs unapproved, or is skipped in silence.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection
+from typing import NamedTuple
+
+from ..simpool import Broken
+
+Scope = tuple[str, int | None]  #: a node, and its item
+
+
+class SimAction(NamedTuple):
+    """A call of a tool. `number` counts equal ones in a pass. The `customer` is no argument: it is in the inputs."""
+
+    scope: Scope
+    tool: str
+    arguments: str
+    number: int
+    customer: str
+
+    @property
+    def key(self) -> str:
+        return f"{self.tool}{self.arguments}#{self.number}"
+
+    def __str__(self) -> str:
+        return f"{self.key} of {self.scope} for {self.customer}"
+
+
+class Permits:
+    """What people have allowed. Each request allows one use, however many have said yes to it."""
+
+    def __init__(self) -> None:
+        self._given = defaultdict[SimAction, set[str]](set)
+        self._used = defaultdict[SimAction, int](int)
+
+    def __contains__(self, action: SimAction) -> bool:
+        return bool(self._given[action])
+
+    def give(self, action: SimAction, request: str) -> None:
+        self._given[action].add(request)
+
+    def use(self, action: SimAction) -> bool:
+        self._used[action] += 1
+        return self._used[action] <= len(self._given[action])
+
+
+class DeskLedger:
+    """The books of the system that the tools change.
+
+    Attributes:
+        passes: How many have begun, in all scopes.
+        actions: By the id of a step, what it calls.
+        drafts: By the id of a model call, its answer; and by that of a question, the draft that it is about.
+        openers: By the id of a proposal or the number of a question, the step that people were asked about.
+    """
+
+    def __init__(self) -> None:
+        self.passes = 0
+        self.actions: dict[str, SimAction] = {}
+        self.drafts: dict[str, str] = {}
+        self.openers: dict[str | int, str] = {}
+        self.approvals, self.repeats = Permits(), Permits()
+        self.declared_done, self.raised = set[SimAction](), set[SimAction]()
+        self._receipts: dict[str, SimAction] = {}  # by idempotency key
+        self._done = defaultdict[Scope, dict[SimAction, int]](dict)  # with the pass that did it
+        self._approved = set[tuple[SimAction, str]]()
+        self._reviewed = defaultdict[Scope, int](int)
+
+    def note_review(self, scope: Scope) -> None:
+        """A person has let a scope go on, knowing that it has acted before."""
+        self._reviewed[scope] = self.passes
+
+    def check_approval(self, action: SimAction, call: str, *, is_idempotent: bool) -> None:
+        if (action, call) in self._approved and (is_idempotent or action in self.repeats):
+            return
+        if not self.approvals.use(action):
+            raise Broken(f"{action} runs unapproved")
+        self._approved.add((action, call))
+
+    def check_on_record(self, action: SimAction, reached: Collection[str], pass_: int) -> None:
+        """A new action may be an earlier one in other words."""
+        for earlier, done_in in self._done[action.scope].items():
+            if self._reviewed[action.scope] < done_in < pass_ and earlier.key not in reached:
+                raise Broken(f"{action} runs in place of {earlier.key} without a person")
+
+    def book(self, action: SimAction, call: str, pass_: int, *, is_idempotent: bool) -> None:
+        """An action takes effect. Its idempotency key is its receipt."""
+        if is_idempotent and call in self._receipts:
+            self.check_replay(action, call)
+            return
+        if action in self._done[action.scope] and not self.repeats.use(action):
+            raise Broken(f"{action} runs again without a person")
+        self._done[action.scope][action] = pass_
+        self._receipts[call] = action
+
+    def check_replay(self, action: SimAction, receipt: str) -> None:
+        if self._receipts.get(receipt) != action and action not in self.declared_done:
+            raise Broken(f"{action} is skipped in silence")
+
+    def check_error(self, action: SimAction) -> None:
+        if action not in self.raised:
+            raise Broken(f"{action} is skipped in silence, with an error that it never raised")
+
+    def check_answer(self, question: int, drafts: Collection[str]) -> None:
+        draft = self.drafts[self.openers[question]]
+        if draft not in drafts:
+            raise Broken(f"an answer about the draft {draft} counts for another one")

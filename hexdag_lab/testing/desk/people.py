@@ -1,0 +1,116 @@
+"""`DeskPeople`: the owner decides each call and question in the end, and edits the nodes that act.
+
+What anybody says goes into the ledger as it is said, whatever the core makes of it.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
+from random import Random
+
+from ...core.dag.changeset import Changeset
+from ...core.machine import events as ev
+from ...core.machine import messages as ms
+from ...core.machine.proposals.other_results import rerun_from_scratch, run_again
+from ...core.runs.question import RUN_AGAIN, WAS_DONE
+from ...core.votes.ballot import Choice
+from ...core.votes.policies.earned_trust import EarnedTrust
+from ...core.votes.policies.weights import Majority
+from ...core.votes.policy import Deadline
+from ..actors import Home
+from ..crowd import CHOICES, OWNER
+from .ledger import DeskLedger
+
+TOOL_POLICIES = (None, None, Majority() & Deadline(30, "accept"), EarnedTrust())
+PEOPLE = (OWNER, "dan")
+REVIEWERS = ("bea", "cal", "lia")
+CHANGES = 8  #: edits, reruns and retries in a run
+KILLS = 4  #: of workers
+
+
+class DeskPeople:
+    def __init__(self, home: Home, ledger: DeskLedger) -> None:
+        self._home, self._ledger, self._rng = home, ledger, Random(f"{home.seed}/desk")
+
+    def begin(self) -> None:
+        home = self._home
+        for number in range(CHANGES):
+            home.later(self._rng.uniform(10, 400), partial(self._change, f"desk{number}"))
+        for _ in range(KILLS):
+            home.later(self._rng.uniform(5, 200), lambda: home.pool.kill_worker())
+
+    def _change(self, id_: str) -> None:
+        rng, state = self._rng, self._home.state
+        if not state.nodes:
+            return
+        name = rng.choice(sorted(state.nodes))
+        match rng.choice(("edit", "edit", "rerun", "rerun below", "retry")):
+            case "edit":
+                spec = state.dag.nodes[name]
+                edited = spec.but(code=replace(spec.code, digest=rng.randbytes(len(spec.code.digest))))
+                change = Changeset.on(state.dag).replace_node(name, edited, running="restart", finished="rerun")
+            case "rerun":
+                change = rerun_from_scratch(state, name)
+            case "rerun below":
+                change = run_again(state, [name], finished=True)
+            case _:
+                change = run_again(state, state.nodes, finished=False)
+        self._home.ask(lambda: ms.Propose(self._home.now, id_, change, OWNER, "once more"))
+
+    def look(self, events: Iterable[ev.AnyEvent]) -> None:
+        """Find the new requests among some events."""
+        numbers: dict[str, int] = {}
+        for event in events:
+            if isinstance(event, ev.QuestionAsked):
+                numbers[event.question] = event.seq
+            elif isinstance(event, ev.StepReached) and event.state == "waiting":
+                request = numbers.get(event.request, event.request)
+                if request not in self._ledger.openers:
+                    self._ledger.openers[request] = event.step.id
+                    self._decide_later(event.request)
+
+    def _decide_later(self, request: str) -> None:
+        self._home.later(self._rng.uniform(1, 30), partial(self._decide, request))
+
+    def _decide(self, request: str) -> None:
+        home, rng = self._home, self._rng
+        question = home.state.questions.get(request)
+        if request in home.state.open:
+            home.post(ms.CastBallot(home.now, request, rng.choice(PEOPLE), rng.choice(CHOICES), via="notebook"))
+        elif question is not None and question in home.state.open_questions():
+            value = json.dumps(rng.choice(question.ask.options))
+            home.post(ms.AnswerQuestion(home.now, request, OWNER, value, "notebook", question.number))
+        else:
+            return
+        self._decide_later(request)
+
+    def overhear(self, message: ms.Message) -> None:
+        if isinstance(message, ms.CastBallot) and message.choice is Choice.APPROVE:
+            self._note_yes(message)
+        elif isinstance(message, ms.AnswerQuestion) and message.by in PEOPLE:
+            self._note_answer(message)
+
+    def _note_yes(self, ballot: ms.CastBallot) -> None:
+        ledger = self._ledger
+        voters = PEOPLE if self._home.tool_policy is None else PEOPLE + REVIEWERS
+        if ballot.proposal not in ledger.openers or ballot.by not in voters:
+            return
+        card = self._home.state.proposals[ballot.proposal].call
+        assert card is not None
+        action = ledger.actions[ledger.openers[ballot.proposal]]
+        shown = action._replace(scope=(card.node, card.item), tool=card.name, arguments=card.arguments)
+        ledger.approvals.give(shown, ballot.proposal)
+        if card.done_before and ballot.by in PEOPLE:
+            ledger.note_review(shown.scope)
+
+    def _note_answer(self, answer: ms.AnswerQuestion) -> None:
+        ledger = self._ledger
+        step = self._home.state.questions[answer.question].ask.step
+        if answer.value == json.dumps(WAS_DONE):
+            ledger.declared_done.add(ledger.actions[step])
+        elif answer.value == json.dumps(RUN_AGAIN):
+            ledger.repeats.give(ledger.actions[step], answer.question)
+            ledger.note_review(ledger.actions[step].scope)

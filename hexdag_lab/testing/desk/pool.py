@@ -1,0 +1,89 @@
+"""`DeskPool`: a simulated pool whose nodes and items take steps before they end."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from random import Random
+
+from ...core.machine import effects as ef
+from ...core.machine import messages as ms
+from ...core.runs.steps import StepPlace
+from ..simpool import Attempt, PoolHome, SimPool
+from .ledger import DeskLedger
+from .program import PassFailed, Program, SimPass, lines_of
+from .reporter import SimReporter
+
+ACTING_ITEMS = 4  #: of a map; the others take no steps
+CUSTOMERS = ("Ann", "Bob")
+
+
+class SimDesk:
+    """What outlasts a controller: the ledger, and the workers that live on."""
+
+    def __init__(self, seed: int) -> None:
+        self.seed, self.ledger, self.numbers = seed, DeskLedger(), count(1)
+        self.reporters: dict[tuple[str, str, int], SimReporter] = {}
+
+
+class DeskPool(SimPool):
+    def __init__(self, home: PoolHome, name: str, workers: int, lookahead: int, desk: SimDesk) -> None:
+        super().__init__(home, name, workers, lookahead)
+        self._desk = desk
+
+    def answer(self, said: ef.Answer) -> None:
+        if said.reply is None:
+            super().answer(said)
+        elif (reporter := self._desk.reporters.get((said.worker, said.node, said.fence))) is not None:
+            reporter.hear(said)
+
+    def _start(self, attempt: Attempt, worker: str) -> None:
+        super()._start(attempt, worker)
+        if attempt.task.fence > 0 and self.home.rng.random() < 0.9:
+            self.home.tell(ms.Started(self.home.now, *attempt.key, worker, attempt.run - 1))
+        elif attempt.task.fence > 0:  # no step is granted before it, so it may be late, but not lost
+            self.home.post(ms.Started(self.home.now, *attempt.key, worker, attempt.run - 1))
+
+    def _finish(self, attempt: Attempt, run: int, seconds: float) -> None:
+        takes_steps = attempt.map is None and attempt.task.failure is None and attempt.task.label != "ask"
+        programs = [self._pass(attempt, StepPlace())] if takes_steps else []
+        self._take_steps(attempt, run, programs, partial(super()._finish, attempt, run, seconds))
+
+    def _run_items(self, attempt: Attempt, run: int, allowed: int) -> None:
+        assert attempt.map is not None
+        programs = [self._item(attempt, item) for item in attempt.map.next_items(allowed) if item < ACTING_ITEMS]
+        self._take_steps(attempt, run, programs, partial(super()._run_items, attempt, run, allowed))
+
+    def _take_steps(self, attempt: Attempt, run: int, programs: list[Program], then: Callable[[], None]) -> None:
+        def end(message: ms.Message | None) -> None:
+            if message is None:
+                then()
+                return
+            attempt.state = "ended"
+            self.home.post(message)
+            self.look()
+
+        if not programs or (attempt.state, attempt.run) != ("running", run):
+            then()
+            return
+        reporter = SimReporter(self.home, attempt, self._desk.numbers, end)
+        self._desk.reporters[attempt.worker, *attempt.key] = reporter
+        reporter.start(programs)
+
+    def _pass(self, attempt: Attempt, place: StepPlace) -> Program:
+        node = attempt.task.node
+        customer = Random(str([sha for _, _, sha in attempt.inputs or ()])).choice(CUSTOMERS)
+        lines = lines_of(f"{self._desk.seed}/{node}", self._spec(attempt.task).code.digest.hex())
+        yield from SimPass(self._desk.ledger, self.home.rng, node, place, customer).run(lines)
+
+    def _item(self, attempt: Attempt, item: int) -> Program:
+        """An item is retried within its attempt."""
+        for failures in range(self._spec(attempt.task).retries + 1):
+            place = StepPlace(f"item {item}", next(self._desk.numbers), item, failures)
+            with suppress(PassFailed):
+                yield from self._pass(attempt, place)
+                yield place
+                return
+        raise PassFailed
