@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -50,11 +51,22 @@ class Ending(NamedTuple):
 
     @property
     def has_lost_its_answer(self) -> bool:
-        causes = list(_causes(self.error))
-        if any(is_unreachable(cause) or isinstance(cause, ConnectionRefusedError) for cause in causes):
-            return False
-        names = [name for cause in causes for name in _class_names(cause)]
-        return any(name in _LOST_NAMES or any(part in name for part in _LOST) for name in names)
+        return self.error is not None and _is_lost(self.error)
+
+
+def _is_lost(error: BaseException, depth: int = 0) -> bool:
+    """A tool often raises an error of its own while it handles a timeout, and a task group wraps one."""
+    causes = list(_causes(error))
+    if any(is_unreachable(cause) or isinstance(cause, ConnectionRefusedError) for cause in causes):
+        return False
+    names = [name for cause in causes for name in _class_names(cause)]
+    if any(name in _LOST_NAMES or any(part in name for part in _LOST) for name in names):
+        return True
+    first = causes[-1]
+    inner = first.exceptions if isinstance(first, BaseExceptionGroup) else [first.__context__]
+    of_caller = sys.exception()  # it may call the tool while it handles a timeout of something else
+    own = (each for each in inner if each is not None and each is not of_caller)
+    return depth < MAX_CAUSES and any(_is_lost(each, depth + 1) for each in own)
 
 
 def _class_names(error: BaseException) -> list[str]:

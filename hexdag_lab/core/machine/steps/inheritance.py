@@ -21,8 +21,8 @@ def actions_to_inherit(state: RunState, nodes: Container[str] | None = None) -> 
     steps = state.steps
     actors = (node for node in steps.actors if nodes is None or node in nodes)
     scopes = (scope for node in actors for scope in steps.nodes[node].scopes.values())
-    entries = (steps.entries[id_] for scope in scopes for id_ in scope.tools.values())
-    actions = sorted((entry for entry in entries if entry.may_have_acted), key=lambda entry: entry.seq)
+    entries = (steps.last_action(id_) for scope in scopes for id_ in scope.tools.values())
+    actions = sorted(filter(None, entries), key=lambda entry: entry.seq)
     return tuple(_inherited(state, entry, seq) for seq, entry in enumerate(actions, -len(actions)))
 
 

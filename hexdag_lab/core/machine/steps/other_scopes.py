@@ -6,6 +6,7 @@ A refund changes a ticket's `updated_at`, so the reloaded ticket is a new item. 
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 
 from ...base.wording import counted, first_few
 from ...runs.question import Ask, Question
@@ -22,11 +23,16 @@ def ask_about_other_scopes(announced: AnnouncedStep) -> StepGrant | None:
     """Return the grant for a new action that has to wait for that question; None if it need not."""
     step, node, intent = announced.step, announced.node, announced.intent
     released = step.state.steps.of_node(node).released
-    items = [item for item in intent.gone_items if item not in released]
-    nodes = [] if released else _earlier_names(step.state, node, intent)
+    items = [item for item in _gone_items(step.state, node, intent) if item not in released]
+    nodes = [other for other in _earlier_names(step.state, node, intent) if other not in released]
     if not items and not nodes:
         return None
-    ask = _about_items(step.state, node, items) if items else _about_nodes(node, nodes)
+    if not items:
+        ask = _about_nodes(node, nodes)
+    elif intent.place.root:
+        ask = _about_items(step.state, node, items)
+    else:
+        ask = _about_former_map(node, items)
     question = _find_question(step.state, node, ask)
     if question is None:
         return announced.hold_back(is_in_doubt=False) or announced.wait_for(announced.open_question(ask))
@@ -38,16 +44,26 @@ def ask_about_other_scopes(announced: AnnouncedStep) -> StepGrant | None:
     return None
 
 
+def _gone_items(state: RunState, node: str, intent: StepIntent) -> Iterable[str]:
+    """A map that has become a loop in a plain node has lost all its items."""
+    if intent.place.root:
+        return intent.gone_items
+    return sorted(filter(None, state.steps.of_node(node).acted))
+
+
 def _earlier_names(state: RunState, node: str, intent: StepIntent) -> list[str]:
-    """Return the nodes that had acted before this one existed, if they are gone or have done the same."""
+    """Return the nodes that have acted while this one did not exist, if they are gone or have done the same."""
     steps = state.steps
-    if node in steps.actors:
-        return []
+    is_new = node not in steps.actors and not steps.of_node(node).released
 
     def may_be_renamed(other: str, version: int) -> bool:
         if version and node in state.versions[version - 1].dag:
             return False
-        return other not in state.dag or intent.key in steps.scope(other, intent.place.scope).tools
+        is_gone = other not in state.dag
+        has_done_it = intent.key in steps.scope(other, intent.place.scope).tools
+        if is_new:
+            return is_gone or has_done_it
+        return is_gone and has_done_it  # the node may have its old name back
 
     return [other for other, version in steps.actors.items() if may_be_renamed(other, version)]
 
@@ -67,6 +83,12 @@ def _about_items(state: RunState, node: str, items: list[str]) -> Ask:
     fix = "To avoid this, give the map a dict whose keys stay the same"
     text = f"{fact} ({first_few(names, MAX_NAMED)}). {risk}. {fix}. May the new items act?"
     return Ask(text, (YES, NO), needs_person=True)
+
+
+def _about_former_map(node: str, items: list[str]) -> Ask:
+    fact = f"{node} is no longer a map, and {counted(len(items), 'item')} had acted"
+    risk = "If it does the same work, those actions would run again; in a map they are replayed"
+    return Ask(f"{fact}. {risk}. May {node} act?", (YES, NO), needs_person=True)
 
 
 def _about_nodes(node: str, nodes: list[str]) -> Ask:

@@ -106,6 +106,11 @@ class ScopePass(NamedTuple):
     def tool(self, key: str) -> StepEntry | None:
         return self.state.steps.entries.get(self.scope.tools.get(key, ""))
 
+    def action(self, key: str) -> StepEntry | None:
+        """Return the latest call with this key that may have acted, if it counts."""
+        entry = self.state.steps.last_action(self.scope.tools.get(key, ""))
+        return entry if entry is not None and self.counts(entry) else None
+
     def request(self, key: str) -> StepEntry | None:
         entry = self.state.steps.entries.get(self.scope.requests.get(key, ""))
         return None if entry is None or entry.state == "dropped" else entry
@@ -115,8 +120,7 @@ class ScopePass(NamedTuple):
 
     def actions(self) -> list[StepEntry]:
         """Return the actions that count, in their order."""
-        entries = filter(None, map(self.tool, self.scope.tools))
-        found = [entry for entry in entries if entry.may_have_acted and self.counts(entry)]
+        found = filter(None, map(self.action, self.scope.tools))
         return sorted(found, key=lambda entry: entry.seq)
 
     def owns(self, entry: StepEntry) -> bool:
@@ -177,8 +181,8 @@ class ScopePass(NamedTuple):
     def left_out(self) -> list[StepEntry]:
         """Return the earlier actions that this pass has not reached. With any, a new action is off the record."""
         missing = (key for key in self.scope.expected if not self._has_reached(key))
-        entries = filter(None, map(self.tool, missing))
-        return [entry for entry in entries if entry.may_have_acted and not self.is_side_by_side(entry)]
+        entries = filter(None, map(self.action, missing))
+        return [entry for entry in entries if not self.is_side_by_side(entry)]
 
     def _has_reached(self, key: str) -> bool:
         if key in self.scope.progress.seen:

@@ -177,6 +177,15 @@ class StepRecord(NamedTuple):
     def scope(self, node: str, scope: str) -> ScopeRecord:
         return self.of_node(node).scopes.get(scope, NEW_SCOPE)
 
+    def last_action(self, id_: str) -> StepEntry | None:
+        """Return the latest call that may have acted: this one, or an equal one before it.
+
+        A repeat that raises has not undone the call that it repeats."""
+        entry = self.entries.get(id_)
+        while entry is not None and not entry.may_have_acted:
+            entry = self.entries.get(entry.previous)
+        return entry
+
     def waiting_in(self, node: str) -> list[StepEntry]:
         """Return the steps of a node that wait for people, the oldest first."""
         found = (self.entries[id_] for id_ in self.waits)

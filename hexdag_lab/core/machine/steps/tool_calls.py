@@ -57,8 +57,9 @@ class AnnouncedCall(AnnouncedStep):
         asked = self._standing_request()
         if asked is not None and asked.request in self.step.state.proposals:
             return self._follow_vote(asked)
-        if recorded is not None and recorded.may_have_acted:
-            return self._repeat(recorded, asked)
+        action = self.current.action(self.intent.key)
+        if action is not None and not self._has_raised():
+            return self._repeat(action, asked)
         if recorded is not None and self._is_same_error(recorded):
             return self._replay(recorded)
         return ask_about_other_scopes(self) or self._begin()
@@ -66,6 +67,11 @@ class AnnouncedCall(AnnouncedStep):
     def _is_still_true(self, recorded: StepEntry) -> bool:
         has_same_code = self.current.restart_since(recorded) in UNCHANGED or recorded.intent.code == self.intent.code
         return has_same_code and self.intent.has_inputs_of(recorded.intent) and _has_value(recorded, self.intent)
+
+    def _has_raised(self) -> bool:
+        """Whether the latest try of this very call has raised. What has allowed that try also covers the next."""
+        latest = self.current.tool(self.intent.key)
+        return latest is not None and latest.state == "raised" and self.intent.has_inputs_of(latest.intent)
 
     def _is_same_error(self, recorded: StepEntry) -> bool:
         return recorded.state == "raised" and self._is_still_true(recorded)
@@ -168,10 +174,13 @@ class AnnouncedCall(AnnouncedStep):
         rejected = self.current.scope.progress.rejected.get(self.intent.digest)
         if rejected is not None:
             return self._follow_vote(self.step.state.steps.entries[rejected])
-        left_out = self.current.left_out()
+        left_out = self._left_out()
         if left_out or self.intent.needs_vote:
             return self._put_to_vote(left_out)
         return self._run(self._call_key())
+
+    def _left_out(self) -> list[StepEntry]:
+        return [entry for entry in self.current.left_out() if entry.key != self.intent.key]
 
     def _call_key(self) -> str:
         """The retry of a call that has raised is the same call, so it keeps its idempotency key."""
@@ -231,7 +240,7 @@ class AnnouncedCall(AnnouncedStep):
             outcome = StepOutcome("rejected", error=rejection_text(proposal))
             return self.record("rejected", request=proposal.id, outcome=outcome)
         assert proposal.call is not None
-        left_out = self.current.left_out() if proposal.call.done_before else []
+        left_out = self._left_out() if proposal.call.done_before else []
         supersedes = tuple(entry.id for entry in left_out)
         return self._run(self._call_key(), request=proposal.id, approved_by=approvers(proposal), supersedes=supersedes)
 
