@@ -84,7 +84,8 @@ def execute(
     task: Task, code: bytes, upstream: Mapping[str, AttemptOutcome], say: Say, world: Services
 ) -> AttemptOutcome:
     """Run one attempt. `upstream` has the outcomes of the inputs that were made in the pool."""
-    if not all(outcome.ok for outcome in upstream.values()):
+    if missing := {name for name, outcome in upstream.items() if not outcome.ok}:
+        _report_lost_inputs(task, missing, say)
         return NOTHING
     cell = Cell(task, say) if task.in_notebook else NoCell()
     if world.threads is not None:
@@ -185,6 +186,12 @@ def execute(
         failure = replace(failure_of(error), output=cell.kept(world.keep))
         say(ms.Failed(time.time(), task.node, task.fence, seconds(), failure, world.worker))
         return NOTHING
+
+
+def _report_lost_inputs(task: Task, missing: set[str], say: Say) -> None:
+    """The lab takes back what is chained to a failed attempt, but not what was submitted with its earlier result."""
+    if any(given.up in missing and given.kept is not None for given in task.inputs):
+        say(ms.Lost(time.time(), task.node, task.fence, "an input was lost, and the pool could not make it again"))
 
 
 def _is_withdrawn(error: BaseException, world: Services) -> bool:

@@ -89,6 +89,28 @@ def test_an_error_for_another_customer_does_not_hide_the_first_ones_action(lab, 
     assert lines(book) == ["Ann", "Bob"]
 
 
+@pytest.mark.parametrize("by", ["retry", "fork"])
+def test_an_action_inside_a_tool_that_raises_is_not_repeated(lab, book, model, by):
+    @hx.tool
+    def order(book, text):
+        pay(book, 10)
+        if is_first(book):
+            raise ValueError("no confirmation")
+
+    @hx.node
+    def work(book, url):
+        order(book, url and chat(url, "plan"))
+
+    run = start(lab, work, book=book, url=model.url if by == "retry" else "")
+    error_of(run)
+    if by == "retry":
+        run.retry()
+    else:
+        run = run.fork()
+    result(run)
+    assert lines(book) == ["10"]
+
+
 def one(amounts, book):
     return pay(book, amounts)
 

@@ -10,6 +10,7 @@ import sys
 import threading
 from collections.abc import Generator, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -83,9 +84,17 @@ def test_an_input_that_cannot_be_read_is_named() -> None:
 
 def test_an_attempt_whose_upstream_has_no_value_ends_without_a_word() -> None:
     said: list[Any] = []
-    task: Any = None
+    task: Any = SimpleNamespace(inputs=[Input("a", "up", 1, None)])
     assert execute(task, b"", {"up": NOTHING, "other": AttemptOutcome(True)}, said.append, WORLD) == NOTHING
     assert said == []
+
+
+def test_an_attempt_is_lost_if_the_pool_cannot_make_an_accepted_input_again() -> None:
+    said: list[Any] = []
+    accepted = values.kept("json", b"1")._replace(where="pool")
+    task: Any = SimpleNamespace(node="down", fence=1, inputs=[Input("a", "up", 1, accepted)])
+    assert execute(task, b"", {"up": NOTHING}, said.append, WORLD) == NOTHING
+    assert [type(message) for message in said] == [ms.Lost]
 
 
 WORLD = Services("w0", lambda sha: b"", None, lambda *_: None, lambda work: None)

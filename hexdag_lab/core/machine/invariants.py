@@ -76,6 +76,9 @@ def _money(state: RunState) -> Iterator[str]:
         yield "the run holds another sum than its accounts and its studies"
     if sum(each.reserved for each in accounts.values()) != sum(each.amount or 0 for each in ledger.open.values()):
         yield "money is reserved for a call that is not under way"
+    ended = filter(None, map(ledger.entries.get, ledger.open))
+    if any(entry.lost is None and not entry.source.agent for entry in ended):
+        yield "a call that has ended is reserved again"
     if ledger.totals.cost != sum(entry.receipt.cost or 0 for entry in ledger.entries.values()):
         yield "the calls of the run have cost another sum than their receipts"
 
@@ -109,9 +112,9 @@ def _waits(state: RunState) -> Iterator[str]:
             yield f"{entry.intent} is listed as waiting for {request}, and is {entry.state}"
         if entry.node not in state.nodes or state.nodes[entry.node].state in SETTLED:
             yield f"{entry.node} has ended, but waits for {request}"
-    for id_ in state.open:
-        if state.proposals[id_].call is not None and id_ not in steps.waits.values():
-            yield f"{id_} is open, but no call waits for it"
+    requests = {entry.request for entry in steps.entries.values()}
+    for id_ in sorted(requests.intersection(state.open).difference(steps.waits.values())):
+        yield f"{id_} is open, but no call waits for it"
     for name in sorted(steps.parked | steps.given_up):
         rec = state.nodes[name]
         if rec.state is not NodeState.SUSPENDED or rec.submitted != (name in steps.parked):

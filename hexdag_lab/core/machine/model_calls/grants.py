@@ -134,6 +134,9 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
     grants = list[CallGrant]()
     reservations = list[CallReservation]()
     for intent in report.intents:
+        if (late := _grant_for_booked(state, intent)) is not None:
+            grants.append(late)
+            continue
         reservation = _reservation_for(state, intent, source, step.at)
         known = state.ledger.open.get(intent.id)
         if known is not None and _is_repeat(known, reservation):
@@ -153,6 +156,18 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
     if reservations or routes:
         step.emit(ev.CallsReserved, reservations=tuple(reservations), routes=routes)
     return grants
+
+
+def _grant_for_booked(state: RunState, intent: CallIntent) -> CallGrant | None:
+    """A late copy of a report must not reserve a call that is charged already: nothing would release that."""
+    entry = state.ledger.entries.get(intent.id)
+    if entry is None or intent.agent:
+        return None
+    if entry.lost is None:
+        return CallGrant("wait")  # it has ended, and nobody reads this
+    if intent.is_fresh and entry.lost.replays:
+        return CallGrant("refuse", why="its attempt was replaced")
+    return _grant_for(state, entry.lost)
 
 
 def _is_repeat(known: CallReservation, new: CallReservation) -> bool:

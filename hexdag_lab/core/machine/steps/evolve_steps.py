@@ -201,6 +201,8 @@ def _node_unparked(state: RunState, e: ev.NodeUnparked) -> RunState:
     rec = state.nodes[e.node]
     if rec.submitted:
         return state._replace(nodes=state.nodes.set(e.node, rec._replace(state=NodeState.RUNNING)))
+    if state.dag.nodes[e.node].each is None:  # it may have waited as a map
+        rec = rec._replace(items=rec.items.reopened().uncounted())
     state = state._replace(nodes=state.nodes.set(e.node, rec._replace(state=NodeState.READY)))
     return recounted(state, with_downs(state.dag, [e.node]))
 

@@ -28,6 +28,8 @@ def actions_to_inherit(state: RunState, nodes: Container[str] | None = None) -> 
 
 def _inherited(state: RunState, entry: StepEntry, seq: int) -> StepEntry:
     outcome = entry.outcome or STILL_RUNNING
+    if outcome.state == "raised":  # it runs again, and the actions inside it are replayed
+        outcome = replace(outcome, value=None)
     # The other run counts from 0, and has to know of the clean-ups since.
     cleanups = entry.stamp.cleanups - state.steps.of_node(entry.node).stamp.cleanups
     return replace(

@@ -109,7 +109,9 @@ class ScopePass(NamedTuple):
     def action(self, key: str) -> StepEntry | None:
         """Return the latest call with this key that may have acted, if it counts."""
         entry = self.state.steps.last_action(self.scope.tools.get(key, ""))
-        return entry if entry is not None and self.counts(entry) else None
+        if entry is None or RULES[self.restart_since(entry)].actions == "none":
+            return None
+        return entry
 
     def request(self, key: str) -> StepEntry | None:
         entry = self.state.steps.entries.get(self.scope.requests.get(key, ""))

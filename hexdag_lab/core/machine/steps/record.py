@@ -182,9 +182,16 @@ class StepRecord(NamedTuple):
 
         A repeat that raises has not undone the call that it repeats."""
         entry = self.entries.get(id_)
-        while entry is not None and not entry.may_have_acted:
+        while entry is not None and not (entry.may_have_acted or self._has_acted_inside(entry)):
             entry = self.entries.get(entry.previous)
         return entry
+
+    def _has_acted_inside(self, entry: StepEntry) -> bool:
+        """Whether a tool has raised after it has called another action."""
+        if entry.state != "raised" or not entry.call:
+            return False
+        inside = self.scope(entry.node, f"{entry.intent.place.scope}/{entry.call}")
+        return any(map(self.last_action, inside.tools.values()))
 
     def waiting_in(self, node: str) -> list[StepEntry]:
         """Return the steps of a node that wait for people, the oldest first."""

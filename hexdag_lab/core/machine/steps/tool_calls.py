@@ -78,12 +78,15 @@ class AnnouncedCall(AnnouncedStep):
 
     def _waits_for_earlier_action(self) -> bool:
         """A stop lets an action finish, and its outcome may decide this call."""
-        if not self.current.scope.expected or self.step.at >= self.current.scope.began + FINISH_SECONDS:
+        if not self.current.scope.expected:
             return False
         steps = self.step.state.steps
         running = (steps.entries[id_] for id_, node in steps.running.items() if node == self.node)
         in_scope = (entry for entry in running if entry.intent.place.scope == self.intent.place.scope)
-        return any(not self.current.owns(entry) for entry in in_scope)
+        earlier = (entry for entry in in_scope if not self.current.owns(entry))
+        # A pass has no time of its own until its first step is journaled, which may be this one.
+        began = max(self.step.state.nodes[self.node].began, steps.scope(self.node, self.intent.place.scope).began)
+        return any(self.step.at < max(began, entry.at) + FINISH_SECONDS for entry in earlier)
 
     def _standing_request(self) -> StepEntry | None:
         asked = self.current.request(self.intent.key)
