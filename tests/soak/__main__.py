@@ -6,6 +6,7 @@ Five runs live at any time, on the lab's own Dask cluster with two workers, with
 agents propose, vote, retry, revert and set results; two dashboards with a browser each and a notebook watch. A fault
 comes every few seconds, from the seed. What was acknowledged, executed and returned is noted apart from the journal,
 and compared with it. Ends with 1 if there are findings. Needs Debian's chromium; connections drop only for root.
+In each run, the items of one map call tools, and wait in place for votes and answers.
 """
 
 from __future__ import annotations
@@ -132,6 +133,7 @@ def soak(options: argparse.Namespace, folder: Path) -> tuple[list[str], str]:
         print("left out:", text, file=sys.stderr)
     print(", ".join(f"{count} {kind}" for kind, count in faults.struck.most_common()))
     print(", ".join(f"{name} {by:.2f}x" for name, by in growth.items()))
+    print(f"{checked.count['actions']} actions of tools")
     figures = [checked.count[kind] for kind in ("results", "changes", "decisions")]
     cells = [
         options.store,

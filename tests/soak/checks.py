@@ -18,6 +18,7 @@ import hexdag_lab as hx
 from hexdag_lab.lab.tools.storage_admin import audit
 from hexdag_lab.testing.audit import broken_holds
 
+from .desk import DESK, read_book, wrong_actions
 from .people import Acknowledged
 from .stage import MARK
 from .work import AT_ONCE, BY_HAND, ITEMS, MAP, Witness
@@ -43,6 +44,7 @@ class Checked:
         events, found = run.events(), Witness(witness)
         told = [*_lost(events, known), *_results(run, events, found), *_unexplained(run, events, found)]
         told += _items(run, events, witness)
+        told += wrong_actions(run, witness)
         told += broken_holds(events)
         told += [f"the audit: {finding}" for finding in audit(self._store, run.id).findings]
         for text in told:
@@ -53,6 +55,7 @@ class Checked:
         self.count["executions"] += sum(map(len, found.made.values()))
         self.count["results"] += kinds["NodeSucceeded"]
         self.count["decisions"] += len(set(known))
+        self.count["actions"] += sum(line.startswith(("greet", "refund")) for line in read_book(witness))
         self.count["holds"] += kinds["HoldBegan"]
         self.count["changes"] += kinds["ProposalApplied"]
 
@@ -61,10 +64,10 @@ def _results(run: hx.Run, events: Iterable[Any], found: Witness) -> Iterator[str
     """Each result is one that an execution has made, counts once, and is the one that others were given."""
     for name, value in run.results().items():
         token = str(value).partition("|")[0]
-        if name != MAP and token not in found.tokens(name) and not token.startswith(BY_HAND):
+        if name not in (MAP, DESK) and token not in found.tokens(name) and not token.startswith(BY_HAND):
             yield f"{name} has the result {token!r}, which none of its executions has made"
     for name, tokens in found.given.items():
-        if name == MAP:
+        if name in (MAP, DESK):
             continue
         if made_up := {t for t in tokens - found.tokens(name) if not t.startswith(BY_HAND)}:
             yield f"others were given {made_up} as the result of {name}, which never had it"

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import hexdag_lab as hx
 
+from . import desk
 from .work import BY_HAND, node, pipeline
 
 T = TypeVar("T")
@@ -96,7 +97,7 @@ class Team(threading.Thread):
         while time.monotonic() < until and run.seq < LONG and not self.stop.is_set():
             known |= self.log.tried(next(acts)) or set()
             self.stop.wait(self.draw.expovariate(1 / PAUSE))
-        self._insist(lambda: self._settled(run))
+        self._insist(lambda: self._settled(run, witness))
         self._insist(lambda: self._checked(run, witness, known))
 
     def _begun(self, dag: hx.Dag, policy: Any) -> hx.Run:
@@ -104,11 +105,14 @@ class Team(threading.Thread):
             return self.lab.attach(self.run_id)
         return self.lab.start(dag, run_id=self.run_id, policy=policy)
 
-    def _settled(self, run: hx.Run) -> bool:
+    def _settled(self, run: hx.Run, witness: Path) -> bool:
         """Decide what is open, let the run rest, and finish it."""
         for p in run.proposals.values():
-            if p.state == "OPEN":
+            if p.state == "OPEN" and p.kind == "tool_call":
+                self.log.tried(lambda p=p: _voted(p, PEOPLE[0], "approve", witness))
+            elif p.state == "OPEN":
                 self.log.tried(lambda p=p: p.withdraw(p.by))
+        self._answers(run, witness)
         with suppress(hx.RunFailed):
             run.wait(5)  # not longer: agents may still propose something, which has to be withdrawn as well
         run.finish()
@@ -132,7 +136,7 @@ class Team(threading.Thread):
     # -- what people do
 
     def _acts(self, run: hx.Run, witness: Path) -> Iterator[Callable[[], set[Acknowledged]]]:
-        kinds = [self._adds] * 4 + [self._decides] * 8 + [self._retries] * 3
+        kinds = [self._adds] * 4 + [self._decides] * 8 + [self._retries, self._answers] * 3
         kinds += [self._reruns, self._sets, self._reverts, self._removes, self._refreshes, self._tunes]
         while True:
             kind = self.draw.choice(kinds)
@@ -158,14 +162,20 @@ class Team(threading.Thread):
             change = change.add_node(node(witness, f"more_{new}_{k}", self.draw, *ups))
         return self._noted(run.propose(change, by=self._person(), reason="more of the same"))
 
-    def _decides(self, run: hx.Run, _: Path) -> set[Acknowledged]:
+    def _decides(self, run: hx.Run, witness: Path) -> set[Acknowledged]:
         found = set[Acknowledged]()
         for p in run.proposals.values():
             if p.state == "OPEN":
                 by, choice = self._person(), self.draw.choice(("approve", "approve", "approve", "reject"))
-                if self.log.tried(lambda p=p, by=by, choice=choice: _voted(p, by, choice)):
+                if self.log.tried(lambda p=p, by=by, choice=choice: _voted(p, by, choice, witness)):
                     found |= {Acknowledged("vote", p.id, by, choice), *self._noted(p)}
         return found
+
+    def _answers(self, run: hx.Run, witness: Path) -> set[Acknowledged]:
+        for question in run.questions.values():
+            if question.state == "OPEN":
+                self.log.tried(lambda question=question: desk.answer(witness, question, self._person(), self.draw))
+        return set()
 
     def _retries(self, run: hx.Run, _: Path) -> set[Acknowledged]:
         failed = [name for name, found in run.nodes.items() if found.state == "FAILED"]
@@ -198,8 +208,9 @@ class Team(threading.Thread):
         return self._noted(run.set_params(self.draw.choice(names), params, by=self._person())) if names else set()
 
 
-def _voted(p: hx.ProposalHandle, by: str, choice: str) -> bool:
+def _voted(p: hx.ProposalHandle, by: str, choice: str, witness: Path) -> bool:
     """Vote; whether the ballot counts, and does not only wait until somebody leads the lab."""
+    desk.note_vote(witness, p, choice)
     said = p.vote(by, choice, seen=p.effect_digest)
     return said is None or not said.waits
 

@@ -11,6 +11,8 @@ from typing import Any, NamedTuple
 
 import hexdag_lab as hx
 
+from .desk import desk
+
 BY_HAND = "by hand"  #: how a value begins that a person has set
 MAP, ITEMS, AT_ONCE = "papers", 200, 4  #: the map of each run: its name, its items, and how many run at once
 
@@ -60,9 +62,9 @@ def node(witness: Path, name: str, draw: Random, *ups: str) -> hx.NodeSpec:
 
 
 def pipeline(witness: Path, draw: Random, width: int = 24, layers: int = 8) -> hx.Dag:
-    """Layers of nodes, each after two of the layer before, and a map."""
+    """Layers of nodes, each after two of the layer before, and two maps."""
     params = {"item": list(range(ITEMS)), "witness": str(witness)}
-    nodes = [hx.NodeSpec(MAP, read, params=params, each="item", concurrency=AT_ONCE)]
+    nodes = [hx.NodeSpec(MAP, read, params=params, each="item", concurrency=AT_ONCE), desk(witness)]
     for layer in range(layers):
         for k in range(width):
             ups = {f"n{layer - 1}_{(k + more) % width}" for more in (0, 1)} if layer else ()
