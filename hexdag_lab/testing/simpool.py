@@ -64,6 +64,7 @@ class Attempt:
         self.inputs: list[list[Any]] | None = None
         self.sha, self.forgotten, self.recalled = "", False, False
         self.steps, self.passed = 0, -1  # with safe points: completed steps, and the last safe point it has passed
+        self.saved = task.saved
         self.map: SimMap | None = None
 
     @property
@@ -265,7 +266,7 @@ class SimPool:
             self._finish(attempt, run, 1.0)
             return
         attempt.steps += 1
-        saved = self._keep({**self._note(attempt), "steps": attempt.steps}, "inline")
+        saved = attempt.saved = self._keep({**self._note(attempt), "steps": attempt.steps}, "inline")
         self._ask(attempt, run, attempt.passed + 1, saved)
 
     def _run_items(self, attempt: Attempt, run: int, allowed: int) -> None:
@@ -376,13 +377,16 @@ class SimPool:
                 self._lose(attempt, f"worker {dead.name} died")
             elif attempt.state == "running" or (attempt.state == "done" and not attempt.forgotten):
                 attempt.state = "waiting"
+        self._lose_those_without_input()
+        self.home.tell(self.offer())
+        self.home.later(rng.uniform(0.5, 8), lambda: self._replace_worker(dead.has))
+        self.look()
+
+    def _lose_those_without_input(self) -> None:
         for attempt in list(self.attempts.values()):
             wanted = [given for given in attempt.task.inputs if given.up and _in_pool(given)]
             if attempt.state == "waiting" and any(self._gone(given.up, given.fence) for given in wanted):
                 self._lose(attempt, "an input was lost")
-        self.home.tell(self.offer())
-        self.home.later(rng.uniform(0.5, 8), lambda: self._replace_worker(dead.has))
-        self.look()
 
     def _replace_worker(self, has: frozenset[str]) -> None:
         if not self.closed:

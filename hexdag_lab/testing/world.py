@@ -44,7 +44,7 @@ from . import crowd, study_actors
 from .actors import Actors
 from .audit import audit, differences
 from .confined_pool import ConfinedPool
-from .desk.people import TOOL_POLICIES, DeskPeople
+from .desk.people import POLICY, TOOL_POLICIES, DeskPeople
 from .desk.pool import DeskPool, SimDesk
 from .outcome import START, SeenTransitions, SimulatedRun, WorldBroken, in_words
 from .simmap import audit_items, with_maps
@@ -126,7 +126,7 @@ class World:
     ) -> None:
         self.seed, self.rng, self.now = seed, Random(seed), START
         self.more = Random(f"{seed}/more")
-        self.busy = maps or seed % 5 == 3  # it also has a budget, delayed proposals, and replies to proposals
+        self.busy = maps or tools or seed % 5 == 3  # it also has a budget, delayed proposals, and replies to them
         rng = self.rng
         self.apply = partial(decide.apply, sign=_signed) if apply is decide.apply else apply
         self.effects_first, self.judged, self.moves = effects_first, judged, moves
@@ -142,6 +142,8 @@ class World:
         self.dag = crowd.graph(rng, rng.randrange(3, 6 if tools else 14)) if dag is None else dag
         if maps:
             self.dag = with_maps(self.dag, Random(f"{seed}/maps"))
+        if tools and policy is None:
+            policy = POLICY
         self.policy = named(
             crowd.policy(rng) if policy is None else policy, lambda own: f"sim {type(own).__qualname__}"
         )

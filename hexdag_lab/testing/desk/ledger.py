@@ -15,13 +15,20 @@ Scope = tuple[str, int | None]  #: a node, and its item
 
 
 class SimAction(NamedTuple):
-    """A call of a tool. `number` counts equal ones in a pass. The `customer` is no argument: it is in the inputs."""
+    """A call of a tool.
+
+    Attributes:
+        number: Counts equal ones in a pass.
+        customer: It is no argument, but comes with the inputs.
+        reruns: How often a person has had the node run again with its actions.
+    """
 
     scope: Scope
     tool: str
     arguments: str
     number: int
     customer: str
+    reruns: int
 
     @property
     def key(self) -> str:
@@ -61,6 +68,7 @@ class DeskLedger:
 
     def __init__(self) -> None:
         self.passes = 0
+        self.reruns = defaultdict[str, int](int)
         self.actions: dict[str, SimAction] = {}
         self.drafts: dict[str, str] = {}
         self.openers: dict[str | int, str] = {}
@@ -85,7 +93,8 @@ class DeskLedger:
     def check_on_record(self, action: SimAction, reached: Collection[str], pass_: int) -> None:
         """A new action may be an earlier one in other words."""
         for earlier, done_in in self._done[action.scope].items():
-            if self._reviewed[action.scope] < done_in < pass_ and earlier.key not in reached:
+            is_left_out = earlier.reruns == action.reruns and earlier.key not in reached
+            if is_left_out and self._reviewed[action.scope] < done_in < pass_:
                 raise Broken(f"{action} runs in place of {earlier.key} without a person")
 
     def book(self, action: SimAction, call: str, pass_: int, *, is_idempotent: bool) -> None:

@@ -18,12 +18,14 @@ from ...core.machine.proposals.other_results import rerun_from_scratch, run_agai
 from ...core.runs.question import RUN_AGAIN, WAS_DONE
 from ...core.votes.ballot import Choice
 from ...core.votes.policies.earned_trust import EarnedTrust
+from ...core.votes.policies.people import OwnerDecides
 from ...core.votes.policies.weights import Majority
 from ...core.votes.policy import Deadline
 from ..actors import Home
 from ..crowd import CHOICES, OWNER
 from .ledger import DeskLedger
 
+POLICY = OwnerDecides() & Deadline(10, "accept")  #: most changes pass, so that nodes often start again
 TOOL_POLICIES = (None, None, Majority() & Deadline(30, "accept"), EarnedTrust())
 PEOPLE = (OWNER, "dan")
 REVIEWERS = ("bea", "cal", "lia")
@@ -34,6 +36,7 @@ KILLS = 4  #: of workers
 class DeskPeople:
     def __init__(self, home: Home, ledger: DeskLedger) -> None:
         self._home, self._ledger, self._rng = home, ledger, Random(f"{home.seed}/desk")
+        self._action_reruns: dict[str | None, str] = {}  # the node, by the id of the proposal
 
     def begin(self) -> None:
         home = self._home
@@ -47,13 +50,16 @@ class DeskPeople:
         if not state.nodes:
             return
         name = rng.choice(sorted(state.nodes))
-        match rng.choice(("edit", "edit", "rerun", "rerun below", "retry")):
+        match rng.choice(("edit", "edit", "rerun", "rerun below", "rerun actions", "retry", "retry")):
             case "edit":
                 spec = state.dag.nodes[name]
                 edited = spec.but(code=replace(spec.code, digest=rng.randbytes(len(spec.code.digest))))
                 change = Changeset.on(state.dag).replace_node(name, edited, running="restart", finished="rerun")
             case "rerun":
                 change = rerun_from_scratch(state, name)
+            case "rerun actions":
+                change = rerun_from_scratch(state, name, actions=True)
+                self._action_reruns[id_] = name
             case "rerun below":
                 change = run_again(state, [name], finished=True)
             case _:
@@ -61,11 +67,13 @@ class DeskPeople:
         self._home.ask(lambda: ms.Propose(self._home.now, id_, change, OWNER, "once more"))
 
     def look(self, events: Iterable[ev.AnyEvent]) -> None:
-        """Find the new requests among some events."""
+        """Find the new requests among some events, and the reruns that have begun."""
         numbers: dict[str, int] = {}
         for event in events:
             if isinstance(event, ev.QuestionAsked):
                 numbers[event.question] = event.seq
+            elif isinstance(event, ev.VersionCommitted) and event.proposal in self._action_reruns:
+                self._ledger.reruns[self._action_reruns[event.proposal]] += 1
             elif isinstance(event, ev.StepReached) and event.state == "waiting":
                 request = numbers.get(event.request, event.request)
                 if request not in self._ledger.openers:

@@ -14,7 +14,7 @@ from ...core.runs.steps import StepPlace
 from ..simpool import Attempt, PoolHome, SimPool
 from .ledger import DeskLedger
 from .program import PassFailed, Program, SimPass, lines_of
-from .reporter import SimReporter
+from .reporter import SimEnd, SimReporter
 
 ACTING_ITEMS = 4  #: of a map; the others take no steps
 CUSTOMERS = ("Ann", "Bob")
@@ -41,10 +41,8 @@ class DeskPool(SimPool):
 
     def _start(self, attempt: Attempt, worker: str) -> None:
         super()._start(attempt, worker)
-        if attempt.task.fence > 0 and self.home.rng.random() < 0.9:
+        if attempt.task.fence > 0:  # it takes the same way as the steps, which do not overtake it
             self.home.tell(ms.Started(self.home.now, *attempt.key, worker, attempt.run - 1))
-        elif attempt.task.fence > 0:  # no step is granted before it, so it may be late, but not lost
-            self.home.post(ms.Started(self.home.now, *attempt.key, worker, attempt.run - 1))
 
     def _finish(self, attempt: Attempt, run: int, seconds: float) -> None:
         takes_steps = attempt.map is None and attempt.task.failure is None and attempt.task.label != "ask"
@@ -57,12 +55,14 @@ class DeskPool(SimPool):
         self._take_steps(attempt, run, programs, partial(super()._run_items, attempt, run, allowed))
 
     def _take_steps(self, attempt: Attempt, run: int, programs: list[Program], then: Callable[[], None]) -> None:
-        def end(message: ms.Message | None) -> None:
-            if message is None:
+        def end(how: SimEnd) -> None:
+            if how == "returned":
                 then()
                 return
             attempt.state = "ended"
-            self.home.post(message)
+            if how != "stopped":
+                self.home.post(how)
+            self._lose_those_without_input()
             self.look()
 
         if not programs or (attempt.state, attempt.run) != ("running", run):

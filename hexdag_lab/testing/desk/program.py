@@ -18,10 +18,23 @@ from ...core.runs.value import Kept
 from ..crowd import ANSWERS
 from .ledger import DeskLedger, SimAction
 
-PRICE = Fraction(1, 2)  #: dollars for a model call
+PRICE = Fraction(3)  #: dollars for a model call
 NEEDS_VOTE = ("refund", "rebook")
 IDEMPOTENT = ("reserve", "rebook")
-LINES = ("model", "model", "look_up", "question", "pay", "pay", "refund", "refund", "reserve", "rebook")
+LINES = (
+    "model",
+    "model",
+    "dated model",
+    "look_up",
+    "question",
+    "question",
+    "pay",
+    "pay",
+    "refund",
+    "refund",
+    "reserve",
+    "rebook",
+)
 
 Report = CallIntent | CallReceipt | StepIntent | StepEnd | StepPlace
 Program = Generator[Report | float, Any, None]
@@ -65,12 +78,15 @@ class SimPass:
 
     def run(self, lines: list[Line]) -> Program:
         counts = Counter[tuple[str, str]]()
+        scope, reruns = (self._node, self._place.item), self._ledger.reruns[self._node]
         for name, argument in lines:
             arguments = json.dumps({"text": argument or self._drafts[-1]})
             counts[name, arguments] += 1
-            call = SimAction((self._node, self._place.item), name, arguments, counts[name, arguments], self._customer)
+            call = SimAction(scope, name, arguments, counts[name, arguments], self._customer, reruns)
             if name == "model":
                 yield from self._call_model(f"{self._place.scope}/{call.key}")
+            elif name == "dated model":  # it has a clock in its prompt
+                yield from self._call_model(f"{self._number}/{call.key}")
             elif name == "question":
                 yield from self._ask()
             elif name == "look_up":

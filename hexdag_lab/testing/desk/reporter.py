@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
+from typing import Literal, TypeVar
 
 from ...core.machine import effects as ef
 from ...core.machine import messages as ms
@@ -16,6 +16,7 @@ from ..simpool import Attempt, PoolHome
 from .program import PassFailed, Program, Report
 
 T = TypeVar("T")
+SimEnd = ms.Failed | ms.Suspended | Literal["returned", "stopped"]
 
 LOSS = 0.04  #: the share of reports and answers that are lost
 RETRY_INTERVAL = 3.0  #: seconds
@@ -24,10 +25,10 @@ MAX_AFTERLIFE = 90.0  #: seconds that a worker goes on after the pool has given 
 
 
 class SimReporter:
-    """`on_end` gets the message with which the attempt ends; None if all passes have returned."""
+    """`on_end` is told how the attempt ends, unless the pool has given it up."""
 
     def __init__(
-        self, home: PoolHome, attempt: Attempt, numbers: Iterator[int], on_end: Callable[[ms.Message | None], None]
+        self, home: PoolHome, attempt: Attempt, numbers: Iterator[int], on_end: Callable[[SimEnd], None]
     ) -> None:
         self._home, self._attempt, self._numbers, self._on_end = home, attempt, numbers, on_end
         self._run, self._worker = attempt.run, attempt.worker
@@ -60,16 +61,16 @@ class SimReporter:
             self._dies_at = self._home.now + self._home.rng.choice((0, MAX_AFTERLIFE))
         return self._dies_at is None or self._home.now < self._dies_at
 
-    def _end(self, message: ms.Message | None) -> None:
+    def _end(self, end: SimEnd) -> None:
         self._dies_at = self._home.now
         if self._is_wanted:
-            self._on_end(message)
+            self._on_end(end)
 
     def _fail(self, why: str) -> None:
         self._end(ms.Failed(self._home.now, *self._attempt.key, 1.0, Failure("ValueError", why), self._worker))
 
     def _suspended(self) -> ms.Suspended:
-        return ms.Suspended(self._home.now, *self._attempt.key, 1.0, "")
+        return ms.Suspended(self._home.now, *self._attempt.key, 1.0, "", self._attempt.saved)
 
     # -- the passes
 
@@ -83,7 +84,7 @@ class SimReporter:
         except StopIteration:
             self._running -= 1
             if not self._running:
-                self._end(None)
+                self._end("returned")
         else:
             if isinstance(wanted, float):
                 self._home.later(wanted, partial(self._go_on, program))
@@ -120,7 +121,7 @@ class SimReporter:
             case "refuse":
                 self._fail(grant.why)
             case "stop":
-                self._end(ms.Lost(self._home.now, *self._attempt.key, grant.why))
+                self._end("stopped")
             case _:
                 self._advance(program, grant)
 
