@@ -196,3 +196,34 @@ def test_the_launcher_has_a_tile_that_opens_the_only_lab(start: Start, home: Pat
     side_bar(page).get_by_role("button", name="Dashboard").wait_for(timeout=60_000)
     page.locator(".jp-LauncherCard", has_text="hexdag-lab dashboard").click()
     page.frame_locator("iframe").get_by_text("1 decision waits").wait_for(timeout=60_000)
+
+
+REFUNDS = """
+import hexdag_lab as hx
+
+@hx.tool(approve=True)
+def refund(order):
+    return order
+
+@hx.node(each="orders")
+def solve(order):
+    return refund(order)
+
+if __name__ == "__main__":
+    with hx.Lab(workers=1) as lab:
+        run = lab.start(hx.Dag.of(solve), {"orders": [1, 2]})
+        results = run.wait(150)
+        print("ended", results["solve"], [p.ballots[0].in_bulk for p in run.state.proposals.values()], flush=True)
+"""
+
+
+@pytest.mark.slow
+def test_calls_of_a_tool_share_a_card_in_the_side_bar(
+    start: Start, home: Path, jupyterlab: Any, tmp_path: Path
+) -> None:
+    (tmp_path / "refunds.py").write_text(REFUNDS)
+    lab = start(sys.executable, "refunds.py", **JupyterLab.variables(home))
+    side = side_bar(jupyterlab())
+    side.get_by_label("Select all 2 shown").check(timeout=120_000)
+    side.get_by_role("button", name="Approve 2 selected").click()
+    assert "ended [1, 2] [True, True]" in lab.line("ended", 60)

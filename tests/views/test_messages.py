@@ -28,6 +28,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
         screen = Screen(lab, run=run.id, page="Run")
         try:
             until(lambda: screen.graph and run.nodes["held"].state == "RUNNING")
+            screen.go(conversation=["", None])
             for pane in PANES:
                 screen.go(pane=pane, node="fit", tab="Code", group=["fit", "held"])
                 until(lambda pane=pane: screen.parts.get("pane", {}).get("name") == pane)

@@ -34,7 +34,7 @@ from .items import progress_line
 from .tool_calls import is_about_call, is_person
 
 MOST_ROWS, MOST_EVENTS, MOST_LINES = 500, 300, 500  #: rows of a table, events of the history, lines of the log
-MAX_CALL_EVENTS = 30  #: of the events of the history, those about calls of tools; a search finds more
+MAX_CALL_EVENTS = 30  #: of the events of the history, those about calls of tools
 MOST_COLUMNS = 40  #: parameters, and metrics, in a table
 WORDS = {
     RunStatus.RUNNING: "Running", RunStatus.PAUSED: "Paused", RunStatus.SUCCEEDED: "Succeeded",
@@ -191,13 +191,12 @@ def history(
                for row in reversed(outcomes.unapplied(state)) if (p := state.proposals[row.id]).terminal]  # fmt: skip
     refused += [{**row._asdict(), "at": state.proposals[row.id].at} for row in outcomes.tool_votes(state)]
     told: list[dict[str, Any]] = []
-    room_for_calls = MAX_CALL_EVENTS if is_person(state, viewer) else 0  # they name arguments
+    room_for_calls = MAX_CALL_EVENTS if is_person(state, viewer) else 0  # a voter's reason may quote arguments
     for event in reversed(events):
         if state.tools.opened and is_about_call(state, event):
             if not room_for_calls:
                 continue
-            if not search:
-                room_for_calls -= 1
+            room_for_calls -= 1
         text = sentence(seen_by(event, viewer, state), proposals=state.proposals)
         if text and search.lower() in text.lower():
             told.append({"seq": event.seq, "at": event.at, "text": wording.clean(text, 300)})

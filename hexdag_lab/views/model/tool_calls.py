@@ -207,5 +207,5 @@ def is_about_call(state: RunState, event: ev.AnyEvent) -> bool:
         return not event.gave_up
     if isinstance(event, ev.StepReached | ev.NodeUnparked):
         return True
-    proposal = state.proposals.get(event.proposal) if event.proposal else None
+    proposal = state.proposals.get(event.proposal) if isinstance(event.proposal, str) else None
     return proposal is not None and proposal.call is not None

@@ -110,7 +110,7 @@ def conversation_of(view: RunView, viewer: str, id_: str, sent: Any) -> Conversa
         return None
     # By scope, because another item may have had this position. Inside a tool, that of its caller counts too.
     scopes = {proposal.call.scope, proposal.call.scope.partition("/")[0]}
-    steps = {step for scope in scopes for step in view.state.steps.scope(proposal.node, scope).progress.steps}
+    steps = {step for scope in scopes for step in view.state.steps.scope(proposal.call.node, scope).progress.steps}
     calls = view.seen_by(viewer).calls.where(lambda entry: entry.receipt.id in steps)
     asked = CallsAsked()
     if sent is not None:

@@ -15,7 +15,6 @@ import sys
 import time
 from collections import defaultdict
 from collections.abc import Mapping
-from functools import partial
 from typing import Any
 
 from tornado.http1connection import HTTP1Connection
@@ -23,6 +22,7 @@ from tornado.web import RequestHandler, stream_request_body
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.base.limits import MOST_BODY, MOST_REQUESTS, RateLimit
+from ...core.machine.state import RunState
 from ...core.votes.ballot import choice_of
 from ...lab import Lab
 from ...lab.proposal import ProposalHandle, Voted
@@ -35,6 +35,9 @@ from ..session.user_session import check_readable
 POLL_INTERVAL = 0.5  #: seconds between two checks for changes while a request waits
 TIMEOUT = 20.0  #: seconds after which a waiting request is answered without changes
 VIA = "token"
+
+#: By proposal, the card of a tool call and the state that it shows. A hundred may wait, and are looked at often.
+CallCards = dict[str, tuple[RunState, dict[str, Any]]]
 
 
 def routes(lab: Lab, tokens: Mapping[str, str]) -> list[Any]:
@@ -109,9 +112,10 @@ class _State(_JsonHandler):
         gives   `tag`, `agent`, `runs`, `inbox`, `expired`, `questions`"""
         after, give_up = self.get_query_argument("after", ""), time.monotonic() + TIMEOUT
         renewals = Renewals()
+        made: CallCards = {}
         while True:
             try:
-                state = await asyncio.to_thread(state_of, self.lab, self.agent, renewals)
+                state = await asyncio.to_thread(state_of, self.lab, self.agent, renewals, made=made)
             except StoreUnavailable as error:
                 return self.refuse(503, str(error), "try again once the store answers")
             except HexdagError as error:
@@ -142,9 +146,10 @@ class _Vote(_JsonHandler):
             fix = '{"proposal": "run-1/p1", "choice": "approve", "reason": "…", "seen": "…"}'
             return self.refuse(400, f"the ballot is not valid ({error})", fix)
         try:
-            self.tell(
-                **await asyncio.to_thread(self._renew if renew else partial(self._cast, in_bulk=in_bulk), **words)
-            )
+            if renew:
+                self.tell(**await asyncio.to_thread(self._renew, **words))
+            else:
+                self.tell(**await asyncio.to_thread(self._cast, in_bulk=in_bulk, **words))
         except StoreUnavailable as error:
             self.refuse(503, str(error), "vote again once the store answers")
         except (HexdagError, ValueError) as error:
@@ -190,8 +195,11 @@ class _Answer(_JsonHandler):
         return self.tell(state=state, **({"answer": str(notice)} if notice else {}))
 
 
-def state_of(lab: Lab, agent: str, renewals: Renewals | None = None) -> dict[str, Any]:
+def state_of(
+    lab: Lab, agent: str, renewals: Renewals | None = None, *, made: CallCards | None = None
+) -> dict[str, Any]:
     """All runs, the open proposals and questions, and the expired proposals that still fit, as an agent sees them."""
+    made = {} if made is None else made
     rows, waiting = lab.runs(), lab.inbox()
     renewable = (renewals or Renewals()).of_lab(lab, rows)
     renewals_shown = [{**expired(state, new, agent), "live": True} for state, new in renewable]
@@ -201,17 +209,22 @@ def state_of(lab: Lab, agent: str, renewals: Renewals | None = None) -> dict[str
     return {
         "agent": agent, "runs": [row._asdict() for row in rows],
         **({"expired": renewals_shown} if renewals_shown else {}),
-        "inbox": [card_of(proposal, agent) for proposal in waiting if isinstance(proposal, ProposalHandle)],
+        "inbox": [card_of(proposal, agent, made) for proposal in waiting if isinstance(proposal, ProposalHandle)],
         "questions": cards,
     }  # fmt: skip
 
 
-def card_of(proposal: ProposalHandle, agent: str) -> dict[str, Any]:
+def card_of(proposal: ProposalHandle, agent: str, made: CallCards) -> dict[str, Any]:
     """An open proposal as a card."""
     state = proposal.run_state
+    if proposal.id in made and made[proposal.id][0] is state:
+        return made[proposal.id][1]
     shown = shown_to(state, state.proposals[proposal.id], agent)
     card = {**decision(state, shown, time.time(), agent), "live": True}
-    return card if shown.call is None else {**card, "step": step_data(shown.call)}
+    if shown.call is not None:
+        card["step"] = step_data(shown.call)
+        made[proposal.id] = state, card
+    return card
 
 
 def tag_of(state: Mapping[str, Any]) -> str:

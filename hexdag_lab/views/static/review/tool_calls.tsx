@@ -159,7 +159,7 @@ function Buttons({ chosen, ticked, unfolded, acts }: Marks & { chosen: ToolCallR
       )}
       <input
         class="reason"
-        placeholder="reason for a no (the model reads it)"
+        placeholder="reason, for the model"
         aria-label="Reason"
         value={reason}
         onInput={(event) => setReason(event.currentTarget.value)}

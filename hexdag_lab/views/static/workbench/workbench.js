@@ -234,7 +234,7 @@ function pressed(event, root, bench) {
     return void next.scrollIntoView({ block: "nearest" });
   }
   const button = card.querySelector(`[data-act=${choice}]`), reason = card.querySelector("input.reason");
-  if (event.key === "a" && !scrolledThrough(card, root)) return;
+  if (event.key === "a" && (!scrolledThrough(card, root) || (event.repeat && card.matches(".tool-calls")))) return; // a held key would approve the next call too
   if (event.key === "a" || event.key === "Enter" || !reason) return void button?.click();
   reason.focus();
   reason.placeholder = choice === "reject" ? "reason (Enter rejects)" : "what should change? (Enter sends it)";
