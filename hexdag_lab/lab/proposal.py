@@ -42,6 +42,7 @@ from .pull.preview import reviewed_diff
 from .run_index import unknown_id
 from .source_change import stored_functions
 from .trial import TrialHandle
+from .trial_plans import plan_for_proposal
 from .waiting import awaited, needed, wait
 
 
@@ -200,7 +201,13 @@ class ProposalHandle(ProposalView):
         return self._connection.feed(self._run_id), self._id
 
     def try_out(
-        self, by: Agent | str | None = None, *, sample: bool = True, via: str = "notebook", seen: str = ""
+        self,
+        by: Agent | str | None = None,
+        *,
+        items: int | Iterable[Any] | None = None,
+        sample: bool = True,
+        via: str = "notebook",
+        seen: str = "",
     ) -> TrialHandle:
         """Run the proposed nodes once before the vote, on their real inputs. Read their code first.
 
@@ -209,6 +216,8 @@ class ProposalHandle(ProposalView):
 
         Args:
             by: A person whose vote would be enough. Defaults to the lab's owner.
+            items: Run its maps only on the first so many items, or on a list of positions or keys, and without
+                `sample`. Such results are not used later, but the answers of models are replayed.
             sample: Whether nodes with `@hx.node(sample=fn)` run on the reduced inputs that `fn` returns. Such results
                 are not used later.
             via: Where the request was made, for the audit.
@@ -223,7 +232,9 @@ class ProposalHandle(ProposalView):
             Refused: If the proposal has changed since `seen`, or cannot be tried.
         """
         who = name_of(by or self._connection.owner)
-        self._command(ms.TryOut(time.time(), self._id, who, via, seen or self.effect_digest or "", sample))
+        plan = None if items is None else plan_for_proposal(self.changeset, items)
+        seen = seen or self.effect_digest or ""
+        self._command(ms.TryOut(time.time(), self._id, who, via, seen, sample and plan is None, plan=plan))
         return TrialHandle(self._connection, self._run_id, self._id)
 
     def vote(

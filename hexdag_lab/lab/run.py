@@ -8,6 +8,7 @@ import time
 import warnings
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from fractions import Fraction
 from functools import partial
 from os import PathLike
@@ -17,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Self, Unpack
 from ..agents import Agent, name_of
 from ..core.base import screens
 from ..core.base.encoding import composed
-from ..core.base.errors import DagError, UnknownNode
+from ..core.base.errors import DagError, SchemaError, UnknownNode
 from ..core.base.safe_text import safe
 from ..core.base.wording import first_few
 from ..core.dag.cells import CELLS, has_regions
@@ -95,6 +96,8 @@ from .study.study import Study, studies_of
 from .study.terms import StudyRequest
 from .tools import disk
 from .tools.saved_votes import pending_approvals
+from .trial import TrialHandle, start_trial
+from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
 from .waiting import await_previews, awaited, people_only, wait
 
 if TYPE_CHECKING:
@@ -546,6 +549,49 @@ class Run:
             reason or "once more",
             in_reply_to=in_reply_to,
         )
+
+    def try_out(
+        self,
+        fn: NodeLike | str,
+        *,
+        items: int | Iterable[Any] | None = None,
+        from_step: int | None = None,
+        result: Any = AS_RECORDED,
+    ) -> TrialHandle:
+        """Run new code for a node once, on its real inputs. This makes no version, and changes no result.
+
+        It runs no action of an `hx.tool`. Its cost counts, and the answers of models are replayed if the code is
+        applied later.
+
+        Args:
+            fn: The function as it is now, or a node's name for the code that the run has.
+            items: Of a map, the first so many, or a list of positions or keys. Defaults to all.
+            from_step: Rewind one item, or a node without items, to this index in `steps`. The steps before it get
+                their recorded results, even under a new prompt, and the others are taken afresh.
+            result: Replaces the result of that step, if it is a call of an `hx.tool` or a question.
+
+        Returns:
+            The trial, which has only just started.
+
+        Raises:
+            UnknownNode: If no node has this function.
+            SchemaError: If there is no such item or step.
+            Refused: If the node's inputs are not ready, or the lab's owner does not own the run.
+
+        Example:
+            >>> run.try_out(solve, items=5).changed_items()
+        """
+        view, shipping = self.view, self._connection.shipping
+        if isinstance(fn, str):
+            change, nodes = Changeset.on(view.dag), [self._known(fn)]
+        else:
+            change, nodes = reloaded(view.dag, fn, rerun=True), nodes_of(view.dag, fn)
+        plan = plan_for_code(view, shipping.changeset(change), nodes, items)
+        if from_step is not None:
+            plan = replace(plan, rewind=rewind_of(view, plan, from_step, result, shipping.keep))
+        elif result is not AS_RECORDED:
+            raise SchemaError("result= replaces the result of one step; name it with from_step=")
+        return start_trial(self._connection, self.id, plan)
 
     def rewrite(
         self,

@@ -1,15 +1,21 @@
-"""`TrialHandle`: the results of a proposal's nodes when a person tried them before the vote."""
+"""`TrialHandle`: the results of nodes that a person has tried without changing the run."""
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ..core.base.errors import RunFailed
+from ..core.base.errors import RunFailed, SchemaError
 from ..core.base.safe_text import safe_line
+from ..core.dag.node import NodeRef, name_of
+from ..core.machine import messages as ms
 from ..core.machine.state import RunState
+from ..core.machine.trials.record import TrialPlan
 from ..core.runs.run import NodeState, Trial, Tried
-from ..runtime.publish.run_view import preview
+from ..runtime.publish.run_view import RunView, preview
+from ..runtime.publish.step_list import RecordedStep
+from ..runtime.publish.trial_reader import TrialReader
 from ..worker.results.preview import Preview
 from .connection.connection import Connection
 from .tracebacks import caused_by
@@ -72,6 +78,51 @@ class TrialHandle(Mapping[str, Any]):
             raise error if failure is None else caused_by(error, failure)
         return dict(self)
 
+    def changed_items(self, node: NodeRef | None = None, *, timeout: float | None = None) -> Any:
+        """Wait, and return a pandas DataFrame of the items that have ended otherwise than in the run.
+
+        It has `item`, `before` and `after`. An error stands as text, and `before` is None if the run had no result.
+
+        Args:
+            node: The map, if the trial has several.
+            timeout: The maximum number of seconds to wait.
+
+        Raises:
+            RunFailed: If the trial has ended before all its items have.
+            SchemaError: If the trial has no such map.
+        """
+        self._wait(timeout)
+        reader = self.reader
+        name = _one_of(reader.maps, node, "map")
+        tried, items = self.nodes[name], reader.state.nodes[name].items
+        has_failed_items = items.failed and items.done + len(items.failed) == items.total
+        if tried.result is None and not has_failed_items:
+            self.wait()
+            raise RunFailed(f"{name} is {tried.state} in the trial of {self._proposal}: {tried.why}", dict(self))
+        return reader.changes(name).to_pandas()
+
+    def steps(self, node: NodeRef | None = None, item: Any = None) -> list[RecordedStep]:
+        """Wait, and return the steps that the trial has taken, as `Run.steps` does.
+
+        Args:
+            node: The node, if the trial has several.
+            item: In a map, the item's position or key. Defaults to all that were tried.
+
+        Raises:
+            SchemaError: If the trial has no such node or item.
+        """
+        self._wait()
+        return self.reader.steps(_one_of(list(self.nodes), node, "node"), item)
+
+    @property
+    def reader(self) -> TrialReader:
+        """Reads its items and steps so far.
+
+        :meta private:"""
+        read = self._connection.client.reader(self._run)
+        view = RunView(self._connection.feed(self._run).state, read, self._connection.owner.id)
+        return TrialReader(view, self._proposal, read)
+
     def _wait(self, timeout: float | None = None) -> None:
         def over(state: RunState) -> bool:
             return state.trials[self._proposal].over
@@ -106,3 +157,23 @@ class TrialHandle(Mapping[str, Any]):
     def __repr__(self) -> str:
         states = ", ".join(f"{name} {tried.state.value}" for name, tried in self.nodes.items())
         return f"<Trial of {self._proposal} by {safe_line(self.by)}: {states}>"
+
+
+def _one_of(names: list[str], node: NodeRef | None, kind: str) -> str:
+    if node is None and len(names) == 1:
+        return names[0]
+    if node is not None and name_of(node) in names:
+        return name_of(node)
+    if not names:
+        raise SchemaError(f"this trial has no {kind}; .wait() returns its results")
+    raise SchemaError(f"name a {kind} of this trial: {', '.join(names)}")
+
+
+def start_trial(connection: Connection, run: str, plan: TrialPlan) -> TrialHandle:
+    """Start a trial without a proposal, in the name of the lab's owner."""
+    feed = connection.feed(run)
+    id_ = f"{run}/t{len(feed.state.trials) + 1}"
+    connection.surroundings.update(run)
+    connection.command(run, ms.TryOut(time.time(), id_, connection.owner.id, "notebook", sample=False, plan=plan))
+    feed.wait(lambda state: id_ in state.trials, 30)
+    return TrialHandle(connection, run, id_)

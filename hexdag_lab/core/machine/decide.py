@@ -31,7 +31,7 @@ from .step import Sign, Step, unsigned
 from .steps import reports, waits
 from .steps.inheritance import inherit
 from .studies import file_data, money, opening, requests, study
-from .trials import trials
+from .trials import trial_steps, trials
 
 
 def decide(state: RunState, message: ms.Message) -> tuple[list[ev.AnyEvent], list[ef.Effect]]:
@@ -60,7 +60,9 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         if isinstance(message, ms.COMMANDS):
             step.reply(Refused("there is no such run", rule="unknown-run", fix="see lab.runs()"))
         return step
-    if getattr(message, "fence", 0) < 0 and not isinstance(message, ms.CallsReported):
+    if isinstance(message, ms.CallsReported) and message.fence < 0:
+        trial_steps.on_report(step, message)
+    elif getattr(message, "fence", 0) < 0:
         trials.report(step, message)
     else:
         _HANDLERS[type(message)](step, message)
@@ -85,7 +87,7 @@ def _may_lose_calls(step: Step, message: ms.Message) -> bool:
 def _wake_if_needed(step: Step) -> None:
     """A run that rested may have something to do again. Its pool knows no version any more, and needs all or none."""
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
-    if step.state.left or step.state.open:
+    if step.state.left or step.state.is_trying or step.state.open:
         step.emit(ev.RunWoken)
         step.effects[:0] = published(step.state)
         step.effects += late_votes(step.state)  # the process that asked for them may have ended

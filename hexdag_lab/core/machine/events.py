@@ -48,6 +48,7 @@ from .steps.events import SlotAwaited as SlotAwaited
 from .steps.events import StepEnded as StepEnded
 from .steps.events import StepReached as StepReached
 from .steps.events import StepsDropped as StepsDropped
+from .steps.record import StepEntry
 from .studies.events import ColumnDecided as ColumnDecided
 from .studies.events import ControlEnded as ControlEnded
 from .studies.events import EvaluationChanged as EvaluationChanged
@@ -72,6 +73,7 @@ from .studies.events import StudyExtended as StudyExtended
 from .studies.events import StudyOpened as StudyOpened
 from .studies.events import StudySlept as StudySlept
 from .studies.events import UsesCounted as UsesCounted
+from .trials.record import TrialPlan
 
 
 @record
@@ -859,6 +861,7 @@ class TrialStarted(Event):
 
     Attributes:
         sample: Whether nodes that have a sample run on it.
+        plan: If it has its own change, `proposal` is the id of the trial.
     """
 
     proposal: str
@@ -868,6 +871,7 @@ class TrialStarted(Event):
     nodes: tuple[str, ...]
     via: str = ""
     proof: Proof | None = None
+    plan: TrialPlan | None = None
 
 
 @record
@@ -878,6 +882,18 @@ class NodeTried(Event):
     node: str
     version: int
     tried: Tried
+
+
+@record
+class TrialProgressed(Event):
+    """A node in a trial has sent the report `number` of its `items`, or a tool call or a question has a new state."""
+
+    trial: str
+    node: str
+    version: int
+    items: ItemReport | None = None
+    number: int = 0
+    step: StepEntry | None = None
 
 
 #: every kind of event; `isinstance` and `match` narrow it to one
@@ -898,12 +914,13 @@ AnyEvent = (
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | HoldBegan | HoldAnswered | HoldEnded
-    | VoterAdded
+    | TrialProgressed | VoterAdded
     | CallReferred | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
+    TrialProgressed,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,

@@ -49,6 +49,8 @@ from .steps.evolve_restarts import RESTARTS
 from .steps.evolve_steps import STEPS, without_ended_waits
 from .steps.record import StepRecord
 from .studies.evolve_studies import STUDIES
+from .trials.evolve_record import trial_progressed, with_record
+from .trials.record import WHOLE_PROPOSAL, TrialRecord
 
 REMEMBERED = 4  #: earlier submissions of a node whose executions may still be reported
 
@@ -423,6 +425,9 @@ def _trial_started(state: RunState, e: ev.TrialStarted) -> RunState:
     state = signature_used(state, e.by, e.proof)
     waiting = {name: Tried(NodeState.WAITING, -(e.seq * 100_000 + place)) for place, name in enumerate(e.nodes)}
     trial = Trial(e.by, e.at, e.change, e.sample, e.seq, FrozenDict(waiting))
+    plan = e.plan or WHOLE_PROPOSAL
+    change = state.proposals[e.proposal].changeset if plan.changeset is None else plan.changeset
+    state = with_record(state, e.proposal, TrialRecord(plan, change, state.version, state.resting))
     return state._replace(trials=FrozenDict({**state.trials, e.proposal: trial}))
 
 
@@ -430,8 +435,11 @@ def _node_tried(state: RunState, e: ev.NodeTried) -> RunState:
     trial = state.trials[e.proposal]
     trial = replace(trial, nodes=FrozenDict({**trial.nodes, e.node: e.tried}))
     if e.tried.state is NodeState.RUNNING:  # it counts on the budget as any attempt does
-        new = state.proposals[e.proposal].changeset.nodes[e.node].new
-        state = state._replace(paid=state.paid + (expected_cost(state, new) if new else 0), begun=state.begun + 1)
+        record = state.trial_records[e.proposal]
+        spec = record.changeset.new_specs.get(e.node) or state.dag.nodes[e.node]
+        state = state._replace(
+            paid=state.paid + record.plan.cost_of(spec, expected_cost(state, spec)), begun=state.begun + 1
+        )
     return state._replace(trials=FrozenDict({**state.trials, e.proposal: trial}))
 
 
@@ -498,6 +506,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.QuestionAsked: _asked,
     ev.QuestionAnswered: _answered,
     ev.AnswerMissing: _missing,
+    ev.TrialProgressed: trial_progressed,
     ev.TrialStarted: _trial_started,
     ev.NodeTried: _node_tried,
     **STUDIES,

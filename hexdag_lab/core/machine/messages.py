@@ -42,6 +42,7 @@ from ..votes.policy import Policy
 from ..votes.signed import Proof
 from ..votes.trust import Trust
 from .steps.record import StepEntry
+from .trials.record import TrialPlan
 
 # -- commands
 
@@ -187,7 +188,7 @@ class AnswerQuestion(_Sent):
 @record
 class TryOut(_Sent):
     """Let the nodes of a proposal run once before the vote. `seen`: the effect digest that was looked at; `sample`: run
-    on a sample those that have one."""
+    on a sample those that have one. If the `plan` has its own change, `proposal` is a new id for the trial."""
 
     proposal: str
     by: str
@@ -195,6 +196,11 @@ class TryOut(_Sent):
     seen: str = ""
     sample: bool = True
     proof: Proof | None = None
+    plan: TrialPlan | None = None
+
+    @property
+    def own_change(self) -> Changeset | None:
+        return None if self.plan is None else self.plan.changeset
 
 
 @record

@@ -32,6 +32,7 @@ from .model_calls.ledger import CallLedger
 from .proposals.tool_ledger import ToolLedger
 from .steps.record import StepRecord
 from .studies.state import StudyState
+from .trials.record import TrialRecord
 
 
 class Version(NamedTuple):
@@ -145,7 +146,8 @@ class RunState(NamedTuple):
     lost         node -> the fence of a result that was only in the memory of workers that are gone
     unstored     (node, fence, bytes) of results that were replaced before they were stored, which they still will be
     questions    question -> what a node asks, and the answer
-    trials       proposal -> what its nodes have come to before the vote
+    trials       proposal -> what its nodes have come to before the vote; a trial without one has its own id
+    trial_records  the plan, the items and the steps of each
     cleanups     clean-up of the head version -> a node above it that is not settled; empty: none is known
     ending       how the run will rest when its clean-up has run, and who says so
     study        makes this the unlisted run of a study
@@ -216,6 +218,7 @@ class RunState(NamedTuple):
     holds: tuple[AgentHold, ...] = ()
     ledger: CallLedger = CallLedger()
     steps: StepRecord = StepRecord()
+    trial_records: FrozenDict[TrialRecord] = FrozenDict()
 
     @property
     def started(self) -> bool:
@@ -268,6 +271,11 @@ class RunState(NamedTuple):
     def policy_for(self, proposal: Proposal) -> Policy:
         """The policy that decides a proposal. The run's own never decides a tool call."""
         return self.policy if proposal.call is None else self.tools.vote
+
+    @property
+    def is_trying(self) -> bool:
+        """Whether a trial without a proposal is under way, which keeps the run awake."""
+        return any(id_ not in self.proposals and not trial.over for id_, trial in self.trials.items())
 
     def open_proposals(self) -> Iterator[Proposal]:
         """Proposals that are not decided, the most urgent first."""

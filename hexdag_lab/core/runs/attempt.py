@@ -86,6 +86,7 @@ class Task(NamedTuple):
     calls: CallSettings | None = None  # None: the defaults
     steps: EarlierSteps | None = None  # None: its node has neither acted nor asked
     is_exclusive: bool = False  # it holds a lease
+    is_rewind: bool = False
 
     @property
     def id(self) -> AttemptId:

@@ -20,6 +20,14 @@ from .value import Kept
 MAX_LINE = 400  #: characters about a failed item
 
 
+@record
+class ItemChoice:
+    """The items that a trial runs: the `first` so many, or else those with these `keys`, as screens show them."""
+
+    first: int = 0
+    keys: tuple[str, ...] = ()
+
+
 class Each(NamedTuple):
     """How an attempt runs the items of its map.
 
@@ -33,6 +41,7 @@ class Each(NamedTuple):
         reopened_at: How many of these are older than the last retry of the node. Only their results still count, and
             not their failures.
         rerun_at: By the id of an item, how many of them are older than its own rerun, and do not count for it.
+        only: The items of a trial on a few.
     """
 
     source: str
@@ -47,6 +56,7 @@ class Each(NamedTuple):
     saved: tuple[Kept, ...] = ()
     reopened_at: int = 0
     rerun_at: FrozenDict[int] = FrozenDict()
+    only: ItemChoice | None = None
 
 
 @record
@@ -91,7 +101,7 @@ class ItemReport:
         return max(1, self.starts)
 
 
-check_nested(FailedItem, ItemReport)
+check_nested(FailedItem, ItemChoice, ItemReport)
 
 
 ItemState = Literal["running", "done", "rescued", "failed"]

@@ -12,7 +12,7 @@ from ..base.frozen import FrozenDict
 from ..base.safe_text import safe
 from ..base.speedups import wide
 from .files import Files
-from .items import NO_ITEMS, ItemRecord
+from .items import NO_ITEMS, ItemChoice, ItemRecord
 from .model_calls import NO_CALLS, CallTotals
 from .reuse import UNUSED, Reuse
 from .value import Kept
@@ -300,6 +300,7 @@ class Tried:
     inputs   the upstreams with the attempts and digests of the results that it got
     sampled  it has run on a sample, or on what a sample gave, so its result is not used
     used_dry_run  a stand-in has answered for an action in it or above it, so its result is not used either
+    items    those that were chosen from its list
     """
 
     state: NodeState
@@ -314,6 +315,7 @@ class Tried:
     files: Files | None = None
     output: Kept | None = None
     used_dry_run: bool = False
+    items: ItemChoice | None = None
 
 
 @record

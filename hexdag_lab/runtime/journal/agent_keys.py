@@ -135,7 +135,8 @@ class Keys:
         if isinstance(message, ms.CastBallot) and message.renews:
             new = renewal(state, message.renews, max(message.at, state.at))
             state = state if isinstance(new, Refused) else with_renewal(state, new)
-        if isinstance(message, ms.CastBallot | ms.TryOut) and message.proposal not in state.proposals:
+        is_own = isinstance(message, ms.TryOut) and message.own_change is not None
+        if isinstance(message, ms.CastBallot | ms.TryOut) and message.proposal not in state.proposals and not is_own:
             return message
         if isinstance(message, ms.AnswerQuestion) and message.question not in state.questions:
             return message

@@ -372,7 +372,7 @@ class _Audit:
             case ev.QuestionAnswered():
                 self._answer(event)
             case ev.TrialStarted():
-                m = ms.TryOut(event.at, event.proposal, event.by, event.via, "", event.sample, event.proof)
+                m = ms.TryOut(event.at, event.proposal, event.by, event.via, "", event.sample, event.proof, event.plan)
                 proof = self._signature(event.seq, m, event.at)
                 self.votes.append(_vote(event.proposal, event.by, "tried", event.at, event.via, proof, event.proof))
             case ev.ExperimentSubmitted():

@@ -40,9 +40,13 @@ class ItemChanges:
 
     Args:
         shows_values: Tells whether its text may have results, and not only keys.
+        is_trial: Whether the later side has only some items. One that has no earlier outcome then counts as changed.
     """
 
-    def __init__(self, before: MapValues, after: MapValues, *, shows_values: Callable[[], bool] = bool) -> None:
+    def __init__(
+        self, before: MapValues, after: MapValues, *, shows_values: Callable[[], bool] = bool, is_trial: bool = False
+    ) -> None:
+        self._is_trial = is_trial
         self._before, self._after, self.shows_values = before, after, shows_values
 
     @cached_property
@@ -54,8 +58,9 @@ class ItemChanges:
     @cached_property
     def _compared(self) -> list[ChangedItem]:
         old, new = _outcomes(self._before), _outcomes(self._after)
-        ended = ((now, then) for now, then in self._earlier.items() if now in new and then in old)
-        return [ChangedItem(now, self._after.keys[now], old[then], new[now]) for now, then in ended]
+        before = {now: old[then] for now, then in self._earlier.items() if then in old}
+        ended = (now for now in sorted(new) if now in before or self._is_trial)
+        return [ChangedItem(now, self._after.keys[now], before.get(now), new[now]) for now in ended]
 
     @cached_property
     def changed(self) -> list[ChangedItem]:
@@ -69,7 +74,7 @@ class ItemChanges:
 
     @property
     def dropped(self) -> list[Any]:
-        if not self._after.has_started:
+        if self._is_trial or not self._after.has_started:
             return []
         kept = set(self._earlier.values())
         return [key for position, key in enumerate(self._before.keys) if position not in kept]
@@ -95,7 +100,7 @@ class ItemChanges:
         for verb, keys in (("added", self.added), ("dropped", self.dropped)):
             if keys:
                 parts.append(f"{len(keys):,} {verb} ({first_few(list(map(key_text, keys)), MAX_LISTED)})")
-        if unfinished := len(self._earlier) - len(self._compared):
+        if (unfinished := len(self._earlier) - len(self._compared)) > 0:
             parts.append(f"{unfinished:,} not finished on both sides")
         return ", ".join(parts)
 

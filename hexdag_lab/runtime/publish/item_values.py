@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any
@@ -11,7 +11,7 @@ from typing import Any
 from ...core.base.errors import HexdagError, NotFinished
 from ...core.base.safe_text import safe
 from ...core.machine.state import RunState
-from ...core.runs.items import ItemRow
+from ...core.runs.items import ItemChoice, ItemRow
 from ...core.runs.run import NodeState
 from ...core.runs.value import Kept
 from ...worker.maps.identity import UNSTABLE, ContentIds
@@ -53,9 +53,21 @@ def read_source(state: RunState, node: str, read: Callable[[str, int, Kept], Any
 
 
 class MapValues:
-    """Reads each value when it is first needed. All lists are in the order of the map's source."""
+    """Reads each value when it is first needed. All lists are in the order of the map's source.
 
-    def __init__(self, state: RunState, node: str, read: Callable[[str, int, Kept], Any]) -> None:
+    Args:
+        chosen: In a trial, the items that each map has taken from its list.
+    """
+
+    def __init__(
+        self,
+        state: RunState,
+        node: str,
+        read: Callable[[str, int, Kept], Any],
+        *,
+        chosen: Mapping[str, ItemChoice] | None = None,
+    ) -> None:
+        self._chosen = chosen or {}
         self._state, self._node, self._read = state, node, read
         self._rec = state.nodes[node]
         self._read_batch = partial(read, node, self._rec.fence)
@@ -107,6 +119,8 @@ class MapValues:
             return ItemSource([])
         try:
             source = read_source(self._state_at_start, self._node, self._read)
+            if self._node in self._chosen:
+                source = source.at(source.positions_of(self._chosen[self._node]))
         except (HexdagError, OSError) as error:
             self._why_no_items = str(error)
             return None
@@ -126,7 +140,27 @@ class MapValues:
     @cached_property
     def keys(self) -> Sequence[Any]:
         """The key of each item in its dict, or else its position."""
-        return self._dict_keys or range(len(self.rows))
+        if self._dict_keys is not None:
+            return self._dict_keys
+        if (choice := self._chosen.get(self._node)) is not None:
+            return sorted(map(int, choice.keys)) if choice.keys and self.rows else range(len(self.rows))
+        if self._chosen and self._above is not None and len(self._above.rows) == len(self.rows):
+            return self._above.keys
+        return range(len(self.rows))
+
+    @property
+    def scopes(self) -> dict[Any, str]:
+        """Those of the items that have started, by key."""
+        return {self.keys[position]: ids.scope for position, ids in sorted(self._reader.ids.items())}
+
+    @cached_property
+    def _above(self) -> MapValues | None:
+        """The map whose results are its items."""
+        state = self._state_at_start
+        up = upstream_of(state, self._node)
+        if up is None or state.dag.nodes[up].each is None or state.nodes[up].set_by:
+            return None
+        return MapValues(state, up, self._read, chosen=self._chosen)
 
     def items(self) -> list[Any]:
         """Return the items. If they cannot be read, each is None, and a warning says why."""
@@ -148,10 +182,10 @@ class MapValues:
         """What finds each item in another version: its key, the item that a map above made it from, or its content."""
         if self._dict_keys is not None:
             return self._dict_keys
-        state = self._state_at_start
-        up = upstream_of(state, self._node)
-        if up is not None and state.dag.nodes[up].each is not None and not state.nodes[up].set_by:
-            above = MapValues(state, up, self._read).identities
+        if self._above is not None:
+            above = self._above.identities
+            if self._node in self._chosen:
+                above = [above[position] for position in self.keys]
             if len(above) == len(self.rows):
                 return above
         ids = (self._content_ids.get(row.position, UNSTABLE) for row in self.rows)

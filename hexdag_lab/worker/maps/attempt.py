@@ -84,6 +84,10 @@ class MapAttempt:
         parameter = item_parameter(loaded, task.node, task.each.source, named_arguments(loaded, task, others))
         self._needs_ids = self._is_heard or task.steps is not None
         self._scope, self._items = self._identified(others)
+        if task.each.only is not None:  # they keep the keys and ids that they have in the whole list
+            chosen = self._source.positions_of(task.each.only)
+            self._source = self._source.at(chosen)
+            self._items = [self._items[old]._replace(position=new) for new, old in enumerate(chosen)]
         known = earlier if self._scope == task.each.scope else {}
         self._ended: EndedItems = {item.position: known[item.id] for item in self._items if item.id in known}
         for outcome in self._ended.values():  # so the result is stale if one of its files has changed since

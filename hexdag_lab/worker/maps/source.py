@@ -6,6 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...core.base.errors import SchemaError
+from ...core.base.wording import counted
+from ...core.runs.items import ItemChoice
+from .outcomes import key_text
 
 
 class ItemSource(NamedTuple):
@@ -19,6 +22,22 @@ class ItemSource(NamedTuple):
         if self.keys is None:
             return position
         return self.keys[position]
+
+    def positions_of(self, choice: ItemChoice) -> list[int]:
+        """Return those of the chosen items, in order. Raises `SchemaError` for an item that is not there."""
+        positions = range(len(self.values))
+        if not choice.keys:
+            return list(positions[: choice.first])
+        by_key = {key_text(self.key(position)): position for position in positions}
+        if missing := [key for key in choice.keys if key not in by_key]:
+            has = f"the map has {counted(len(positions), 'item')}, but not {missing[0]}"
+            raise SchemaError(f"{has}; give a position in its list, or a key of its dict")
+        return sorted(by_key[key] for key in choice.keys)
+
+    def at(self, positions: Sequence[int]) -> ItemSource:
+        """Return the items at some positions."""
+        keys = None if self.keys is None else [self.keys[position] for position in positions]
+        return ItemSource([self.values[position] for position in positions], keys)
 
     def shaped(self, results: list[Any]) -> list[Any] | dict[Any, Any]:
         """Return the results of the items as a list, or as a dict with the same keys."""

@@ -122,6 +122,7 @@ SENTENCES = [
     (ev.AnswerMissing(1, 0.0, "fit", 1, "r/fit.1", "hal", "it has none"), "hal has no answer to r/fit.1: it has none"),
     (ev.ProposalMade(1, 0.0, Proposal("p1", "ada", CHANGE, 1)), "ada proposes p1: +1 node, ~1 node"),
     (ev.BallotCast(1, 0.0, "p1", Ballot(Choice.APPROVE, "", "bob")), "bob on p1: approve"),
+    (ev.TrialProgressed(1, 0.0, "p1", "a", 1), ""),
     (ev.TrialStarted(1, 0.0, "p1", "bob", b"", True, ("a", "b")), "bob tries p1 out: a, b"),
     (ev.NodeTried(1, 0.0, "p1", "a", 1, Tried(NodeState.SUCCEEDED, -1)), "a worked in the trial of p1"),
     (

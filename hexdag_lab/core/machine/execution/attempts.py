@@ -300,7 +300,7 @@ def _given(state: RunState, name: str) -> list[Input]:
 def _complete(state: RunState) -> bool:
     if state.left or state.open or state.holds or not state.started or state.status is not RunStatus.RUNNING:
         return False
-    return all(upto >= state.hookable for upto in state.hooks.values())
+    return not state.is_trying and all(upto >= state.hookable for upto in state.hooks.values())
 
 
 # -- reports

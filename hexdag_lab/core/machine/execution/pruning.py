@@ -111,6 +111,9 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
                 if rec.submitted and (now := state.nodes.get(name)) and now.submitted and now.fence == rec.fence:
                     yield from (nodes[up].result for up in version.dag.dependencies(name) if up in nodes)
     yield from (entry.outcome.value for entry in state.steps.entries.values() if entry.outcome is not None)
+    for trial in state.trial_records.values():
+        yield from (batch for items in trial.items.values() for batch in (*items.saved, *items.rows))
+        yield from (entry.outcome.value for entry in trial.steps.entries.values() if entry.outcome is not None)
     yield from (held[2] for held in state.held.values())
     yield from (tried.result for tried in _tried(state, open_=True))
     for proposal in state.proposals.values():
@@ -124,7 +127,7 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
 
 def _tried(state: RunState, *, open_: bool) -> list[Tried]:
     """The nodes in the trials of the open proposals, or of those that have ended."""
-    trials = (trial for id_, trial in state.trials.items() if (id_ in state.open) is open_)
+    trials = (trial for id_, trial in state.trials.items() if (id_ in state.open or not trial.over) is open_)
     return [tried for trial in trials for tried in trial.nodes.values()]
 
 

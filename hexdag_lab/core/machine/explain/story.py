@@ -302,6 +302,8 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{_names(event.nodes)} skipped: {need} {name}, which has no result"
         case ev.NodeSuspended():
             return f"{name} waits for {event.waits_for}"
+        case ev.TrialProgressed():
+            return ""
         case ev.NodeTried():
             verbs = {"RUNNING": "is tried", "SUCCEEDED": "worked in the trial", "FAILED": "failed in the trial"}
             verb = verbs.get(event.tried.state.value, f"was {event.tried.state.value.lower()} in the trial")

@@ -13,6 +13,7 @@ from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, Ca
 from .. import events as ev
 from ..state import RunState
 from ..steps.evolve_steps import note_model_call
+from ..trials.evolve_record import note_call_in_trial
 from .amounts import learn_rates
 from .ledger import CallAccount, CallEntry, RecordedAnswer
 
@@ -112,6 +113,7 @@ def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCal
     if reservation.key and e.call.is_replayable:
         answer = RecordedAnswer(e.call.id, reservation.code, reservation.failures, origin)
         state = state._replace(ledger=state.ledger._replace(answers=answers.set(reservation.key, answer)))
+    state = note_call_in_trial(state, reservation)
     return note_model_call(state, reservation, e.call, origin, e.at)
 
 

@@ -37,6 +37,7 @@ from ..state import RunState
 from ..step import Step
 from ..steps.passes import ScopePass, code_of, short_digest
 from ..steps.replay_rules import RULES, RestartCounts, restart_between
+from ..trials.rewind import RewoundPass
 from .amounts import amount_of, rest_for, unreserved_beside, with_reserved_price
 from .evolve_calls import reservation_of, reserve
 from .ledger import RecordedAnswer
@@ -223,6 +224,8 @@ def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, no
     if not intent.digest:
         return replace(reservation, tokens=intent.tokens)
     reservation = _with_key(state, reservation, intent)
+    if (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
+        return rewound.reservation_for(reservation)
     recorded = state.ledger.answers.get(reservation.key)
     if recorded is None or intent.is_fresh or not state.ledger.models.replay:
         return reservation

@@ -149,6 +149,8 @@ def _is_idle(state: RunState) -> bool:
         return True
     if state.left:
         return False
+    if any(trial.was_resting and trial.version == state.version for trial in state.trial_records.values()):
+        return True
     heard = all(upto >= state.hookable for upto in state.hooks.values())
     return (heard and bool(state.open)) or any(p.idle_at == state.version for p in state.proposals.values())
 

@@ -6,6 +6,7 @@ refusal of its own. A seat without a key, as in journals from before there were 
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import lru_cache
 
 from ...base.canon import hash_of
@@ -70,10 +71,9 @@ def claims(state: RunState, m: Signable) -> Claims:
         question = state.questions[m.question]
         digest = hash_of((question.id, question.number, signable(question.ask))).hex()
         return {"type": ANSWER, **who, "question": m.question, "digest": digest, "value": m.value, "via": m.via}
-    digest = voted_on(state.proposals[m.proposal])
     if isinstance(m, ms.TryOut):
-        sample = "yes" if m.sample else "no"
-        return {"type": TRIAL, **who, "proposal": m.proposal, "digest": digest, "via": m.via, "sample": sample}
+        return {"type": TRIAL, **who, "proposal": m.proposal, "via": m.via, **_tried(state, m)}
+    digest = voted_on(state.proposals[m.proposal])
     # `str`, because a forged message may have any type there
     said = {"choice": str(m.choice), "reason": m.reason, "via": m.via}
     said |= {"nodes": " ".join(m.nodes)} if m.nodes else {}
@@ -81,6 +81,15 @@ def claims(state: RunState, m: Signable) -> Claims:
     said |= {"most_cost": repr(m.most_cost)} if m.most_cost is not None else {}
     said |= {"in_bulk": "yes"} if m.in_bulk else {}
     return {"type": BALLOT, **who, "proposal": m.proposal, "digest": digest, **said}
+
+
+def _tried(state: RunState, m: ms.TryOut) -> dict[str, str]:
+    own = m.own_change
+    said = {"sample": "yes" if m.sample else "no"}
+    said["digest"] = voted_on(state.proposals[m.proposal]) if own is None else own.digest.hex()
+    if m.plan is not None:
+        said["plan"] = hash_of(signable(replace(m.plan, changeset=None))).hex()
+    return said
 
 
 def voted_on(proposal: Proposal) -> str:

@@ -11,7 +11,7 @@ from . import waits
 from .announced import AGAIN, REPLACED, drop, grant_for
 from .asked_questions import AnnouncedQuestion
 from .passes import pass_id_of
-from .tool_calls import AnnouncedCall, decide_in_trial
+from .tool_calls import AnnouncedCall
 
 
 def on_report(step: Step, m: ms.CallsReported) -> None:
@@ -47,8 +47,6 @@ def _is_running(step: Step, m: ms.CallsReported) -> bool:
 
 
 def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
-    if m.fence < 0:
-        return decide_in_trial(step.state, m.node, intent)
     # An action that is left to finish may still read.
     replaced = StepGrant("run") if intent.kind == "read_only" else REPLACED
     rec = step.record(m.node)

@@ -13,8 +13,9 @@ from typing import Any
 
 from ...base.errors import AlreadyDecided, NotAllowed, Refused
 from ...dag.conflict import Conflict
-from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.proposal import ProposalState
 from ...proposals.tool_call import only_by_its_node
+from ...runs.attempt import Task
 from ...runs.budget import Budget
 from ...runs.reuse import Made
 from ...runs.run import SETTLED, Failure, NodeState, Trial, Tried
@@ -32,40 +33,57 @@ from ..execution.lost_results import lost
 from ..proposals import signatures
 from ..state import RunState
 from ..step import Step
+from .record import WHOLE_PROPOSAL, TrialPlan
+from .rewind import RewoundPass
 
 WAITS = "it waits for people or agents, and a trial is one attempt"
 
 
 def try_out(step: Step, m: ms.TryOut) -> None:
-    """A person lets the nodes of a proposal run once."""
-    state, proposal = step.state, step.state.proposals.get(m.proposal)
-    if proposal is None:
-        text = f"there is no proposal {m.proposal!r} in this run"
-        return step.reply(Refused(text, rule="unknown-proposal", fix="see run.proposals"))
-    refused = _barred(state, proposal, m, step.at) or signatures.refused(state, m, step.at)
-    if refused is not None:
+    """A person lets the nodes of a proposal, or new code of their own, run once."""
+    state, id_, plan = step.state, m.proposal, m.plan or WHOLE_PROPOSAL
+    refused = _barred(state, m, step.at) if plan.changeset is None else _barred_without_proposal(state, m)
+    if refused := refused or signatures.refused(state, m, step.at):
         return step.reply(refused)
-    running = state.trials.get(proposal.id)
+    running = state.trials.get(id_)
     if running is not None and not running.over:
-        return step.reply(True)  # a repeated message
-    then = _applied(state, proposal, None)
-    names = () if then is None else tuple(name for name in proposal.changeset.new_specs if _can_run(then, name))
+        busy = Refused(f"another trial of {id_} is under way", rule="running", fix="p.trial.wait() first")
+        is_repeated = plan.items == state.trial_records[id_].plan.items
+        return step.reply(is_repeated or busy)
+    change = state.proposals[id_].changeset if plan.changeset is None else plan.changeset
+    then = _applied(state, id_, plan)
+    names = () if then is None else tuple(name for name in plan.nodes or change.new_specs if _can_run(then, name))
     if then is None or not any(_is_ready(then, name) for name in names):
-        text = f"no node of {proposal.id} can run now: an input is not ready, or it is a clean-up node or holds a lease"
+        text = f"no node of {id_} can run now: an input is not ready, or it is a clean-up node or holds a lease"
         return step.reply(Refused(text, rule="nothing-to-try", fix="try it when its upstreams have finished"))
-    if (lacks := _lacks(state, then, names)) is not None:
+    if (lacks := _lacks(state, then, names, plan)) is not None:
         text = f"the trial needs {lacks} more than the budget of {state.budget}"
         return step.reply(Refused(text, rule="budget", fix="run.raise_budget(…) first"))
     step.emit(
-        ev.TrialStarted, proposal=proposal.id, by=m.by, change=proposal.changeset.digest, sample=m.sample, nodes=names,
-        via=m.via, proof=m.proof,
+        ev.TrialStarted, proposal=id_, by=m.by, change=change.digest, sample=m.sample, nodes=names,
+        via=m.via, proof=m.proof, plan=m.plan,
     )  # fmt: skip
-    _go_on(step, proposal.id)
+    _go_on(step, id_)
     return step.reply(True)
 
 
-def _barred(state: RunState, proposal: Proposal, m: ms.TryOut, at: float) -> Refused | None:
+def _barred_without_proposal(state: RunState, m: ms.TryOut) -> Refused | None:
+    if m.by != state.owner or m.by not in state.seats or not state.seats[m.by].human:
+        text = f"only {state.owner}, who owns run {state.run}, may try code that is not proposed"
+        return NotAllowed(text, rule="person", fix="propose it with run.reload(…), and try that proposal out")
+    if state.finished:
+        return AlreadyDecided(f"run {state.run} is finished", rule="finished", fix="try it in run.fork()")
+    if m.proposal in state.proposals or m.proposal in state.trials:
+        return Refused(f"{m.proposal} is another change", rule="id-taken", fix="try it again")
+    return None
+
+
+def _barred(state: RunState, m: ms.TryOut, at: float) -> Refused | None:
     """The reason why an agent may not try a proposal out; None if it may."""
+    proposal = state.proposals.get(m.proposal)
+    if proposal is None:
+        text = f"there is no proposal {m.proposal!r} in this run"
+        return Refused(text, rule="unknown-proposal", fix="see run.proposals")
     seat = state.seats.get(m.by)
     if seat is None or not seat.human:
         text = f"only a person who is a member of this run may try {proposal.id} out, not {m.by}"
@@ -87,6 +105,8 @@ def _barred(state: RunState, proposal: Proposal, m: ms.TryOut, at: float) -> Ref
 
 def _can_run(then: RunState, name: str) -> bool:
     """Whether a node can run in a trial at all, now or when others have."""
+    if name not in then.dag:
+        return False
     spec, rec = then.dag.entries[name].spec, then.nodes[name]
     return not (spec.always or spec.exclusive) and rec.state in (NodeState.READY, NodeState.WAITING)
 
@@ -96,29 +116,33 @@ def _is_ready(then: RunState, name: str) -> bool:
     return then.nodes[name].state is NodeState.READY and not then.dag.dependencies(name).intersection(lost(then))
 
 
-def _lacks(state: RunState, then: RunState, names: tuple[str, ...]) -> Budget | None:
+def _lacks(state: RunState, then: RunState, names: tuple[str, ...], plan: TrialPlan) -> Budget | None:
     """The missing part of the budget for a trial; None if it is enough."""
     if state.budget is None:
         return None
-    cost = sum((expected_cost(state, then.dag.entries[name].spec) for name in names), state.paid)
+    specs = [then.dag.entries[name].spec for name in names]
+    cost = sum((plan.cost_of(spec, expected_cost(state, spec)) for spec in specs), state.paid)
     lacks = Budget(None, cost, state.begun + len(names)).beyond(state.budget)
     return None if lacks.empty else lacks
 
 
-def _applied(state: RunState, proposal: Proposal, trial: Trial | None) -> RunState | None:
-    """The run with a proposal applied, and the results of its trial so far; None if the proposal conflicts with the
-    graph."""
-    change = proposal.changeset.rebase(state.dag)
-    if isinstance(change, Conflict) or change.empty or proposal.effect is None:
+def _applied(state: RunState, id_: str, plan: TrialPlan) -> RunState | None:
+    """The run with the change of a trial applied; None if that conflicts with the graph."""
+    rerun = {name for name in plan.nodes if name in state.nodes}
+    if plan.changeset is not None:
+        change, by, restart = plan.changeset.rebase(state.dag), state.owner, tuple[str, ...]()
+    elif (proposal := state.proposals[id_]).effect is not None:
+        change, by, restart = proposal.changeset.rebase(state.dag), proposal.by, proposal.effect.restart
+        rerun.update(proposal.effect.rerun)
+    else:
         return None
-    then = evolve(
-        state,
-        ev.VersionCommitted(
-            state.seq + 1, state.at, state.version + 1, change, proposal.id, proposal.by, "", proposal.effect.restart,
-            proposal.effect.rerun,
-        ),
-    )  # fmt: skip
-    return then if trial is None else replayed(_results(then, trial, sampled=True), then)
+    if isinstance(change, Conflict) or (change.empty and not plan.nodes):
+        return None
+    made_by = id_ if plan.changeset is None else None
+    again = tuple(sorted(rerun))
+    return evolve(
+        state, ev.VersionCommitted(state.seq + 1, state.at, state.version + 1, change, made_by, by, "", restart, again)
+    )
 
 
 def _results(then: RunState, trial: Trial, sampled: bool = False) -> list[ev.NodeReused]:
@@ -161,28 +185,68 @@ def _same(one: tuple[tuple[str, int, str], ...], two: tuple[tuple[str, int, str]
 def _go_on(step: Step, id_: str) -> None:
     """Start the next nodes of a trial; nodes that cannot run any more are skipped."""
     trial = step.state.trials[id_]
-    then = _applied(step.state, step.state.proposals[id_], trial)
+    plan = step.state.trial_records[id_].plan
+    then = _applied(step.state, id_, plan)
+    if then is not None:
+        then = replayed(_results(then, trial, sampled=True), then)
     tasks = []
     for name, tried in trial.nodes.items():
         if tried.state is not NodeState.WAITING:
             continue
-        if then is not None and _is_ready(then, name):
+        if then is not None and name in then.dag and _is_ready(then, name):
             inputs = inputs_of(then, name)
             sampled = any(up in trial.nodes and trial.nodes[up].sampled for up, _, _ in inputs)
             is_dry = any(up in trial.nodes and trial.nodes[up].used_dry_run for up, _, _ in inputs)
             head = step.state.version
             task = task_of(then, name)._replace(version=head, sees=head, saved=None, shares=False)
-            tasks.append(task._replace(fence=tried.fence, durable=True, sample=trial.sample))
+            task = task._replace(fence=tried.fence, durable=True, sample=trial.sample)
+            tasks.append(task := _as_planned(task, plan, is_reduced=_has_reduced_list(then, trial, name)))
+            tried = replace(tried, items=None if task.each is None else task.each.only)
+            sampled = sampled or tried.items is not None or plan.rewind is not None
             _note(
                 step,
                 id_,
                 name,
                 replace(tried, state=NodeState.RUNNING, inputs=inputs, sampled=sampled, used_dry_run=is_dry),
             )
-        elif all(other.state is not NodeState.RUNNING for other in trial.nodes.values()) and not tasks:
-            _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why="one of its inputs is missing"))
     if tasks:
         step.act(ef.Submit(tuple(tasks)))
+    elif all(tried.state is not NodeState.RUNNING for tried in trial.nodes.values()):
+        for name, tried in trial.nodes.items():
+            if tried.state is NodeState.WAITING:
+                _note(step, id_, name, replace(tried, state=NodeState.SKIPPED, why="one of its inputs is missing"))
+
+
+def _has_reduced_list(then: RunState, trial: Trial, name: str) -> bool:
+    entry = then.dag.entries[name]
+    sources = (trial.nodes.get(wire.up) for wire in entry.wires if wire.param == entry.spec.each)
+    return any(source is not None and source.sampled for source in sources)
+
+
+def _as_planned(task: Task, plan: TrialPlan, *, is_reduced: bool) -> Task:
+    """A map below one that has run on a few items takes all that it gets."""
+    task = task._replace(is_rewind=plan.rewind is not None)
+    if task.each is None or not plan.nodes:
+        return task
+    each = task.each._replace(saved=(), only=None if is_reduced else plan.items)
+    return task._replace(each=each._replace(retries=0) if task.is_rewind else each)
+
+
+def fail(step: Step, id_: str, name: str, kind: str, why: str) -> None:
+    """End the attempt of a node in a trial."""
+    tried = step.state.trials[id_].nodes[name]
+    step.act(ef.Recall(((name, tried.fence),)))
+    _note(step, id_, name, replace(tried, state=NodeState.FAILED, why=why, failure=Failure(kind, why)))
+    _go_on(step, id_)
+
+
+def _note_items(step: Step, id_: str, m: ms.Checkpointed) -> None:
+    record = step.state.trial_records[id_]
+    if m.items is None or (record.reports.get(m.node) == m.number and m.items.total is None):
+        return
+    step.emit(ev.TrialProgressed, trial=id_, node=m.node, version=record.version, items=m.items, number=m.number)
+    if m.items.stops:
+        fail(step, id_, m.node, "OverBudget", "the run's budget has no room for its calls; run.raise_budget(…) first")
 
 
 def _note(step: Step, id_: str, name: str, tried: Tried) -> None:
@@ -198,11 +262,16 @@ def report(step: Step, m: Any) -> None:
         if tried.fence == m.fence and tried.state is NodeState.RUNNING
     ]
     if isinstance(m, ms.Checkpointed):
+        if found:
+            _note_items(step, found[0][0], m)
         go_on = 1 if m.items is None else m.items.full_answer
         return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=go_on if found else 0))
     if not found or step.state.resting:
         return None
     id_, name, tried = found[0]
+    rewound = RewoundPass.of(step.state, name, m.fence)
+    if isinstance(m, ms.Succeeded) and rewound is not None and rewound.left:
+        return fail(step, id_, name, "Diverged", rewound.why_diverged("ends"))
     ended = _ended(tried, m)
     if ended is not None:
         _note(step, id_, name, ended)
@@ -246,7 +315,8 @@ def use_results(step: Step, id_: str) -> None:
 def end_trials(step: Step) -> None:
     """Take back the attempts of trials whose proposals are decided."""
     for id_, trial in step.state.trials.items():
-        if trial.over or not step.state.proposals[id_].terminal or step.state.resting:
+        proposal = step.state.proposals.get(id_)
+        if trial.over or proposal is None or not proposal.terminal or step.state.resting:
             continue
         running = [(name, tried) for name, tried in trial.nodes.items() if tried.state not in SETTLED]
         step.act(ef.Recall(tuple((name, tried.fence) for name, tried in running)))

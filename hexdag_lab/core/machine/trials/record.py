@@ -1,0 +1,73 @@
+"""What a trial is asked to do, and its own record of items and steps. None of this counts for the run's nodes."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import NamedTuple
+
+from ...base.codec import record
+from ...base.field_types import check_nested
+from ...base.frozen import FrozenDict
+from ...dag.changeset import Changeset
+from ...dag.node import NodeSpec
+from ...runs.items import ItemChoice, ItemRecord
+from ...runs.steps import StepOutcome
+from ..steps.record import StepRecord
+
+
+@record
+class Rewind:
+    """The ids of the steps of one pass that get their recorded results.
+
+    The last one gets `outcome` instead if it is a tool, or `answer`, as JSON, if it is a question."""
+
+    steps: tuple[str, ...]
+    outcome: StepOutcome | None = None
+    answer: str = ""
+
+
+@record
+class TrialPlan:
+    """What a trial does other than run a whole proposal.
+
+    Attributes:
+        nodes: Those that run even if they have a result.
+        changeset: The new code of a trial without a proposal. It is empty if the code is unchanged.
+        items: Those that its maps run.
+    """
+
+    nodes: tuple[str, ...] = ()
+    changeset: Changeset | None = None
+    items: ItemChoice | None = None
+    rewind: Rewind | None = None
+
+    def cost_of(self, spec: NodeSpec, whole: Fraction) -> Fraction:
+        """Return what a node is charged for its `cost=`, given that of all its items."""
+        if self.items is None or spec.each is None:
+            return whole
+        cost: Fraction = spec.cost * (self.items.first or len(self.items.keys))
+        return min(cost, whole) if whole > spec.cost else cost  # a list of unknown length counts as one item
+
+
+WHOLE_PROPOSAL = TrialPlan()
+
+check_nested(Rewind, TrialPlan)
+
+
+class TrialRecord(NamedTuple):
+    """What a trial has done.
+
+    Attributes:
+        version: That of the run when it began. `was_resting` is whether it has woken the run.
+        items: By map. `reports` has the number of the latest report of each.
+        rewound: By the id of a step of the trial, that of the recorded step whose result it has got.
+    """
+
+    plan: TrialPlan
+    changeset: Changeset
+    version: int
+    was_resting: bool
+    items: FrozenDict[ItemRecord] = FrozenDict()
+    reports: FrozenDict[int] = FrozenDict()
+    steps: StepRecord = StepRecord()
+    rewound: FrozenDict[str] = FrozenDict()

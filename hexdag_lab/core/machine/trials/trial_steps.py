@@ -1,0 +1,90 @@
+"""Answers a trial's report of its steps, and writes them into the trial's own record."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...runs.model_calls import CallGrant
+from ...runs.run import NodeState
+from ...runs.steps import StepGrant, StepIntent, StepOutcome
+from .. import events as ev
+from .. import messages as ms
+from ..model_calls import grants
+from ..step import Step
+from ..steps.record import StepEntry
+from ..steps.tool_calls import decide_in_trial
+from .evolve_record import trial_of
+from .rewind import RewoundPass, is_outermost
+from .trials import fail
+
+ENDED = "its trial has ended"
+NOT_RUN = StepOutcome("rejected", error="a trial runs no action")
+
+
+def on_report(step: Step, m: ms.CallsReported) -> None:
+    grants.record_ends(step, m.report)
+    if (id_ := _running_trial(step, m)) is not None:
+        _record_ends(step, id_, m)
+    of_steps = [_decide(step, m, intent) for intent in m.report.steps.intents]
+    grants.answer(step, m, _decide_calls(step, m), of_steps)
+
+
+def _running_trial(step: Step, m: ms.CallsReported) -> str | None:
+    id_ = trial_of(step.state, m.node, m.fence)
+    return id_ if id_ is not None and step.state.trials[id_].nodes[m.node].state is NodeState.RUNNING else None
+
+
+def _record_ends(step: Step, id_: str, m: ms.CallsReported) -> None:
+    for end in m.report.steps.ends:
+        entry = step.state.trial_records[id_].steps.entries.get(end.id)
+        if entry is not None and entry.state == "running":
+            ended = replace(entry, state=end.outcome.state, outcome=end.outcome)
+            step.emit(ev.TrialProgressed, trial=id_, node=m.node, version=entry.version, step=ended)
+
+
+def _decide_calls(step: Step, m: ms.CallsReported) -> list[CallGrant]:
+    refusals = [CallGrant("refuse", why=ENDED)] * len(m.report.intents)
+    id_ = _running_trial(step, m)
+    if id_ is None:
+        return refusals
+    for intent in m.report.intents:
+        rewound = RewoundPass.of(step.state, m.node, m.fence, intent.id)
+        if rewound is not None and (why := rewound.why_no_call(intent)):
+            fail(step, id_, m.node, "Diverged", why)
+            return refusals
+    return grants.decide_report(step, m)
+
+
+def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
+    id_ = _running_trial(step, m)
+    if id_ is None:
+        return StepGrant("refuse", why=ENDED)
+    rewound = RewoundPass.of(step.state, m.node, m.fence, intent.id)
+    if rewound is not None and intent.is_unreadable:
+        return StepGrant("refuse", why="its recorded result cannot be read")
+    if rewound is not None and (recorded := rewound.recorded(intent)) is not None:
+        return _record(step, id_, m.node, intent, rewound.grant_for(recorded), recorded.id)
+    if rewound is not None and rewound.calls_left and is_outermost(intent.place):
+        instead = "asks another question" if intent.ask else f"makes another call of {intent.name}"
+        fail(step, id_, m.node, "Diverged", rewound.why_diverged(instead))
+        return StepGrant("refuse", why=ENDED)
+    if intent.ask is not None:
+        return StepGrant("refuse", why=intent.ask.why or "a trial waits for nobody; rewind to it, and give result=")
+    is_afresh = rewound is not None and intent.kind == "read_only"
+    grant = StepGrant("run") if is_afresh else decide_in_trial(step.state, m.node, intent)
+    equal = step.state.steps.scope(m.node, intent.place.scope).tools.get(intent.key, "")
+    return _record(step, id_, m.node, intent, grant, equal if grant.kind == "replay" else intent.id)
+
+
+def _record(step: Step, id_: str, node: str, intent: StepIntent, grant: StepGrant, origin: str) -> StepGrant:
+    version = step.state.trial_records[id_].version
+    entry = StepEntry(node, intent, intent.key or intent.id, "running", origin, version=version, at=step.at)
+    if grant.question is not None:
+        entry = replace(entry, state="done", request=grant.question.id)
+    elif grant.outcome is not None:
+        entry = replace(entry, state=grant.outcome.state, outcome=grant.outcome)
+    elif grant.kind != "run":
+        entry = replace(entry, state="dropped", outcome=NOT_RUN)
+    if intent.id not in step.state.trial_records[id_].steps.entries:
+        step.emit(ev.TrialProgressed, trial=id_, node=node, version=version, step=entry)
+    return grant

@@ -1,0 +1,88 @@
+"""`TrialReader`: the items and steps of a trial, read as if they were those of a run."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import cached_property, partial
+from typing import Any
+
+from ...core.base.errors import SchemaError
+from ...core.base.field_types import brief
+from ...core.base.wording import first_few
+from ...core.dag.conflict import Conflict
+from ...core.machine.explain.work import version_at_end
+from ...core.machine.state import RunState
+from ...core.machine.trials.rewind import RewoundPass
+from ...core.runs.items import NO_ITEMS
+from ...core.runs.run import NodeRecord
+from ...worker.maps.outcomes import key_text
+from .item_changes import ItemChanges
+from .item_values import MapValues, state_in
+from .latest_passes import entries_in
+from .run_view import Read, RunView, why_no_text
+from .step_list import RecordedStep
+from .step_reader import StepReader
+
+MAX_NAMED = 10  #: items in an error
+
+
+class TrialReader:
+    """Reads a trial as far as it has come."""
+
+    def __init__(self, view: RunView, id_: str, read: Read) -> None:
+        self._view, self._read = view, read
+        self._trial, self._record = view.state.trials[id_], view.state.trial_records[id_]
+
+    @cached_property
+    def state(self) -> RunState:
+        """The run with the trial's graph, nodes and steps."""
+        record = self._record
+        state = state_in(self._view.state, record.version)
+        change = record.changeset.rebase(state.dag)
+        dag = state.dag if isinstance(change, Conflict) else state.dag.apply(change)
+        nodes = {
+            name: NodeRecord(
+                state=one.state, fence=one.fence, result=one.result, items=record.items.get(name, NO_ITEMS)
+            )
+            for name, one in self._trial.nodes.items()
+        }
+        if (rewind := record.plan.rewind) is not None and rewind.answer:
+            question = RewoundPass(state, rewind, []).grant_for(state.steps.entries[rewind.steps[-1]]).question
+            assert question is not None
+            state = state._replace(questions=state.questions.set(question.id, question))
+        return state._replace(dag=dag, nodes=state.nodes.update(nodes), steps=record.steps)
+
+    @property
+    def maps(self) -> list[str]:
+        return [name for name in self._trial.nodes if self.state.dag.nodes[name].each is not None]
+
+    def values(self, node: str) -> MapValues:
+        chosen = {name: tried.items for name, tried in self._trial.nodes.items() if tried.items is not None}
+        return MapValues(self.state, node, self._read, chosen=chosen)
+
+    def changes(self, node: str) -> ItemChanges:
+        """Compare a map with the latest version before the trial in which any of its items had ended."""
+        run = self._view.state
+        before = self.state._replace(nodes=self.state.nodes.set(node, NodeRecord()))
+        for version in reversed(run.versions[: self._record.version]):
+            if node not in version.dag or version.dag.nodes[node].each is None:
+                break
+            then = state_in(run, version_at_end(run, version.number, node))
+            rec = then.nodes[node]
+            if rec.result is not None or rec.items.done or rec.items.failed:
+                before = then
+                break
+        return ItemChanges(MapValues(before, node, self._read), self.values(node), is_trial=True)
+
+    def steps(self, node: str, item: Any = None, *, previews: bool = False) -> list[RecordedStep]:
+        """Return the steps of an item; without one, those of the node or of all its items."""
+        read = partial(self._read, "a step", 0)
+        reader = StepReader(self.state, read, partial(why_no_text, self._view), previews=previews)
+        scopes = self.values(node).scopes if node in self.maps else {None: ""}
+        if item is not None:
+            tried = first_few([key_text(key) for key in scopes if key is not None], MAX_NAMED) or "none"
+            scopes = {key: scope for key, scope in scopes.items() if key_text(key) == key_text(item)}
+            if not scopes:
+                raise SchemaError(f"this trial has not run item {brief(item)} of {node}; its items: {tried}")
+        passes = {key: entries_in(self.state, self.state.steps.scope(node, scope)) for key, scope in scopes.items()}
+        return [replace(step, item=key) for key, entries in passes.items() for step in reader.of_pass(entries)]
