@@ -271,6 +271,7 @@ IN_A_TERMINAL = {
     "pull": ["r pipeline.py"],
     "compare": ["r 1 2"],
     "calls": ["r"],
+    "steps": ["r fit"],
     "replay": ["r"],
     "story": ["r fit"],
     "trust": ["bot"],
