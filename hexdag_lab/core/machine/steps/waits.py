@@ -133,7 +133,7 @@ def end_step(step: Step, entry: StepEntry, outcome: StepOutcome) -> None:
     """Journal the outcome of a tool. A late one answers the question whether it was done."""
     version = step.state.version
     step.emit(ev.StepEnded, node=entry.node, version=version, step=entry.id, tool=entry.intent.name, outcome=outcome)
-    asking = step.state.steps.scope(entry.node, entry.intent.place.scope).requests.get(entry.key)
+    asking = step.state.steps.scope(entry.node, entry.intent.place.scope).requests.get(entry.key, "")
     if asking in step.state.steps.waits:
         _wake(step, entry.node, Wake((asking,)))
 
