@@ -91,6 +91,7 @@ from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
 from .source_change import TextEditor, changeset_of, source_of, state_after, stored_functions
+from .spending import Spending
 from .study.opening import agents_for, mention_waiting_reviews, open_study
 from .study.study import Study, studies_of
 from .study.terms import StudyRequest
@@ -402,7 +403,8 @@ class Run:
         Example:
             >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
         """
-        wait_until = partial(wait, self.feed, timeout=timeout, stuck=people_only, enough=has_all_results)
+        on_feed = partial(wait, self.feed, stuck=people_only, enough=has_all_results)
+        wait_until = partial(Spending(self._connection, self.id).wait, on_feed, timeout=timeout)
         state = wait_until(_rests)
         if self._rerun_deferred():
             state = wait_until(_rests)
@@ -423,11 +425,13 @@ class Run:
         return self._awaited().__await__()
 
     async def _awaited(self) -> dict[str, Any]:
-        state = await awaited(self.feed, _rests, people_only, enough=has_all_results)
+        on_feed = partial(awaited, self.feed, stuck=people_only, enough=has_all_results)
+        wait_until = partial(Spending(self._connection, self.id).awaited, on_feed)
+        state = await wait_until(_rests)
         if self._rerun_deferred():
-            state = await awaited(self.feed, _rests, people_only, enough=has_all_results)
+            state = await wait_until(_rests)
         if await asyncio.to_thread(remake_lost, self._connection, state):
-            await awaited(self.feed, _has_all, people_only, enough=has_all_results)
+            await wait_until(_has_all)
         await asyncio.to_thread(self._connection.surroundings.warn, self.id)
         return await asyncio.to_thread(outcome, self._connection, self.view)
 
@@ -805,7 +809,8 @@ class Run:
         if not isinstance(sandbox, Sandbox | bool):
             raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
         if live_graph_of(self._connection, self.id) is not None and in_cell():
-            wait(self.feed, _has_no_work, None, people_only)  # the cells above may still be running
+            on_feed = partial(wait, self.feed, stuck=people_only)  # the cells above may still be running
+            Spending(self._connection, self.id).wait(on_feed, _has_no_work, None)
             mention_waiting_reviews(self._connection, self.id)
         asked = StudyRequest(
             objective=composed(node_name(objective)),
@@ -1035,7 +1040,7 @@ class Run:
         self._connection.command(self.id, ms.Pause(time.time(), name_of(by or self._connection.owner)))
 
     def resume(self, by: Agent | str | None = None) -> None:
-        """Continue after `pause`.
+        """Continue after `pause`, or after *Stop* below a node's cell.
 
         Args:
             by: Defaults to the lab's owner.

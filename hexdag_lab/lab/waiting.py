@@ -20,6 +20,7 @@ from typing import Any
 from ..core.base.errors import HexdagError, Refused, WouldBlock
 from ..core.machine.execution.holds import HeldNodes
 from ..core.machine.explain.needed import describe_wait, needed_for, rejected_by
+from ..core.machine.model_calls.cost_guard import open_holds, why_held
 from ..core.machine.proposals.apply_proposal import missing_votes
 from ..core.machine.questions.questions import may_answer, unanswered
 from ..core.machine.state import RunState
@@ -195,6 +196,7 @@ def people_only(state: RunState) -> str:
         return ""  # it waits for a worker, or for `resume`
     waiting = [needed(state, proposal) for proposal in state.open_proposals()]
     waiting += [to_answer(state, question) for question in state.open_questions()]
+    waiting += [f"{state.owner}, for {name}: {why_held(hold)}" for name, hold in open_holds(state).items()]
     if state.short is not None and not waiting:
         return state.owner  # it stays paused until a person raises its budget
     return "; ".join(waiting) if waiting and all(waiting) else ""

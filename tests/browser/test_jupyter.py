@@ -469,3 +469,25 @@ def test_calls_of_a_tool_are_decided_below_their_node_in_the_inbox_and_on_their_
         expect(outputs.nth(1)).to_contain_text("so far", timeout=30_000)
         outputs.nth(number).get_by_role("button", name="Approve", exact=True).click()
         expect(outputs.nth(1).get_by_text(("20", "3", "123")[number - 1], exact=True)).to_be_attached(timeout=30_000)
+
+
+def test_a_live_cell_asks_before_it_spends_and_can_be_stopped(open_notebook: Any) -> None:
+    page = open_notebook(
+        "import httpx, time, hexdag_lab as hx\nfrom hexdag_lab.testing.endpoint import ScriptedEndpoint\n"
+        "endpoint = ScriptedEndpoint('fine').__enter__()\nURL = endpoint.url + '/chat/completions'\n"
+        "lab = hx.Lab(pool='inline', store='memory://', models=hx.Models(prices={'m': (0, 10**6)}))\n"
+        "run = lab.live()\n@hx.node\ndef cases():\n    return [0]",
+        "@hx.node(each='cases')\ndef solve(case):\n"
+        "    httpx.post(URL, json={'model': 'm', 'messages': [{'role': 'user', 'content': str(case)}]})\n"
+        "    while case == 8:\n        time.sleep(0.1)\n    return f'answer {case}'",
+        "@hx.node\ndef cases():\n    return list(range(9))",
+    )
+    output = page.locator(".jp-Cell .jp-OutputArea").nth(1)
+    run_cell(page, 0)
+    run_cell(page, 1)
+    expect(output).to_contain_text("answer 0", timeout=90_000)
+    run_cell(page, 2)
+    expect(output).to_contain_text("8 items, about $", timeout=30_000)
+    for label, shown in (("Try 5", "answer 5"), ("Run all", "8 of 9"), ("Stop", "stopped by"), ("Continue", "running")):
+        output.get_by_role("button", name=label).click(timeout=30_000)
+        expect(output).to_contain_text(shown, timeout=30_000)

@@ -342,6 +342,8 @@ def messages(lab, run, proposal):
         ms.Called(now, "other", CALL),
         ms.Reviewed(now, proposal, "other", "approve", "why"),
         ms.ChargeExperimenter(now, "other", 1.0),
+        ms.StopNode(now, "dana", "nobody"),
+        ms.AllowSpending(now, "dana", ("nobody",)),
         ms.SetModels(now, "dana", hx.Models(prices={"llama": (1, 2)})),
         ms.ReserveCall(now, replace(intent, agent="other")),
         reported,

@@ -12,7 +12,7 @@ from typing import Any
 from ..base.errors import Refused
 from ..dag.catalog import HIGH
 from ..dag.changeset import Changeset
-from ..runs.run import RunStatus
+from ..runs.run import SETTLED, RunStatus
 from ..votes.policies.people import PersonForRisk
 from . import effects as ef
 from . import events as ev
@@ -188,6 +188,30 @@ def _resume(step: Step, m: ms.Resume) -> None:
     refused = proposals.may_steer(step.state, m.by) or proposals.at_rest(step.state)
     if refused is None and step.state.status is RunStatus.PAUSED:
         step.emit(ev.RunResumed, by=m.by)
+    if refused is None and (
+        stopped := tuple(name for name, hold in step.state.ledger.holds.items() if hold.stopped_by)
+    ):
+        step.emit(ev.SpendingAllowed, nodes=stopped, by=m.by)
+    step.reply(refused or True)
+
+
+def _stop_node(step: Step, m: ms.StopNode) -> None:
+    refused = proposals.may_steer(step.state, m.by)
+    rec = step.state.nodes.get(m.node)
+    if refused is None and rec is not None and rec.state not in SETTLED:
+        step.emit(ev.SpendingHeld, node=m.node, version=step.state.version, by=m.by)
+        if rec.submitted:
+            nodes = (m.node, *step.submitted_below([m.node]))
+            step.recall(nodes)
+            step.emit(ev.AttemptsWithdrawn, nodes=nodes, why=f"{m.by} has stopped {m.node}")
+    step.reply(refused or True)
+
+
+def _allow_spending(step: Step, m: ms.AllowSpending) -> None:
+    refused = proposals.may_steer(step.state, m.by)
+    held = tuple(name for name in m.nodes if name in step.state.ledger.holds)
+    if refused is None and held and not step.state.resting:
+        step.emit(ev.SpendingAllowed, nodes=held, by=m.by)
     step.reply(refused or True)
 
 
@@ -279,6 +303,8 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Called: agent_suspension.called,
     ms.CallsReported: reports.on_report,
     ms.ReserveCall: grants.on_agent_intent,
+    ms.StopNode: _stop_node,
+    ms.AllowSpending: _allow_spending,
     ms.SetModels: grants.set_models,
     ms.AskRoom: money.tell_room,
     ms.ChargeStudy: money.record_charge,

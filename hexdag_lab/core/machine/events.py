@@ -39,6 +39,8 @@ from .model_calls.events import CallRefused as CallRefused
 from .model_calls.events import CallsReserved as CallsReserved
 from .model_calls.events import ModelCalled as ModelCalled
 from .model_calls.events import ModelsSet as ModelsSet
+from .model_calls.events import SpendingAllowed as SpendingAllowed
+from .model_calls.events import SpendingHeld as SpendingHeld
 from .model_calls.events import StudyCharged as StudyCharged
 from .steps.events import ActionsInherited as ActionsInherited
 from .steps.events import ActionsReleased as ActionsReleased
@@ -914,13 +916,13 @@ AnyEvent = (
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
     | HoldBegan | HoldAnswered | HoldEnded
-    | TrialProgressed | VoterAdded
+    | SpendingAllowed | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    TrialProgressed,
+    SpendingAllowed, SpendingHeld, TrialProgressed,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,

@@ -89,6 +89,20 @@ class StartRun(_Sent):
 
 
 @record
+class StopNode(_Order):
+    """End a node's attempt, and start no other before `AllowSpending` or a change of the node."""
+
+    node: str
+
+
+@record
+class AllowSpending(_Order):
+    """Let nodes go on that were stopped, or that ask before they spend."""
+
+    nodes: tuple[str, ...]
+
+
+@record
 class SetModels(_Order):
     """Use other prices and settings for the run's further calls of models."""
 
@@ -738,7 +752,7 @@ Message = (
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
     | SlotKept
-    | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
+    | StopNode | AllowSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
 )  # fmt: skip
@@ -750,7 +764,7 @@ ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    ChargeExperimenter, SetModels, ReserveCall,
+    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,

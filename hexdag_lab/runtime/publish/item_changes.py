@@ -44,7 +44,7 @@ class ItemChanges:
     """
 
     def __init__(
-        self, before: MapValues, after: MapValues, *, shows_values: Callable[[], bool] = bool, is_trial: bool = False
+        self, before: MapValues, after: MapValues, *, shows_values: Callable[[], bool], is_trial: bool = False
     ) -> None:
         self._is_trial = is_trial
         self._before, self._after, self.shows_values = before, after, shows_values

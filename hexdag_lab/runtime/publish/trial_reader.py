@@ -19,7 +19,7 @@ from ...worker.maps.outcomes import key_text
 from .item_changes import ItemChanges
 from .item_values import MapValues, state_in
 from .latest_passes import entries_in
-from .run_view import Read, RunView, why_no_text
+from .run_view import Read, RunView, shows_results, why_no_text
 from .step_list import RecordedStep
 from .step_reader import StepReader
 
@@ -72,7 +72,13 @@ class TrialReader:
             if rec.result is not None or rec.items.done or rec.items.failed:
                 before = then
                 break
-        return ItemChanges(MapValues(before, node, self._read), self.values(node), is_trial=True)
+        old, new = MapValues(before, node, self._read), self.values(node)
+
+        def shows_values() -> bool:  # a worker reports no previews under a `preview` option
+            may_show_old = not old.has_started or shows_results(self._view.in_state(before), node)
+            return may_show_old and any(row.item or row.result for row in new.rows)
+
+        return ItemChanges(old, new, shows_values=shows_values, is_trial=True)
 
     def steps(self, node: str, item: Any = None, *, previews: bool = False) -> list[RecordedStep]:
         """Return the steps of an item; without one, those of the node or of all its items."""
@@ -86,3 +92,10 @@ class TrialReader:
                 raise SchemaError(f"this trial has not run item {brief(item)} of {node}; its items: {tried}")
         passes = {key: entries_in(self.state, self.state.steps.scope(node, scope)) for key, scope in scopes.items()}
         return [replace(step, item=key) for key, entries in passes.items() for step in reader.of_pass(entries)]
+
+    def lines(self, node: str) -> list[str]:
+        """Say in a few lines what has become of a map's items, for a screen."""
+        tried = self._trial.nodes[node]
+        if tried.result is None and not self.state.nodes[node].items.failed:
+            return [f"{node} is {tried.state} in the trial: {tried.why}"]
+        return list(self.changes(node).lines(node, with_texts=True)) or [f"{node}: no item has changed"]

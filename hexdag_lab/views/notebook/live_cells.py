@@ -11,6 +11,8 @@ from ...core.base.safe_text import safe
 from ...core.dag.code.source.literals import literal
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.node import SOURCE, NodeSpec
+from ...core.machine.model_calls.estimates import one_pass
+from ...core.runs.model_calls import dollars
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph, edit_status
 from ...lab.results import listed
@@ -110,6 +112,8 @@ class LiveCells:
 
         old = sorted(view.outdated)
         what = f"{listed(old)}: {sum(view.state.nodes[name].seconds for name in old):.0f} s of work"
+        if cost := one_pass(view.state.nodes, old).cost:
+            what += f", whose calls have cost {dollars(cost)}"
         kept = "the results stay as they are, marked as outdated"
         display(AskWidget(what, self._graph.run_stale, "Run again", "Keep results", kept))
 

@@ -12,12 +12,12 @@ import sys
 import threading
 import time
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from IPython.display import DisplayHandle
 
 from ...core.base.errors import HexdagError
-from ...core.runs.run import NodeState
+from ...core.runs.run import SETTLED, NodeState
 from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.run import run_following
@@ -26,6 +26,9 @@ from ...runtime.publish.run_view import RunView
 from ...worker.cell.recording import MOST_DISPLAYS
 from .node_outputs import Bundle, fitted, outputs_of, state_lines, state_of
 from .version_offers import VersionOffers
+
+if TYPE_CHECKING:
+    from .spending_buttons import SpendingButtons
 
 PLACES = 8  #: outputs that a cell keeps free for each of its nodes
 MOST_PLACES = 2 * MOST_DISPLAYS + 2  #: enough for a text before each display and before the result
@@ -52,6 +55,7 @@ class _Area:
     shown: list[Bundle] = field(default_factory=list)
     outputs: tuple[object, list[Bundle]] = (None, [])
     cards: list[Bundle] | None = None
+    buttons: SpendingButtons | None = None
 
 
 @dataclass(eq=False)
@@ -199,10 +203,27 @@ class NodeDisplays:
             area.outputs = source, [] if rec is None else outputs_of(view, name, feed, graph.read, graph.owner)
         return [
             state_lines([(mark, name, words)]),
+            *self._buttons(view, area),
             *self._cards(view, area),
             *self._offer(view, area),
             *area.outputs[1],
         ]
+
+    def _buttons(self, view: RunView, area: _Area) -> list[Bundle]:
+        """Return the buttons of a node that runs or is held."""
+        state, name = view.state, area.names[0]
+        rec = state.nodes.get(name)
+        if rec is None or rec.state in SETTLED or self._is_headless():
+            return []
+        if not (rec.is_under_way or name in state.ledger.holds):
+            return []
+        try:
+            from .spending_buttons import SpendingButtons
+        except ImportError:  # there are no widgets
+            return []
+        area.buttons = area.buttons or SpendingButtons(self._graph, name)
+        area.buttons.show(state)
+        return [_widget_bundle(area.buttons, "")]
 
     def _cards(self, view: RunView, area: _Area) -> list[Bundle]:
         """Return the widget for what a node waits for. It stays between two requests, and is empty then."""
@@ -245,8 +266,12 @@ def _requests_widget(graph: LiveGraph, node: str) -> list[Bundle]:
         widget = RequestsWidget(run_following(graph), node)
     except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
         return []
+    return [_widget_bundle(widget, "Decide with lab.inbox()")]
+
+
+def _widget_bundle(widget: Any, text: str) -> Bundle:
     view = {"version_major": 2, "version_minor": 0, "model_id": widget.model_id}
-    return [Bundle({"text/plain": "Decide with lab.inbox()", "application/vnd.jupyter.widget-view+json": view})]
+    return Bundle({"text/plain": text, "application/vnd.jupyter.widget-view+json": view})
 
 
 def _filled(bundles: list[Bundle], places: int) -> list[Bundle]:

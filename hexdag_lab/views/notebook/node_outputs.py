@@ -6,12 +6,15 @@ import json
 from collections.abc import Iterable, Mapping
 from html import escape
 from itertools import groupby
-from operator import attrgetter
+from operator import attrgetter, sub
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
 from ...core.machine.history import code_from_cells
+from ...core.machine.model_calls.cost_guard import open_holds, why_held
+from ...core.machine.model_calls.ledger import CallLedger
+from ...core.runs.model_calls import CallTotals
 from ...core.runs.run import NodeRecord, NodeState, RunStatus
 from ...core.runs.value import Kept
 from ...lab.tracebacks import as_in_jupyter
@@ -42,11 +45,21 @@ class Bundle(NamedTuple):
 
 def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
     """Return a mark, and the words that follow a node's name. `since` is when its cell ran."""
+    if (hold := open_holds(view.state).get(name)) is not None:
+        return "⚠", why_held(hold)
     mark, words = _state_of(view, name, since)
     rec = view.state.nodes.get(name)
-    if rec is not None and (progress := progress_with_calls(rec, totals_by_node(view.state.ledger).get(name))):
+    if rec is not None and (progress := progress_with_calls(rec, _calls_of_pass(view.state.ledger, name))):
         return mark, f"{words} {progress}" if rec.items.total is not None else f"{words} · {progress}"
     return mark, words
+
+
+def _calls_of_pass(ledger: CallLedger, name: str) -> CallTotals | None:
+    totals = totals_by_node(ledger).get(name)
+    if totals is None:
+        return None
+    own = CallTotals._make(map(sub, totals, ledger.account(name).outside_pass))
+    return own if own.calls else None
 
 
 def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:

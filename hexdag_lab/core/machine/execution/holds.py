@@ -57,13 +57,13 @@ def is_about_nodes(pattern: str) -> bool:
 
 
 class HeldNodes:
-    """The nodes that agents hold in one state. They are looked up when the first one is asked for."""
+    """The nodes that agents hold in one state, or that wait for a person before they spend."""
 
     def __init__(self, state: RunState) -> None:
         self._state = state
 
     def __contains__(self, node: str) -> bool:
-        return bool(self._state.holds) and node in self._nodes
+        return node in self._state.ledger.holds or (bool(self._state.holds) and node in self._nodes)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._nodes)

@@ -58,8 +58,8 @@ def _allowed(state: RunState, node: str, wanted: int) -> int:
 
 
 def _is_halted(state: RunState, node: str) -> bool:
-    """Whether a move or a pause keeps items from starting. A pause for lack of money lets them use what is left."""
-    if node in state.moves:
+    """Whether a move, a hold or a pause keeps items from starting. A pause for money lets them use what is left."""
+    if node in state.moves or node in state.ledger.holds:
         return True
     if state.status is not RunStatus.PAUSED:
         return False

@@ -238,6 +238,8 @@ def _about_run(event: ev.AnyEvent, node: str | None) -> str:  # noqa: C901
             )
         case ev.CallsReserved() | ev.StudyCharged():
             return ""
+        case ev.SpendingAllowed():
+            return f"{event.by} lets {_names(event.nodes)} go on"
         case ev.ModelsSet():
             return f"{event.by} changed the prices or settings for calls of models"
         case ev.AgentSuspended():
@@ -302,6 +304,10 @@ def _about_node(event: ev.AnyEvent) -> str:  # noqa: C901
             return f"{_names(event.nodes)} skipped: {need} {name}, which has no result"
         case ev.NodeSuspended():
             return f"{name} waits for {event.waits_for}"
+        case ev.SpendingHeld() if event.by:
+            return f"{event.by} stops {name}"
+        case ev.SpendingHeld():
+            return f"{name} asks first, because its new calls would cost about {dollars(event.cost)}"
         case ev.TrialProgressed():
             return ""
         case ev.NodeTried():

@@ -21,6 +21,7 @@ from ..execution.attempts import capable, cut_off
 from ..execution.concurrency import MAIN, at_work, is_serial, lane_of, limit_of
 from ..execution.holds import held_by
 from ..execution.readiness import current_wave
+from ..model_calls.cost_guard import open_holds, why_held
 from ..state import AgentHold, RunState
 from ..steps.announced import is_decided
 
@@ -40,6 +41,8 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
     rec = state.nodes.get(node)
     if rec is None:
         return state.gone[node].why if node in state.gone else f"there is no node {node!r} in v{state.version}"
+    if (hold := open_holds(state).get(node)) is not None:
+        return why_held(hold)
     if rec.state is NodeState.SUCCEEDED and rec.rescue is not None:
         return f"on_error stands in for its result: {rec.rescue}"
     if rec.state is NodeState.SUCCEEDED and rec.items.rescued and not rec.why_stale:

@@ -63,3 +63,22 @@ class ModelsSet(Event):
 
     models: Models
     by: str
+
+
+@record
+class SpendingHeld(Event):
+    """A node waits for a person: because they have stopped it (`by`), or else because its `items` would `cost` much."""
+
+    node: str
+    version: int
+    items: int = 0
+    cost: Fraction = Fraction(0)
+    by: str = ""
+
+
+@record
+class SpendingAllowed(Event):
+    """A person lets some held nodes go on."""
+
+    nodes: tuple[str, ...]
+    by: str

@@ -15,6 +15,7 @@ from ..state import RunState
 from ..steps.evolve_steps import note_model_call
 from ..trials.evolve_record import note_call_in_trial
 from .amounts import learn_rates
+from .cost_guard import COST_GUARD, guard_new_passes
 from .ledger import CallAccount, CallEntry, RecordedAnswer
 
 _TRANSIENT = (
@@ -59,6 +60,8 @@ def _release(state: RunState, id_: str) -> RunState:
 def _count(state: RunState, entry: CallEntry, times: int) -> RunState:
     account = state.ledger.account(entry.source.account)
     account = account._replace(totals=account.totals.plus(entry.receipt, times))
+    if entry.source.fence < 0:
+        account = account._replace(outside_pass=account.outside_pass.plus(entry.receipt, times))
     state = _with_account(state, entry.source.account, account)
     return state._replace(ledger=state.ledger._replace(totals=state.ledger.totals.plus(entry.receipt, times)))
 
@@ -177,6 +180,7 @@ def _study_charged(state: RunState, e: ev.StudyCharged) -> RunState:
 
 
 CALLS: dict[type, Callable[[RunState, Any], RunState]] = {
+    **COST_GUARD,
     ev.CallsReserved: _calls_reserved,
     ev.ModelCalled: _model_called,
     ev.CallRefused: _call_refused,
@@ -223,6 +227,7 @@ def _items_reported(before: RunState, state: RunState, e: ev.ItemsReported) -> R
 
 
 def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted) -> RunState:
+    state = guard_new_passes(state, e)
     if not state.ledger.refused:
         return state
     return _without_refusals(state, [*e.changeset.changed, *e.changeset.removed])  # new code may ask for less

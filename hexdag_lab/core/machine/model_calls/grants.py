@@ -39,6 +39,7 @@ from ..steps.passes import ScopePass, code_of, short_digest
 from ..steps.replay_rules import RULES, RestartCounts, restart_between
 from ..trials.rewind import RewoundPass
 from .amounts import amount_of, rest_for, unreserved_beside, with_reserved_price
+from .cost_guard import question_for, why_held
 from .evolve_calls import reservation_of, reserve
 from .ledger import RecordedAnswer
 
@@ -78,10 +79,25 @@ def decide_report(step: Step, m: ms.CallsReported) -> list[CallGrant]:
     source = CallSource(m.node, m.fence, 0 if rec is None else rec.started, m.worker)
     record_ends(step, m.report)
     limit = limit_of(step.state, m.node) if m.report.intents else None
-    grants = grant_all(step, m.report, source, limit)
+    held = _held_back(step, m, source)
+    free = replace(m.report, intents=tuple(intent for intent in m.report.intents if intent.id not in held))
+    grants = grant_all(step, free, source, limit)
     if step.current(m) is not None:
-        note_refusal(step, m, grants)
-    return grants
+        note_refusal(step, replace(m, report=free), grants)
+    granted = iter(grants)
+    return [held.get(intent.id) or next(granted) for intent in m.report.intents]
+
+
+def _held_back(step: Step, m: ms.CallsReported, source: CallSource) -> dict[str, CallGrant]:
+    """Return the refusals of the calls that need a person's yes, and ask for that."""
+    state = step.state
+    if step.current(m) is None or (hold := state.ledger.holds.get(m.node) or question_for(state, m.node)) is None:
+        return {}
+    new = (intent for intent in m.report.intents if not intent.agent and intent.id not in state.ledger.open)
+    paid = [intent.id for intent in new if _reservation_for(state, intent, source, step.at).amount != FREE]
+    if paid and m.node not in state.ledger.holds:
+        step.emit(ev.SpendingHeld, node=m.node, version=state.version, items=hold.items, cost=hold.cost)
+    return dict.fromkeys(paid, CallGrant("refuse", why=f"{m.node} {why_held(hold)}"))
 
 
 def on_agent_intent(step: Step, m: ms.ReserveCall) -> None:

@@ -61,6 +61,7 @@ class CallAccount(NamedTuple):
         sample: Answers are replayed only within one sample.
         failures: How often the node has failed, or has been retried.
         was_refused: Whether its last attempt has ended for lack of money.
+        outside_pass: The part of `totals` that is from earlier passes and from trials.
     """
 
     totals: CallTotals = NO_CALLS
@@ -69,6 +70,7 @@ class CallAccount(NamedTuple):
     sample: int = 0
     failures: int = 0
     was_refused: bool = False
+    outside_pass: CallTotals = NO_CALLS
 
     @property
     def charged(self) -> Fraction:
@@ -84,6 +86,14 @@ class CallAccount(NamedTuple):
 NEW_ACCOUNT = CallAccount()
 
 
+class SpendingHold(NamedTuple):
+    """The items that a node has left, and their expected cost; or else who has stopped it."""
+
+    items: int
+    cost: Fraction
+    stopped_by: str = ""
+
+
 class CallLedger(NamedTuple):
     """All calls of a run.
 
@@ -96,6 +106,8 @@ class CallLedger(NamedTuple):
         refused: What each node lacked money for, until the run resumes.
         studies: What each study has paid, and what it holds.
         rates: What answers have shown of the price of a name, such as that of a deployment on Azure.
+        guarded: The nodes that a cell has started again, with the expected price of an item, or of the whole node.
+        holds: The nodes that wait for a person before they spend more.
     """
 
     models: Models = DEFAULT_MODELS
@@ -109,6 +121,8 @@ class CallLedger(NamedTuple):
     refused: FrozenDict[Fraction] = FrozenDict()
     studies: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()
     rates: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()
+    guarded: FrozenDict[Fraction] = FrozenDict()
+    holds: FrozenDict[SpendingHold] = FrozenDict()
 
     def account(self, name: str) -> CallAccount:
         return self.accounts.get(name, NEW_ACCOUNT)

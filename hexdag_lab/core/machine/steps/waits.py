@@ -29,7 +29,7 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     """Call this after each message."""
     if step.state.steps.running and isinstance(m, ms.Attach | ms.WorkerSeen | ms.Started | ms.Lost | ms.Unbegun):
         _end_lost_actions(step, before, m)
-    if not (step.state.steps.waits or before.ledger.refused or before.steps.given_up):
+    if not (step.state.steps.waits or before.ledger.refused or before.ledger.holds or before.steps.given_up):
         return
     events = [event for event in step.events if not isinstance(event, ROUTINE)]
     if not events:
@@ -45,6 +45,11 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
     decided = {event.proposal for event in events if isinstance(event, _DECISIONS)}
     decided.update(event.question for event in events if isinstance(event, ev.QuestionAnswered))
     wake_decided(step, [id_ for id_, request in step.state.steps.waits.items() if request in decided])
+    for node in sorted(before.ledger.holds.keys() - step.state.ledger.holds.keys()):
+        rec = step.record(node)
+        if step.state.version != before.version and rec is not None and rec.is_under_way:
+            _end_attempt(step, node, "its inputs have changed")  # or a later yes would pay for the old ones
+        _wake(step, node, Wake(has_resumed=True))
     if any(isinstance(event, ev.RunResumed) for event in events):
         for node in sorted({*nodes, *before.ledger.refused}):
             _wake(step, node, Wake(has_resumed=True))
@@ -95,7 +100,7 @@ def _has_to_wait(state: RunState, node: str) -> bool:
     """A decision may have crossed the report that the attempt waits for it."""
     rec = state.nodes[node]
     own = [entry for entry in state.steps.waiting_in(node) if entry.pass_id[:2] == (rec.fence, rec.repeats)]
-    if node in state.ledger.refused:
+    if node in state.ledger.refused or node in state.ledger.holds:
         return True
     return bool(own) and not any(is_decided(state, entry.request) for entry in own)
 

@@ -1,0 +1,102 @@
+"""Holds a node back that a live cell has started again, before its new calls cost much, or when a person stops it.
+
+Nobody knows beforehand whether an edit is replayed. So the node starts, and its first call that would really be sent
+is refused, as at the end of a budget. It then waits in place if it may have acted, and else starts again after the yes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from fractions import Fraction
+from typing import Any
+
+from ...base.wording import counted
+from ...runs.inputs import readers
+from ...runs.model_calls import FREE, dollars
+from ...runs.run import SETTLED
+from .. import events as ev
+from ..execution.readiness import queued
+from ..state import RunState
+from .ledger import CallLedger, SpendingHold
+
+MAX_UNASKED = 1  #: dollars for one pass of a node
+
+
+def question_for(state: RunState, node: str) -> SpendingHold | None:
+    """Return what people are asked before a node sends a call; None if it may send it."""
+    price, items = state.ledger.guarded.get(node), state.nodes[node].items
+    if price is None:
+        return None
+    left = 0 if items.total is None else items.total - items.done - len(items.failed)
+    cost = price * max(1, left)
+    return SpendingHold(left, cost) if cost > MAX_UNASKED else None
+
+
+def open_holds(state: RunState) -> dict[str, SpendingHold]:
+    """Return those of the nodes that have not ended since."""
+    return {name: hold for name, hold in state.ledger.holds.items() if state.nodes[name].state not in SETTLED}
+
+
+def describe_hold(hold: SpendingHold) -> str:
+    if hold.stopped_by:
+        return f"stopped by {hold.stopped_by}"
+    return f"{counted(hold.items, 'item') if hold.items else 'new calls'}, about {dollars(hold.cost)}"
+
+
+def why_held(hold: SpendingHold) -> str:
+    if hold.stopped_by:
+        return f"{describe_hold(hold)}; run.resume() continues it"
+    return f"asks first: {describe_hold(hold)}; run.wait() runs all"
+
+
+# -- a part of `evolve`
+
+
+def _held(state: RunState, e: ev.SpendingHeld) -> RunState:
+    holds = state.ledger.holds.updated({e.node: SpendingHold(e.items, e.cost, e.by)})
+    return state._replace(ledger=state.ledger._replace(holds=holds))
+
+
+def _allowed(state: RunState, e: ev.SpendingAllowed) -> RunState:
+    state = _without_holds(state, e.nodes)
+    return state._replace(ledger=state.ledger._replace(guarded=state.ledger.guarded.without(e.nodes)))
+
+
+def _without_holds(state: RunState, nodes: Collection[str]) -> RunState:
+    freed = [name for name in state.ledger.holds if name in nodes and name in state.nodes]
+    state = state._replace(ledger=state.ledger._replace(holds=state.ledger.holds.without(nodes)))
+    return queued(state, [name for name in freed if not state.nodes[name].submitted and not state.nodes[name].unsent])
+
+
+def guard_new_passes(state: RunState, e: ev.VersionCommitted) -> RunState:
+    """Return the state after a version, with guards for what a cell has started. Other changes are asked for."""
+    if not state.ledger.totals.calls and not state.ledger.holds:
+        return state
+    touched = {name for name in (*e.restarted, *e.rerun, *e.changeset.nodes, *e.changeset.results) if name in state.dag}
+    touched.update(readers(state.dag, state.inputs, e.changeset))
+    affected = touched | state.dag.below(*touched)
+    state = _without_holds(state, {*affected, *e.changeset.removed})
+    records = {name: state.nodes[name] for name in sorted(affected)}
+    starting = [name for name, rec in records.items() if rec.state not in SETTLED and not rec.is_under_way]
+    ledger = state.ledger
+    guarded = ledger.guarded.without(starting)
+    if state.versions[-1].from_cells:
+        guarded = guarded.updated(_prices(ledger, set(starting)))
+    accounts = {name: ledger.accounts[name] for name in starting if name in ledger.accounts}
+    accounts = {name: account._replace(outside_pass=account.totals) for name, account in accounts.items()}
+    return state._replace(ledger=ledger._replace(guarded=guarded, accounts=ledger.accounts.update(accounts)))
+
+
+def _prices(ledger: CallLedger, nodes: set[str]) -> dict[str, Fraction]:
+    """Return what an item of each node, or else an attempt, has cost on average, as if nothing was replayed."""
+    costs: dict[str, Fraction] = {}
+    passes: dict[str, set[tuple[int, str]]] = {}
+    for entry in ledger.entries.values() if nodes else ():
+        source, receipt = entry.source, entry.receipt
+        if source.node in nodes and receipt.price and not receipt.error:
+            costs[source.node] = costs.get(source.node, FREE) + receipt.price
+            passes.setdefault(source.node, set()).add((source.fence, repr(source.item)))
+    return {node: costs[node] / len(passes[node]) for node in sorted(costs)}
+
+
+COST_GUARD: dict[type, Callable[[RunState, Any], RunState]] = {ev.SpendingHeld: _held, ev.SpendingAllowed: _allowed}

@@ -1,0 +1,94 @@
+"""A live cell asks before it spends over a dollar, and can be stopped."""
+
+import pytest
+
+from hexdag_lab.core.runs.model_calls import dollars
+from hexdag_lab.lab.notebook.live_graph import live_graph_of
+from hexdag_lab.views.notebook.node_outputs import state_of
+from tests.lab.notebook.conftest import notebook as notebook
+from tests.tools.desk import lines, open_gate, until
+
+CASES = "@hx.node\ndef cases():\n    return list(range({}))"
+WORK = "@hx.node(each='cases')\ndef work(case):\n    return chat(URL, f'case {case}')"
+
+
+@pytest.fixture
+def run(notebook, model):
+    notebook.open(models="hx.Models(prices={'gpt-4o': (0, 1_000_000)})")
+    notebook.cells(f"from tests.tools.desk import chat, look_up, note, pass_gate\nURL = {model.url!r}", CASES.format(2))
+    return notebook.get("run")
+
+
+def sent(run):
+    return sum(not call.replayed for call in run.calls)
+
+
+def asks(run):
+    until(lambda: "asks first" in (run.why("work") or "") and run.state.nodes["work"].state != "RUNNING")
+    return run.state.ledger.holds["work"]
+
+
+def buttons_of(run):
+    from hexdag_lab.views.notebook.spending_buttons import SpendingButtons
+
+    return SpendingButtons(live_graph_of(run._connection, run.id), "work")
+
+
+def labels(buttons, run):
+    buttons.show(run.state)
+    return [button.description for button in buttons.buttons.children]
+
+
+@pytest.mark.parametrize("yes", ["work.result(60)", "run.wait(60)", "await run"])
+def test_a_longer_list_asks_first_and_waiting_is_a_yes(notebook, run, yes):
+    notebook.cells(WORK, "run.wait(60)", CASES.format(6), "run.status")
+    first = run.spent
+    assert asks(run)[:2] == (4, 2 * first)
+    notebook.cells("cases.result(60)", CASES.format(8), "cases.result(60)")
+    assert (asks(run).items, sent(run)) == (6, 2)
+    notebook.cell(yes)
+    assert (len(run.result("work")), sent(run)) == (8, 8)
+    assert state_of(run.view, "work", 0)[1].endswith(dollars(run.spent - first))
+
+
+def test_a_node_that_asks_in_place_does_not_pay_for_a_list_that_was_replaced(notebook, run):
+    work = WORK.replace("return ", "return look_up('book', case) and ")
+    notebook.cells(work, "run.wait(60)", CASES.format(9), "run.status")
+    asks(run)
+    notebook.cell(CASES.format(3))
+    assert (len(notebook.get("work.result(60)")), sent(run)) == (3, 3)
+
+
+def test_an_edit_that_is_replayed_does_not_ask(notebook, run):
+    notebook.cells(WORK, "run.wait(60)", WORK + ".upper()", "run.status")
+    until(lambda: run.resting)
+    assert (sorted(run.result("work")), sent(run)) == (["DRAFT 1", "DRAFT 2"], 2)
+
+
+@pytest.mark.parametrize("before", ["", "look_up('book', case) and "], ids=["ends its attempt", "waits in place"])
+def test_the_items_that_were_tried_are_not_paid_again(notebook, run, before):
+    notebook.cells(WORK.replace("return ", f"return {before}"), "run.wait(60)", CASES.format(9), "run.status")
+    asks(run)
+    buttons = buttons_of(run)
+    assert labels(buttons, run) == ["Try 5", "Run all"]
+    buttons.try_few.click()
+    until(lambda: labels(buttons, run) and "item 6: None -&gt; draft" in buttons.said.value)
+    assert sent(run) == 7
+    buttons.run_all.click()
+    until(lambda: run.resting)
+    assert (len(run.result("work")), sent(run)) == (9, 9)
+
+
+def test_a_stopped_node_keeps_its_items_and_waiting_does_not_continue_it(notebook, run, book):
+    body = f"    note({book!r}, case)\n    return case and pass_gate({book!r})"
+    notebook.cells(f"@hx.node(each='cases', concurrency=1)\ndef work(case):\n{body}", "run.status")
+    until(lambda: len(lines(book)) == 2)
+    buttons = buttons_of(run)
+    assert labels(buttons, run) == ["Stop"]
+    buttons.stop.click()
+    open_gate(book)
+    with pytest.raises(TimeoutError):
+        run.wait(0)
+    assert labels(buttons, run) == ["Continue"]
+    run.resume()
+    assert (run.wait(60)["work"], lines(book)) == ([0, None], ["0", "1", "1"])
