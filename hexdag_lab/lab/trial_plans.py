@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable
-from numbers import Integral
 from typing import Any
 
 from ..core.base.errors import SchemaError
-from ..core.base.field_types import brief
+from ..core.base.field_types import brief, builtin
 from ..core.base.wording import counted
 from ..core.dag.changeset import Changeset
 from ..core.machine.state import RunState
@@ -26,8 +25,9 @@ AS_RECORDED: Any = ...  #: the default of `result=`, since None is a result
 
 
 def choice_of(items: int | Iterable[Any]) -> ItemChoice:
-    if isinstance(items, Integral) and not isinstance(items, bool) and int(items) > 0:
-        return ItemChoice(first=int(items))
+    count = builtin(items)
+    if type(count) is int and count > 0:
+        return ItemChoice(first=count)
     if isinstance(items, Iterable) and not isinstance(items, str | bytes) and (keys := list(map(key_text, items))):
         return ItemChoice(keys=tuple(dict.fromkeys(keys)))
     forms = "a number above 0, as in items=5, or a list of positions or keys, as in items=[3]"
@@ -54,7 +54,7 @@ def plan_for_code(view: RunView, change: Changeset, nodes: list[str], items: int
 def rewind_of(view: RunView, plan: TrialPlan, from_step: int, result: Any, keep: Callable[[Any], Kept]) -> Rewind:
     steps = _steps_to_rewind(view, plan)
     last = len(steps) if result is AS_RECORDED else len(steps) - 1
-    if isinstance(from_step, bool) or not isinstance(from_step, Integral) or not 0 <= from_step <= last:
+    if type(builtin(from_step)) is not int or not 0 <= from_step <= last:
         has = f"which has {counted(len(steps), 'step')}"
         raise SchemaError(f"from_step must be an index into run.steps(…), {has}, not {brief(from_step)}")
     if from_step < len(steps) and steps[from_step].depth:

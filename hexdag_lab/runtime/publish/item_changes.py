@@ -166,7 +166,8 @@ def _is_equal(one: Any, two: Any) -> bool:
         return False
     if one == two or (one != one and two != two):
         return True
-    if is_same_class and type(one).__eq__ is object.__eq__:
+    has_own_equality = any("__eq__" in vars(kind) for kind in type(one).__mro__[:-1])
+    if is_same_class and not has_own_equality:
         ids = ContentIds()
         return ids.of(one) == ids.of(two)
     return False

@@ -15,7 +15,7 @@ from ...runs.inputs import readers
 from ...runs.model_calls import FREE, dollars
 from ...runs.run import SETTLED
 from .. import events as ev
-from ..execution.readiness import queued
+from ..execution.concurrency import queued
 from ..state import RunState
 from .ledger import CallLedger, SpendingHold
 

@@ -138,10 +138,9 @@ def _applied(state: RunState, id_: str, plan: TrialPlan) -> RunState | None:
         return None
     if isinstance(change, Conflict) or (change.empty and not plan.nodes):
         return None
-    made_by = id_ if plan.changeset is None else None
     again = tuple(sorted(rerun))
     return evolve(
-        state, ev.VersionCommitted(state.seq + 1, state.at, state.version + 1, change, made_by, by, "", restart, again)
+        state, ev.VersionCommitted(state.seq + 1, state.at, state.version + 1, change, id_, by, "", restart, again)
     )
 
 
