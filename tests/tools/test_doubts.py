@@ -144,3 +144,39 @@ def test_a_node_that_has_its_old_name_back_asks_about_what_it_did_meanwhile(lab,
     request(lab).answer(ME, "no")
     error_of(run)
     assert lines(book) == ["10", "20"]
+
+
+def test_a_tool_that_its_framework_pauses_does_not_repeat_the_action_inside_it(lab, book):
+    class GraphInterrupt(Exception):
+        pass
+
+    @hx.tool
+    def delegate(book):
+        receipt = pay(book, 10)
+        if is_first(book):
+            raise GraphInterrupt
+        return receipt
+
+    @hx.node
+    def work(book):
+        with pytest.raises(GraphInterrupt):
+            delegate(book)
+        return delegate(book)
+
+    assert result(start(lab, work, book=book)) == "receipt 1"
+
+
+def test_another_customer_does_not_get_the_idempotency_key_of_a_call_that_raised(lab, book):
+    @hx.node
+    def work(book, customer):
+        @hx.tool
+        def close_account():
+            note(book, hx.context().idempotency_key)
+            return {"Bob": "closed"}[customer]
+
+        return close_account()
+
+    run = start(lab, work, book=book, customer="Ann")
+    error_of(run)
+    run.set_params("work", {"customer": "Bob"})
+    assert (result(run), len(set(lines(book)))) == ("closed", 2)

@@ -201,6 +201,7 @@ def _expiring(limit: asyncio.Timeout, seconds: float, waited: Clock) -> Iterator
     """Let a limit expire after some seconds, without those of waits."""
     loop = asyncio.get_running_loop()
     end = loop.time() + seconds - waited()
+    timer: asyncio.TimerHandle
 
     def look() -> None:
         nonlocal timer

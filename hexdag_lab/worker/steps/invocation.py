@@ -164,17 +164,19 @@ class Invocation:
         """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
         recorder = ticket.inside = calls.inside(call or ticket.intent.key, is_action=self._is_action)
         inside = self._scope.inside(recorder, self._name, call)
-        ending = None
+        has_run = False
         try:
             with self._attempt.uninterrupted() if self._is_action else nullcontext():
                 began = time.perf_counter()
-                ending = Ending()
+                has_run = True
                 with in_scope(recorder, inside):
                     ending = await self._ending_of(self._call.run)
-                if not ending.is_pause:
+                # A pause leaves no record, unless the tool has called others, which its next try has to replay.
+                has_run = not ending.is_pause or bool(inside.tools)
+                if has_run:
                     await self._record(calls, ticket, ending, time.perf_counter() - began)
         finally:
-            if ending is None or ending.is_pause:
+            if not has_run:
                 self._scope.abandon(ticket)
             self._scope.close(ticket)
         if ending.is_pause or ending.is_interrupted:
@@ -188,6 +190,8 @@ class Invocation:
             self._scope.fail(HexdagError(f"{self._name} has run, but its result could not be recorded: {why_not}"))
 
     def _outcome(self, calls: CallScope, ending: Ending, seconds: float) -> StepOutcome:
+        if ending.is_pause:  # without a value, it is never replayed
+            return StepOutcome("raised", error="its framework has paused it", seconds=seconds)
         if ending.is_interrupted:
             return StepOutcome("unknown", error="it was interrupted", seconds=seconds)
         if ending.error is not None and self._is_action and ending.has_lost_its_answer:

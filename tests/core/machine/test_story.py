@@ -22,6 +22,7 @@ from hexdag_lab.core.runs.question import Ask
 from hexdag_lab.core.runs.reuse import Made
 from hexdag_lab.core.runs.run import Failure, NodeState, RunStatus, Tried
 from hexdag_lab.core.runs.sandbox import Measure
+from hexdag_lab.core.runs.steps import StepIntent, StepOutcome, StepPlace
 from hexdag_lab.core.runs.worker import WorkerState
 from hexdag_lab.core.studies.plan_parts import HoldoutUses
 from hexdag_lab.core.studies.terms import StudyExtension, StudyTerms
@@ -38,6 +39,7 @@ CHANGE = Changeset.on(DAG).replace_node("load", spec("load", "2"), finished="rer
 FROM_V1 = "reused from v1: same code, same inputs"
 MADE = Made("r", "fit", 1, 1.5, result("fit"))
 RECEIPT = CallReceipt("c1", "gpt-4o", price=Fraction(1, 25))
+REFUND = StepIntent("s1", StepPlace(), "action", "refund")
 TERMS = StudyTerms("r~s1", "fit", "", "min", ("load",), Measure(1.0), 1, FrozenDict())
 
 SENTENCES = [
@@ -48,6 +50,17 @@ SENTENCES = [
     (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
     (ev.HoldEnded(4, 0.0, "fit", 1, "scout", 1, "why"), "the nodes below fit no longer wait for scout: why"),
     (ev.CallsReserved(1, 0.0), ""),
+    (ev.StepReached(1, 0.0, "fit", 1, REFUND, "running", approved_by=("ada",)), "fit runs refund, approved by ada"),
+    (
+        ev.StepEnded(1, 0.0, "fit", 1, "s1", "refund", StepOutcome("unknown", error="why")),
+        "fit does not know whether refund was done: why",
+    ),
+    (ev.StepsDropped(1, 0.0, "fit", 1, ("s1",), "why"), "fit has withdrawn 1 step: why"),
+    (ev.ActionsReleased(1, 0.0, "fit", 1, ("old",), "ada"), "ada lets fit act, although it may repeat earlier work"),
+    (ev.NodeParked(1, 0.0, "fit", 1), "fit waits in place"),
+    (ev.NodeUnparked(1, 0.0, "fit", 1), "fit goes on"),
+    (ev.SlotAwaited(1, 0.0, "fit", 1, 1, "why"), "fit waits for a free worker: why"),
+    (ev.ActionsInherited(1, 0.0, ()), ""),
     (ev.StudyCharged(1, 0.0, "r~s1", Fraction(1)), ""),
     (ev.ModelCalled(1, 0.0, "fit", 1, CallSource("fit"), RECEIPT), ""),
     (

@@ -404,7 +404,7 @@ def suspended(step: Step, m: ms.Suspended, rec: NodeRecord) -> None:
         return
     waits_for = m.proposal
     if m.asks is not None:
-        waits_for = ask(step, m.node, m.proposal, m.asks, m.step and m.step.place)
+        waits_for = ask(step, m.node, m.proposal, m.asks, None if m.step is None else m.step.place)
     if m.step is not None:
         version = step.state.version
         step.emit(ev.StepReached, node=m.node, version=version, step=m.step, state="waiting", request=waits_for)

@@ -190,6 +190,10 @@ class AnnouncedCall(AnnouncedStep):
         old = self.current.tool(self.intent.key)
         if old is None or old.state != "raised" or old.stamp.action_reruns != self.current.scope.stamp.action_reruns:
             return self.intent.id
+        # For another case it is another call. But the steps inside it are on record under the old key.
+        has_steps = f"{self.intent.place.scope}/{old.call}" in self.step.state.steps.of_node(self.node).scopes
+        if not (self.intent.has_inputs_of(old.intent) or has_steps):
+            return self.intent.id
         return old.call or self.intent.id
 
     def _run(self, call: str, **fields: object) -> StepGrant:
