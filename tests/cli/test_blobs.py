@@ -246,9 +246,9 @@ def test_gc_forgets_a_lab_that_is_gone_only_when_told(gc: partial[str]) -> None:
     assert "can still be read" in gc("--forget", url("ann"), code=2)
     shutil.rmtree("ann")
     assert f"--forget {url('ann')}" in gc(code=2)
-    assert "1 blob of" in gc("--forget", url("ann"), "--dry-run")
+    assert "2 blobs of" in gc("--forget", url("ann"), "--dry-run")  # its result, and its code under its own key
     gc(code=2)
-    assert "1 blob of" in gc("--forget", "sqlite:///ann/lab.db")
+    assert "2 blobs of" in gc("--forget", "sqlite:///ann/lab.db")
     assert "0 blobs" in gc()
     assert result("bob") == large("b")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...runs.question import Question, find_repeated
+from ...runs.question import Question, find_repeated, same_question
 from ...runs.steps import StepGrant
 from ..questions.questions import answered, ask
 from .announced import AnnouncedStep
@@ -23,9 +23,30 @@ class AnnouncedQuestion(AnnouncedStep):
             return self._ask(is_again=False)
         entries = self._earlier_entries()
         found = self._find(entries)
-        if found is not None and (found.id not in entries or self.current.stands(entries[found.id])):
+        if found is not None and (found.id not in entries or self._stands(entries[found.id], entries)):
             return self._follow(found)
-        return self._ask(is_again=not all(map(self.current.stands, entries.values())), diverges=found is not None)
+        is_again = not all(self._stands(entry, entries) for entry in entries.values())
+        return self._ask(is_again=is_again, diverges=found is not None)
+
+    def _stands(self, entry: StepEntry, entries: dict[str, StepEntry]) -> bool:
+        """A node that has not acted may ask different questions in any order, as in a loop over a set."""
+        if self.current.stands(entry):
+            return True
+        questions = self.step.state.questions
+        own = questions[entry.request].ask
+        equals = sum(same_question(questions[id_].ask, own) for id_ in entries)
+        if not self.intent.ends_attempt or equals > 1:
+            return False
+        causes, passed = list(entry.before), {entry.key}
+        while causes:
+            key, origin = causes.pop()
+            if key in passed or self.current.scope.progress.seen.get(key) == origin:
+                continue
+            if key not in entries:
+                return False
+            passed.add(key)
+            causes += entries[key].before
+        return True
 
     def _earlier_entries(self) -> dict[str, StepEntry]:
         """Return the scope's questions that are open or answered, and that the rules keep."""
