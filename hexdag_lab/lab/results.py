@@ -27,7 +27,7 @@ from ..runtime.publish.results_shown import missing_metric
 from ..runtime.publish.run_view import RunView
 from .connection.connection import Connection
 from .lazy_results import LazyResults, Unread
-from .spending import Spending
+from .spending import SpendingAnswers
 from .tracebacks import caused_by
 from .waiting import people_only, wait
 
@@ -129,7 +129,7 @@ def awaited_result(connection: Connection, run_id: str, name: str, timeout: floa
     def settled(state: RunState) -> bool:
         return state.resting or name not in state.nodes or state.nodes[name].state in SETTLED
 
-    state = Spending(connection, run_id, name).wait(partial(wait, feed, stuck=people_only), settled, timeout)
+    state = SpendingAnswers(connection, run_id, name).wait(partial(wait, feed, stuck=people_only), settled, timeout)
     if name in lost(state) and remake_lost(connection, state):
         state = wait(feed, lambda state: settled(state) and name not in lost(state), timeout, people_only)
     connection.surroundings.warn(run_id)

@@ -91,7 +91,7 @@ from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
 from .source_change import TextEditor, changeset_of, source_of, state_after, stored_functions
-from .spending import Spending
+from .spending import SpendingAnswers
 from .study.opening import agents_for, mention_waiting_reviews, open_study
 from .study.study import Study, studies_of
 from .study.terms import StudyRequest
@@ -404,7 +404,7 @@ class Run:
             >>> lab.start(hx.Dag.of(load, fit)).wait(60)["fit"]
         """
         on_feed = partial(wait, self.feed, stuck=people_only, enough=has_all_results)
-        wait_until = partial(Spending(self._connection, self.id).wait, on_feed, timeout=timeout)
+        wait_until = partial(SpendingAnswers(self._connection, self.id).wait, on_feed, timeout=timeout)
         state = wait_until(_rests)
         if self._rerun_deferred():
             state = wait_until(_rests)
@@ -426,7 +426,7 @@ class Run:
 
     async def _awaited(self) -> dict[str, Any]:
         on_feed = partial(awaited, self.feed, stuck=people_only, enough=has_all_results)
-        wait_until = partial(Spending(self._connection, self.id).awaited, on_feed)
+        wait_until = partial(SpendingAnswers(self._connection, self.id).awaited, on_feed)
         state = await wait_until(_rests)
         if self._rerun_deferred():
             state = await wait_until(_rests)
@@ -810,7 +810,7 @@ class Run:
             raise TypeError(f"sandbox must be hx.Sandbox(…), True or False, not {sandbox!r}")
         if live_graph_of(self._connection, self.id) is not None and in_cell():
             on_feed = partial(wait, self.feed, stuck=people_only)  # the cells above may still be running
-            Spending(self._connection, self.id).wait(on_feed, _has_no_work, None)
+            SpendingAnswers(self._connection, self.id).wait(on_feed, _has_no_work, None)
             mention_waiting_reviews(self._connection, self.id)
         asked = StudyRequest(
             objective=composed(node_name(objective)),

@@ -15,7 +15,7 @@ from .connection.connection import Connection
 Condition = Callable[[RunState], bool]
 
 
-class Spending:
+class SpendingAnswers:
     """Speaks for the lab's owner about one run. With `node`, a wait answers only for that and the nodes above it."""
 
     def __init__(self, connection: Connection, run_id: str, node: str | None = None) -> None:

@@ -46,7 +46,7 @@ from .response import ResponseReader
 from .routes import options_of, route_of
 from .texts import CallTexts, encode_batch, texts_at
 from .tickets import Activity, Decision, Ticket
-from .waits import StepNews, Waits
+from .waits import AttemptWaits, StepNews
 
 POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back
 IDLE_SECONDS = 1.0  #: after which the thread ends, until the next call
@@ -208,7 +208,7 @@ class AttemptCalls:
         self.settings, self.link = settings, link
         self.passes = count()
         self.scope = CallScope(self, scope="")
-        self.waits = Waits(self.scope)
+        self.waits = AttemptWaits(self.scope)
         self.may_wait, self.may_have_acted = may_wait, False
         self.has_unrecorded_calls = False
         self.pid = os.getpid()

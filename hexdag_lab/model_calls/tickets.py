@@ -15,7 +15,7 @@ from ..core.runs.steps import StepGrant, StepIntent, StepPlace
 
 T = TypeVar("T")
 
-WaitKind = Literal["", "people", "money"]
+WaitReason = Literal["", "people", "money"]
 
 
 class Decision(Future[T]):
@@ -39,7 +39,7 @@ class Decision(Future[T]):
 class WaitListener(Protocol):
     """Follows the waits of an item. It is called on the reporting thread."""
 
-    def note_wait(self, kind: WaitKind) -> None:
+    def note_wait(self, kind: WaitReason) -> None:
         """All its steps wait for this now; empty if they no longer do."""
 
     def may_go_on(self) -> bool:
@@ -93,14 +93,14 @@ class Activity:
         with self._lock:
             self._counts[digest].discard(number)
 
-    def wait_kind(self) -> WaitKind:
+    def wait_kind(self) -> WaitReason:
         """Return what all its steps wait for; empty if one does not wait."""
         kinds = {ticket.wait_kind() for ticket in list(self.tickets)}
         if not kinds or "" in kinds:
             return ""
         return "money" if "money" in kinds else "people"
 
-    def note_wait(self, kind: WaitKind) -> None:
+    def note_wait(self, kind: WaitReason) -> None:
         self._clock = self.waited(), time.monotonic() if kind else None
         if self.listener is not None:
             self.listener.note_wait(kind)
@@ -122,11 +122,11 @@ class Ticket:
     def __init__(self, activity: Activity, id_: str = "") -> None:
         self.activity = activity
         self.id = id_ or secrets.token_hex(8)
-        self.waits_for: WaitKind = ""
+        self.waits_for: WaitReason = ""
         self.inside: Activity | None = None
         activity.tickets.add(self)
 
-    def wait_kind(self) -> WaitKind:
+    def wait_kind(self) -> WaitReason:
         return self.waits_for if self.inside is None else self.inside.wait_kind()
 
     def close(self) -> None:

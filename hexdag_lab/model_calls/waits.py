@@ -1,4 +1,4 @@
-"""`Waits`: the part of an attempt's reports that is about tools and questions, and the steps that wait in place.
+"""`AttemptWaits`: the part of an attempt's reports that is about tools and questions, and the steps that wait in place.
 
 It works on the reporting thread of `AttemptCalls`. A parked step costs nothing until the lab wakes it.
 """
@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple, Protocol
 
 from ..core.runs.steps import NO_STEPS, StepEnd, StepGrant, StepOutcome, StepPlace, StepReport, Wake
-from .tickets import Activity, StepTicket, Ticket, WaitKind
+from .tickets import Activity, StepTicket, Ticket, WaitReason
 
 REMIND_INTERVAL = 5.0  #: seconds between two questions whether a `Wake` was lost
 QUIET_SECONDS = 0.3  #: without a new step, after which the tasks of a scope are taken to have repeated all they will
@@ -47,7 +47,7 @@ class MapWaits(Protocol):
         """The run has resumed."""
 
 
-class Waits:
+class AttemptWaits:
     """The waits of one attempt. `node` is the pass of its node.
 
     Attributes:
@@ -66,7 +66,7 @@ class Waits:
         self._woken: dict[str, StepTicket] = {}  # they wait for room in their map
         self._held: dict[str, StepTicket] = {}  # they are announced again
         self._announced: list[StepTicket] = []
-        self._idle: dict[Activity, WaitKind] = {}
+        self._idle: dict[Activity, WaitReason] = {}
         self._moved_at: dict[Activity, float] = {}  # of the passes that have a held step
         self._reminded_at = time.monotonic()
         self._is_reminding = False
@@ -80,7 +80,7 @@ class Waits:
     def has_news(self) -> bool:
         return self.is_idle != self._is_known_as_idle
 
-    def park(self, ticket: Ticket, kind: WaitKind) -> None:
+    def park(self, ticket: Ticket, kind: WaitReason) -> None:
         ticket.waits_for = kind
         self.parked[ticket.id] = ticket
 

@@ -12,7 +12,7 @@ import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.worker.steps.bound_call import BoundCall, ToolOptions
-from hexdag_lab.worker.steps.outcomes import Ending
+from hexdag_lab.worker.steps.outcomes import ToolEnding
 from tests.tools.desk import ME, error_of, lines, note, pay, refund, request, result, send, start
 
 
@@ -112,7 +112,7 @@ def test_an_argument_without_content_needs_a_key_and_a_vote_still_covers_the_oth
 def test_only_a_request_that_may_have_arrived_has_an_unknown_outcome(error, is_unknown):
     wrapped = RuntimeError()
     wrapped.__cause__ = error
-    assert Ending(error=error).has_lost_its_answer == Ending(error=wrapped).has_lost_its_answer == is_unknown
+    assert ToolEnding(error=error).has_lost_its_answer == ToolEnding(error=wrapped).has_lost_its_answer == is_unknown
 
 
 def test_a_rule_that_raises_asks_for_a_vote_and_a_rejection_can_raise(lab):

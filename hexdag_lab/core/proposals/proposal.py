@@ -27,7 +27,7 @@ from ..votes.policies.people import opinion_of
 from ..votes.policy import Ballots, Electorate, Opinion, Policy, Verdict
 from ..votes.signed import Proof
 from .steer import Steer
-from .subjects import BudgetIncrease, GraphChange, Steering, Subject, ToolUse
+from .subjects import BudgetIncrease, CallSubject, GraphChange, Steering, Subject
 from .subjects import kind_of as kind_of
 from .tool_call import ProposedCall
 
@@ -404,7 +404,7 @@ class Proposal:
     def subject(self) -> Subject:
         """What it asks for. The journal has a field for each kind."""
         if self.call is not None:
-            return ToolUse(self.call)
+            return CallSubject(self.call)
         if self.steers is not None:
             return Steering(self.steers)
         if self.raises is not None:

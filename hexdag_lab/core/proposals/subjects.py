@@ -72,7 +72,7 @@ class Steering(NamedTuple):
         return self.summary
 
 
-class ToolUse(NamedTuple):
+class CallSubject(NamedTuple):
     call: ProposedCall
 
     @property
@@ -88,7 +88,7 @@ class ToolUse(NamedTuple):
         return f"call {self.call}"
 
 
-Subject = GraphChange | BudgetIncrease | Steering | ToolUse
+Subject = GraphChange | BudgetIncrease | Steering | CallSubject
 
 
 def kind_of(changeset: Changeset) -> str:

@@ -40,7 +40,7 @@ from ..kernel import current_shell, deleted_cells
 from ..proposal import ProposalHandle, submit
 from ..results import STORED_WITHIN, awaited_result, warn_of_outdated
 from ..source_change import stored_functions
-from ..spending import Spending
+from ..spending import SpendingAnswers
 from ..waiting import needed, wait
 from .approved import borrowed, merged
 from .definitions import Defined, definitions_in
@@ -146,7 +146,7 @@ class LiveGraph(FollowingRun):
         self.shell = shell_here()
         self.notebook = notebook_name(self.shell)
         self.sync = GraphSync()
-        self.spending = Spending(connection, run_id)
+        self.spending = SpendingAnswers(connection, run_id)
         self.on_sync: Callable[[], None] = lambda: None
         self.on_stop: Callable[[], None] = lambda: None
         self.on_cell: Callable[[list[str]], None] = lambda names: None

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ..simpool import Broken
 
-Scope = tuple[str, int | None]  #: a node, and its item
+LedgerScope = tuple[str, int | None]  #: a node, and its item
 
 
 class SimAction(NamedTuple):
@@ -23,7 +23,7 @@ class SimAction(NamedTuple):
         reruns: How often a person has had the node run again with its actions.
     """
 
-    scope: Scope
+    scope: LedgerScope
     tool: str
     arguments: str
     number: int
@@ -75,11 +75,11 @@ class DeskLedger:
         self.approvals, self.repeats = Permits(), Permits()
         self.declared_done, self.raised = set[SimAction](), set[SimAction]()
         self._receipts: dict[str, SimAction] = {}  # by idempotency key
-        self._done = defaultdict[Scope, dict[SimAction, int]](dict)  # with the pass that did it
+        self._done = defaultdict[LedgerScope, dict[SimAction, int]](dict)  # with the pass that did it
         self._approved = set[tuple[SimAction, str]]()
-        self._reviewed = defaultdict[Scope, int](int)
+        self._reviewed = defaultdict[LedgerScope, int](int)
 
-    def note_review(self, scope: Scope) -> None:
+    def note_review(self, scope: LedgerScope) -> None:
         """A person has let a scope go on, knowing that it has acted before."""
         self._reviewed[scope] = self.passes
 

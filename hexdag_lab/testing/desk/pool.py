@@ -13,7 +13,7 @@ from ...core.machine import messages as ms
 from ...core.runs.steps import StepPlace
 from ..simpool import Attempt, PoolHome, SimPool
 from .ledger import DeskLedger
-from .program import PassFailed, Program, SimPass, lines_of
+from .program import DeskProgram, PassFailed, SimPass, lines_of
 from .reporter import SimEnd, SimReporter
 
 ACTING_ITEMS = 4  #: of a map; the others take no steps
@@ -54,7 +54,7 @@ class DeskPool(SimPool):
         programs = [self._item(attempt, item) for item in attempt.map.next_items(allowed) if item < ACTING_ITEMS]
         self._take_steps(attempt, run, programs, partial(super()._run_items, attempt, run, allowed))
 
-    def _take_steps(self, attempt: Attempt, run: int, programs: list[Program], then: Callable[[], None]) -> None:
+    def _take_steps(self, attempt: Attempt, run: int, programs: list[DeskProgram], then: Callable[[], None]) -> None:
         def end(how: SimEnd) -> None:
             if how == "returned":
                 then()
@@ -72,13 +72,13 @@ class DeskPool(SimPool):
         self._desk.reporters[attempt.worker, *attempt.key] = reporter
         reporter.start(programs)
 
-    def _pass(self, attempt: Attempt, place: StepPlace) -> Program:
+    def _pass(self, attempt: Attempt, place: StepPlace) -> DeskProgram:
         node = attempt.task.node
         customer = Random(str([sha for _, _, sha in attempt.inputs or ()])).choice(CUSTOMERS)
         lines = lines_of(f"{self._desk.seed}/{node}", self._spec(attempt.task).code.digest.hex())
         yield from SimPass(self._desk.ledger, self.home.rng, node, place, customer).run(lines)
 
-    def _item(self, attempt: Attempt, item: int) -> Program:
+    def _item(self, attempt: Attempt, item: int) -> DeskProgram:
         """An item is retried within its attempt."""
         for failures in range(self._spec(attempt.task).retries + 1):
             place = StepPlace(f"item {item}", next(self._desk.numbers), item, failures)

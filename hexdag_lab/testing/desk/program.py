@@ -36,8 +36,8 @@ LINES = (
     "rebook",
 )
 
-Report = CallIntent | CallReceipt | StepIntent | StepEnd | StepPlace
-Program = Generator[Report | float, Any, None]
+DeskReport = CallIntent | CallReceipt | StepIntent | StepEnd | StepPlace
+DeskProgram = Generator[DeskReport | float, Any, None]
 """A number is the seconds that it works."""
 
 
@@ -45,14 +45,14 @@ class PassFailed(Exception):
     """The simulated code raises."""
 
 
-class Line(NamedTuple):
+class DeskLine(NamedTuple):
     """A step in the code. Without an `argument` it takes the model's latest draft."""
 
     name: str
     argument: str
 
 
-def lines_of(node: str, code: str) -> list[Line]:
+def lines_of(node: str, code: str) -> list[DeskLine]:
     """All codes of a node differ in a line or two, as after an edit."""
     rng, edit = Random(node), Random(code)
     lines = [_draw_line(rng) for _ in range(rng.randrange(2, 6))]
@@ -61,8 +61,8 @@ def lines_of(node: str, code: str) -> list[Line]:
     return lines
 
 
-def _draw_line(rng: Random) -> Line:
-    return Line(rng.choice(LINES), rng.choice(("", "", "a", "b")))
+def _draw_line(rng: Random) -> DeskLine:
+    return DeskLine(rng.choice(LINES), rng.choice(("", "", "a", "b")))
 
 
 class SimPass:
@@ -76,7 +76,7 @@ class SimPass:
         self._drafts = ["none"]
         self._reached = set[str]()
 
-    def run(self, lines: list[Line]) -> Program:
+    def run(self, lines: list[DeskLine]) -> DeskProgram:
         counts = Counter[tuple[str, str]]()
         scope, reruns = (self._node, self._place.item), self._ledger.reruns[self._node]
         for name, argument in lines:
@@ -96,7 +96,7 @@ class SimPass:
             if self._rng.random() < 0.03:
                 raise PassFailed
 
-    def _call_model(self, key: str) -> Program:
+    def _call_model(self, key: str) -> DeskProgram:
         """Like a real model, it never says the same twice."""
         id_, place, drafts = next(self._ids), self._place, self._ledger.drafts
         grant: CallGrant = yield CallIntent(
@@ -106,7 +106,7 @@ class SimPass:
         self._drafts.append(drafts[id_])
         yield CallReceipt(id_, "model", price=PRICE, replayed=grant.kind == "replay", is_replayable=True)
 
-    def _ask(self) -> Program:
+    def _ask(self) -> DeskProgram:
         id_, place = next(self._ids), self._place
         self._ledger.drafts[id_] = self._drafts[-1]
         ask = Ask("Is the draft good?", ANSWERS, item=place.item)
@@ -133,13 +133,13 @@ class SimPass:
             is_idempotent=call.tool in IDEMPOTENT,
         )
 
-    def _look_up(self, call: SimAction) -> Program:
+    def _look_up(self, call: SimAction) -> DeskProgram:
         intent = self._intent(call)
         grant: StepGrant = yield intent
         if grant.kind == "run":
             yield StepEnd(intent.id, StepOutcome("done", _kept(intent.id)))
 
-    def _act(self, action: SimAction) -> Program:
+    def _act(self, action: SimAction) -> DeskProgram:
         outcome = StepOutcome("unknown")
         while outcome.state == "unknown":
             intent = self._intent(action)

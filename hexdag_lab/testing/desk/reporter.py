@@ -13,7 +13,7 @@ from ...core.runs.model_calls import CallGrant, CallIntent, CallReceipt, CallRep
 from ...core.runs.run import Failure
 from ...core.runs.steps import StepEnd, StepGrant, StepIntent, StepPlace, StepReport, Wake
 from ..simpool import Attempt, PoolHome
-from .program import PassFailed, Program, Report
+from .program import DeskProgram, DeskReport, PassFailed
 
 T = TypeVar("T")
 SimEnd = ms.Failed | ms.Suspended | Literal["returned", "stopped"]
@@ -33,15 +33,15 @@ class SimReporter:
         self._home, self._attempt, self._numbers, self._on_end = home, attempt, numbers, on_end
         self._run, self._worker = attempt.run, attempt.worker
         self._running = 0
-        self._news: dict[Program, Report] = {}
-        self._sent: dict[Program, Report] = {}
-        self._parked: dict[Program, CallIntent | StepIntent] = {}
+        self._news: dict[DeskProgram, DeskReport] = {}
+        self._sent: dict[DeskProgram, DeskReport] = {}
+        self._parked: dict[DeskProgram, CallIntent | StepIntent] = {}
         self._dropped: list[str] = []
         self._number: int | None = None  # of the report that is under way
         self._is_known_as_idle = self._has_called_tool = False
         self._dies_at: float | None = None
 
-    def start(self, programs: list[Program]) -> None:
+    def start(self, programs: list[DeskProgram]) -> None:
         self._running = len(programs)
         for program in programs:
             self._advance(program)
@@ -74,7 +74,7 @@ class SimReporter:
 
     # -- the passes
 
-    def _advance(self, program: Program, given: CallGrant | StepGrant | PassFailed | None = None) -> None:
+    def _advance(self, program: DeskProgram, given: CallGrant | StepGrant | PassFailed | None = None) -> None:
         if not self._is_alive():
             return
         try:
@@ -91,15 +91,15 @@ class SimReporter:
             else:
                 self._news[program] = wanted
 
-    def _go_on(self, program: Program) -> None:
+    def _go_on(self, program: DeskProgram) -> None:
         self._advance(program)
         self._report()
 
-    def _announce_again(self, program: Program, intent: Report) -> None:
+    def _announce_again(self, program: DeskProgram, intent: DeskReport) -> None:
         self._news[program] = intent
         self._report()
 
-    def _follow_call(self, program: Program, intent: CallIntent, grant: CallGrant) -> None:
+    def _follow_call(self, program: DeskProgram, intent: CallIntent, grant: CallGrant) -> None:
         if grant.kind == "wait":
             self._home.later(RETRY_INTERVAL, partial(self._announce_again, program, intent))
         elif grant.kind != "refuse":
@@ -109,7 +109,7 @@ class SimReporter:
         else:
             self._end(replace(self._suspended(), lacks_money=grant.why))
 
-    def _follow_step(self, program: Program, intent: StepIntent, grant: StepGrant) -> None:
+    def _follow_step(self, program: DeskProgram, intent: StepIntent, grant: StepGrant) -> None:
         self._has_called_tool |= intent.kind != "question"
         match grant.kind:
             case "park":

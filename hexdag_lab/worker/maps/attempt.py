@@ -28,7 +28,7 @@ from ..steps.scope import current_scope
 from .calling import ItemCaller, item_parameter, runs_on_loop
 from .identity import ContentIds
 from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
-from .places import Places
+from .places import ItemPlaces
 from .reporter import ItemReporter, Pending
 from .source import source_of
 from .threads import Threads
@@ -152,7 +152,7 @@ class MapAttempt:
         calls = self._steps.calls
         look_at_waits = (lambda: None) if calls is None else calls.look_at_waits
         self._reporter = ItemReporter(self._send, len(todo), is_costly=self._each.is_costly, on_saved=look_at_waits)
-        self._places = Places(self._at_once, on_change=look_at_waits, on_asking=self._resume)
+        self._places = ItemPlaces(self._at_once, on_change=look_at_waits, on_asking=self._resume)
         self._has_changed = asyncio.Event()
         if calls is None:
             self._reporter.allow_all()

@@ -30,7 +30,7 @@ from .identity import UNSTABLE
 from .outcomes import ItemOutcome, MapItem, key_text
 from .threads import Threads
 
-Clock = Callable[[], float]
+WaitClock = Callable[[], float]
 """Returns the seconds for which an item has waited for people or money."""
 
 
@@ -142,7 +142,7 @@ class ItemCaller:
             return StepScope(node.attempt, calls, item_content=None)
         return StepScope(node.attempt, calls, item_content=content)
 
-    async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: Clock) -> ItemOutcome:
+    async def _call_item(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> ItemOutcome:
         accesses = Accesses(own_process=False)
         try:
             with accesses:
@@ -156,7 +156,7 @@ class ItemCaller:
             self._accesses.add(accesses)
         return ItemOutcome("done", value, files=accesses.files_read())
 
-    async def _result(self, call: Callable[[], Any], on_loop: bool, waited: Clock) -> Any:
+    async def _result(self, call: Callable[[], Any], on_loop: bool, waited: WaitClock) -> Any:
         if on_loop:
             return await self._in_time(call(), waited)
         running = RunningCall()
@@ -169,7 +169,7 @@ class ItemCaller:
             return await self._in_time(value, waited)
         return value
 
-    def _on_thread(self, call: Callable[[], Any], running: RunningCall, waited: Clock) -> Any:
+    def _on_thread(self, call: Callable[[], Any], running: RunningCall, waited: WaitClock) -> Any:
         in_context = copy_context().run
 
         def call_with_limits(running: RunningCall) -> Any:
@@ -181,7 +181,7 @@ class ItemCaller:
             return call_with_limits(running)
         return call_with_timeout(self._timeout, call_with_limits, self._world.stray, running=running, waited=waited)
 
-    async def _in_time(self, awaitable: Awaitable[Any], waited: Clock) -> Any:
+    async def _in_time(self, awaitable: Awaitable[Any], waited: WaitClock) -> Any:
         if self._timeout is None:
             return await awaitable
         try:
@@ -197,7 +197,7 @@ class ItemCaller:
 
 
 @contextmanager
-def _expiring(limit: asyncio.Timeout, seconds: float, waited: Clock) -> Iterator[None]:
+def _expiring(limit: asyncio.Timeout, seconds: float, waited: WaitClock) -> Iterator[None]:
     """Let a limit expire after some seconds, without those of waits."""
     loop = asyncio.get_running_loop()
     end = loop.time() + seconds - waited()

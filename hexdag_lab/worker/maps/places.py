@@ -1,4 +1,4 @@
-"""`Places`: limits how many items of a map run at once. An item that waits for people gives its place to another."""
+"""`ItemPlaces`: limits how many items of a map run at once. An item that waits for people gives up its place."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
-from ...model_calls.tickets import Activity, WaitKind
+from ...model_calls.tickets import Activity, WaitReason
 
 MAX_ASKING = 100  #: items; then no further one starts
 STUCK_SECONDS = 5.0  #: in which no item takes a step or ends, before one goes on without a place
 
 
-class Places:
+class ItemPlaces:
     """The places of one attempt, by the positions of its items. Thread-safe; create it on the map's event loop.
 
     Args:
@@ -29,7 +29,7 @@ class Places:
         self._loop = asyncio.get_running_loop()
         self._started: dict[int, Activity | None] = {}  # the items that have not ended, with their passes
         self._holders = set[int]()
-        self._waiting: dict[int, WaitKind] = {}
+        self._waiting: dict[int, WaitReason] = {}
         self._returning = set[int]()  # people have decided, and they come before new items
         self._queue = deque[tuple[int, asyncio.Future[None]]]()
         self._moved_at = time.monotonic()
@@ -104,7 +104,7 @@ class Places:
 
     # -- on the reporting thread
 
-    def note_wait(self, position: int, activity: Activity, kind: WaitKind) -> None:
+    def note_wait(self, position: int, activity: Activity, kind: WaitReason) -> None:
         with self._lock:
             if self._started.get(position) is not activity:
                 return
@@ -143,11 +143,11 @@ class Places:
 
 
 class _ItemListener(NamedTuple):
-    places: Places
+    places: ItemPlaces
     position: int
     activity: Activity
 
-    def note_wait(self, kind: WaitKind) -> None:
+    def note_wait(self, kind: WaitReason) -> None:
         self.places.note_wait(self.position, self.activity, kind)
 
     def may_go_on(self) -> bool:

@@ -1,4 +1,4 @@
-"""`Job`: a function that a node has handed to a thread pool, as frameworks do with sync tools.
+"""`PoolJob`: a function that a node has handed to a thread pool, as frameworks do with sync tools.
 
 A job that waits for people must not use up its pool, and must not go on after its caller has gone. No pool offers
 either, so `follow_jobs` hooks `ThreadPoolExecutor`, which asyncio uses too, and anyio.
@@ -40,11 +40,11 @@ class WaitAbandoned(BaseException):
         return "the caller was cancelled or has timed out, so its request is withdrawn; wait without a timeout"
 
 
-class Job(ABC):
+class PoolJob(ABC):
     """`outer` is the job that has started this one."""
 
     def __init__(self) -> None:
-        self.outer: Job | None = getattr(_here, "job", None)
+        self.outer: PoolJob | None = getattr(_here, "job", None)
         self.is_cancelled = False
 
     def run(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
@@ -67,10 +67,10 @@ class Job(ABC):
         self.raise_if_abandoned()
 
 
-def current_jobs() -> list[Job]:
+def current_jobs() -> list[PoolJob]:
     """Return the job of this thread, and those that have started it."""
     jobs = []
-    job: Job | None = getattr(_here, "job", None)
+    job: PoolJob | None = getattr(_here, "job", None)
     while job is not None:
         jobs.append(job)
         job = job.outer
@@ -89,7 +89,7 @@ def follow_jobs() -> None:
 # -- concurrent.futures
 
 
-class _ExecutorJob(Job):
+class _ExecutorJob(PoolJob):
     """While it waits, a spare thread serves its pool. To that thread, it is the pool's queue."""
 
     def __init__(self, executor: ThreadPoolExecutor) -> None:
@@ -219,7 +219,7 @@ def _hook_executors() -> None:
 # -- anyio
 
 
-class _AnyioJob(Job):
+class _AnyioJob(PoolJob):
     """`limiter` is None if the caller has given its own, which is as good as a lock."""
 
     def __init__(self, backend: Any, limiter: Any) -> None:

@@ -25,7 +25,7 @@ from ...model_calls.waits import ToolEnded
 from ...pickling.pickler import made_of
 from .arguments import digest_of, text_of
 from .bound_call import BoundCall, Rejected
-from .outcomes import Ending, ending_of, error_line, outcome_of
+from .outcomes import ToolEnding, ending_of, error_line, outcome_of
 from .scope import StepScope
 from .tool_code import ToolCode, closure_of, read_code
 
@@ -63,15 +63,15 @@ class Invocation:
             text = f"two different tools are named {name}, and were called with equal arguments"
             raise SchemaError(f"{text}; rename one of them, or tell them apart with key=")
 
-    def run_blocking(self) -> Ending:
+    def run_blocking(self) -> ToolEnding:
         try:
             self.run().send(None)
         except StopIteration as end:
-            ending: Ending = end.value
+            ending: ToolEnding = end.value
             return ending
         raise AssertionError("a sync tool has awaited")
 
-    async def run(self) -> Ending:
+    async def run(self) -> ToolEnding:
         calls = self._scope.calls
         if calls is None:  # a sandbox
             return await (self._in_sandbox() if self._is_action else self._ending_of(self._call.run))
@@ -85,7 +85,7 @@ class Invocation:
             calls.free_count(identity, number)
             raise
 
-    async def _until_decided(self, calls: CallScope, key: str) -> Ending:
+    async def _until_decided(self, calls: CallScope, key: str) -> ToolEnding:
         runs, is_unreadable = 0, False
         while True:
             ticket = self._announce(calls, key, is_unreadable=is_unreadable)
@@ -160,7 +160,7 @@ class Invocation:
             raise
         return grant
 
-    async def _run_once(self, calls: CallScope, ticket: StepTicket, call: str) -> Ending:
+    async def _run_once(self, calls: CallScope, ticket: StepTicket, call: str) -> ToolEnding:
         """Run the tool, and have its outcome journaled. Raises what has paused or interrupted it."""
         recorder = ticket.inside = calls.inside(call or ticket.intent.key, is_action=self._is_action)
         inside = self._scope.inside(recorder, self._name, call)
@@ -183,13 +183,13 @@ class Invocation:
             ending.result()
         return ending
 
-    async def _record(self, calls: CallScope, ticket: StepTicket, ending: Ending, seconds: float) -> None:
+    async def _record(self, calls: CallScope, ticket: StepTicket, ending: ToolEnding, seconds: float) -> None:
         ended = ToolEnded(ticket, self._outcome(calls, ending, seconds), Future())
         calls.attempt.put(ended)
         if not ending.is_interrupted and (why_not := await self._wait(ended.recorded)):
             self._scope.fail(HexdagError(f"{self._name} has run, but its result could not be recorded: {why_not}"))
 
-    def _outcome(self, calls: CallScope, ending: Ending, seconds: float) -> StepOutcome:
+    def _outcome(self, calls: CallScope, ending: ToolEnding, seconds: float) -> StepOutcome:
         if ending.is_pause:  # without a value, it is never replayed
             return StepOutcome("raised", error="its framework has paused it", seconds=seconds)
         if ending.is_interrupted:
@@ -202,20 +202,20 @@ class Invocation:
         is_kept = calls.attempt.settings.models.text and not is_tainted
         return outcome_of(ending, seconds, calls.attempt.link.store if is_kept else None)
 
-    async def _ending_of(self, function: Callable[[], Any]) -> Ending:
+    async def _ending_of(self, function: Callable[[], Any]) -> ToolEnding:
         try:
             value = function()
             if self._is_async and inspect.isawaitable(value):
                 value = await value
         except BaseException as error:  # the user's code may raise anything
-            return Ending(error=error)
+            return ToolEnding(error=error)
         if inspect.iscoroutine(value):
             value.close()
             text = f"{self._name} has returned a coroutine, which would run after its end was recorded"
-            return Ending(error=SchemaError(f"{text}; declare the tool with async def, and await it there"))
-        return Ending(value)
+            return ToolEnding(error=SchemaError(f"{text}; declare the tool with async def, and await it there"))
+        return ToolEnding(value)
 
-    async def _in_sandbox(self) -> Ending:
+    async def _in_sandbox(self) -> ToolEnding:
         scope, identity = self._scope, self._identity.identity
         key = digest_of(identity, next(scope.counts.setdefault(identity, count())))
         if (scope.name, key) not in self._attempt.recorded:
@@ -227,14 +227,14 @@ class Invocation:
                 recorded = ending_of(outcome, lambda kept: kept.inline or b"")
         return recorded or await self._dry_run()
 
-    async def _dry_run(self) -> Ending:
+    async def _dry_run(self) -> ToolEnding:
         if self._call.options.dry_run is None:
             text = f"would call {call_text(self._name, self._arguments)}, but a trial or a study runs no action"
             self._scope.fail(NotAllowed(text, rule="dry-run", fix="give the tool a stand-in with hx.tool(dry_run=…)"))
         self._attempt.has_used_dry_run = True
         return await self._ending_of(self._call.dry_run)
 
-    async def _rejection(self, reasons: str) -> Ending:
+    async def _rejection(self, reasons: str) -> ToolEnding:
         rejections = self._scope.rejections
         rejections[self._identity.digest] += 1
         if rejections[self._identity.digest] > MAX_REJECTIONS:

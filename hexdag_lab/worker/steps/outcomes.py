@@ -30,7 +30,7 @@ _LOST_NAMES = ("ChunkedEncodingError", "IncompleteRead", "ReadError", "RemotePro
 _PAUSES = ("ApprovalRequired", "CallDeferred", "GraphInterrupt")
 
 
-class Ending(NamedTuple):
+class ToolEnding(NamedTuple):
     """What the caller of a tool gets."""
 
     value: Any = None
@@ -86,7 +86,7 @@ def error_line(error: BaseException) -> str:
     return shortened(str(failure_of(error)), MAX_ERROR)
 
 
-def outcome_of(ending: Ending, seconds: float, store: Callable[[bytes], Kept] | None) -> StepOutcome:
+def outcome_of(ending: ToolEnding, seconds: float, store: Callable[[bytes], Kept] | None) -> StepOutcome:
     """Return what the journal gets of a known outcome. It never raises, because the tool has run.
 
     Without a `store`, no value and no message is kept."""
@@ -108,14 +108,14 @@ def _preview(value: Any, kept: Kept | None) -> str:
     return value_text(value[:MAX_PREVIEW] if isinstance(value, bytes) else value, MAX_PREVIEW)
 
 
-def _kept(ending: Ending, store: Callable[[bytes], Kept]) -> Kept:
+def _kept(ending: ToolEnding, store: Callable[[bytes], Kept]) -> Kept:
     codec, data = values.written(ending.value) if ending.error is None else _written_error(ending.error)
     if len(data) <= MAX_INLINE:
         return values.kept(codec, data)
     return store(data)._replace(codec=codec)
 
 
-def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> Ending | None:
+def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> ToolEnding | None:
     """Return a recorded outcome; None if it cannot be read."""
     kept = outcome.value
     assert kept is not None
@@ -123,7 +123,7 @@ def ending_of(outcome: StepOutcome, fetch: Callable[[Kept], bytes]) -> Ending | 
         value = values.decode(kept, fetch(kept) if kept.inline is None else kept.inline)
     except (HexdagError, OSError):
         return None
-    return Ending(error=value) if outcome.state == "raised" else Ending(value)
+    return ToolEnding(error=value) if outcome.state == "raised" else ToolEnding(value)
 
 
 # -- exceptions

@@ -15,13 +15,13 @@ from ...runs.run import NodeState
 from .. import events as ev
 from ..state import RunState
 from .evolve_steps import drop_waits_of_ended
-from .record import Progress
+from .record import PassProgress
 from .replay_rules import RestartCounts
 
-Count = Literal["edits", "retries", "reruns", "action_reruns", "cleanups"]
+CountName = Literal["edits", "retries", "reruns", "action_reruns", "cleanups"]
 
 
-def _count(state: RunState, nodes: Iterable[str], count: Count) -> RunState:
+def _count(state: RunState, nodes: Iterable[str], count: CountName) -> RunState:
     steps = state.steps
     for node in nodes:
         if node in steps.nodes:
@@ -114,7 +114,7 @@ def _node_checkpointed(before: RunState, state: RunState, e: ev.NodeCheckpointed
     if scope.pass_id[0] == e.fence:
         scope = scope._replace(saved=scope.progress)
     elif before.nodes[e.node].saved is None:  # it has started from the top, and has taken no step yet
-        scope = scope._replace(saved=Progress())
+        scope = scope._replace(saved=PassProgress())
     return state._replace(steps=state.steps.with_scope(e.node, "", scope))
 
 

@@ -12,7 +12,7 @@ from .. import events as ev
 from ..execution.readiness import recounted, with_downs
 from ..state import RunState
 from .passes import ScopePass
-from .record import MAX_EARLIER_ACTIONS, Progress, ScopeRecord, StepEntry, StepRecord
+from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
 from .unmarked_tools import after_announcement, note_marked, note_unmarked
 
 
@@ -98,7 +98,7 @@ def _with_step(scope: ScopeRecord, entry: StepEntry, *, is_new: bool) -> ScopeRe
     return scope._replace(progress=_after(progress, entry))
 
 
-def _after(progress: Progress, entry: StepEntry) -> Progress:
+def _after(progress: PassProgress, entry: StepEntry) -> PassProgress:
     """A step that has ended leads to the next ones. An action or an answer stands for all that has led to it."""
     if entry.state not in ("done", "raised", "rejected"):
         return progress

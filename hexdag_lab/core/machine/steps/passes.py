@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from ...runs.steps import StepPlace
 from ..state import RunState
-from .record import NEW_SCOPE, Mark, PassId, Progress, ScopeRecord, StepEntry
+from .record import NEW_SCOPE, Mark, PassId, PassProgress, ScopeRecord, StepEntry
 from .replay_rules import RULES, UNCHANGED, Keeps, Restart, RestartCounts, restart_between
 
 
@@ -58,7 +58,7 @@ class ScopePass(NamedTuple):
             pass_id=pass_id_of(self.state, self.node, self.place),
             stamp=stamp_of(self.state, self.node, self.place),
             began=now,
-            progress=Progress(),
+            progress=PassProgress(),
             is_resumed=False,
         )
         begun = self._replace(scope=scope)
@@ -79,7 +79,7 @@ class ScopePass(NamedTuple):
         return tuple(each.call for each in answers if RULES[restart].results == "all" or each.origin in later.pinned)
 
     def _resume(self) -> ScopePass:
-        saved, own = self.scope.saved or Progress(), self.scope.progress
+        saved, own = self.scope.saved or PassProgress(), self.scope.progress
         progress = saved._replace(steps=saved.steps + own.steps, seen=saved.seen.update(dict(own.seen.items())))
         return self._replace(scope=self.scope._replace(progress=progress, is_resumed=True))
 

@@ -70,7 +70,7 @@ class StepEntry:
         return self.intent.kind == "action" and self.state in MAY_HAVE_ACTED
 
 
-class Progress(NamedTuple):
+class PassProgress(NamedTuple):
     """How far a pass has come.
 
     Attributes:
@@ -111,10 +111,10 @@ class ScopeRecord(NamedTuple):
     pass_id: PassId = (0, 0, 0)
     stamp: RestartCounts = RestartCounts()
     began: float = 0.0
-    progress: Progress = Progress()
+    progress: PassProgress = PassProgress()
     expected: tuple[str, ...] = ()
     pinned: frozenset[str] = frozenset()
-    saved: Progress | None = None
+    saved: PassProgress | None = None
     is_resumed: bool = False
     diverged_in: PassId = (0, 0, 0)
     expected_calls: tuple[str, ...] = ()

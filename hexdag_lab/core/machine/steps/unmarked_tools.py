@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from ...base.safe_text import safe_line
 from ...base.wording import first_few
-from .record import Progress, StepRecord
+from .record import PassProgress, StepRecord
 
 MAX_NAMED = 5  #: tools in a sentence
 MAX_KEPT = 100  #: names for a node, because a model can make up any number
@@ -14,7 +14,7 @@ MAX_KEPT = 100  #: names for a node, because a model can make up any number
 _OF_FRAMEWORKS = ("final_answer", "final_result", "transfer_to_", "transfer_back_to_")
 
 
-def after_announcement(progress: Progress, tool: str) -> Progress:
+def after_announcement(progress: PassProgress, tool: str) -> PassProgress:
     """A tool that the model has not asked for may be any of the others, under the name that a framework gave it."""
     if not progress.asked_tools or tool in progress.asked_tools:
         return progress

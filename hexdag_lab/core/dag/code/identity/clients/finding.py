@@ -39,7 +39,7 @@ class Unbuildable(NamedTuple):
     reason: str
 
 
-Found = ClientRecipe | Unbuildable | None
+FoundObjects = ClientRecipe | Unbuildable | None
 
 
 class _Place(NamedTuple):
@@ -50,7 +50,7 @@ class _Place(NamedTuple):
     path: str
 
 
-def recipe_of(value: Any, reading: Reading) -> Found:
+def recipe_of(value: Any, reading: Reading) -> FoundObjects:
     """Return how to make a model client again, or why that cannot be done; None for any other value."""
     return _finder_for(reading).find(value, reading)
 
@@ -82,14 +82,14 @@ class _ClientFinder:
     for a *holder*: a vector store, a graph with a saver, or another library's agent with a client inside."""
 
     def __init__(self) -> None:
-        self._clients: dict[int, tuple[Any, Found]] = {}
-        self._found: dict[int, tuple[Any, Found]] = {}
+        self._clients: dict[int, tuple[Any, FoundObjects]] = {}
+        self._found: dict[int, tuple[Any, FoundObjects]] = {}
         self._recipes: dict[int, Recipes] = {}  # by the id of their globals
         self._holder_recipes: Recipes | None = None
         self._namespaces: list[dict[str, Any]] = []
         self._main_values = set(map(id, list(getattr(sys.modules.get("__main__"), "__dict__", {}).values())))
 
-    def find(self, value: Any, reading: Reading) -> Found:
+    def find(self, value: Any, reading: Reading) -> FoundObjects:
         if not (library_of(value) or is_of_framework(value) or id(value) in self._main_values or id(value) in built):
             return None
         if id(value) not in self._found:
@@ -109,7 +109,7 @@ class _ClientFinder:
             return None
         return _imported(places[0], value)
 
-    def _as_client(self, value: Any, reading: Reading) -> Found:
+    def _as_client(self, value: Any, reading: Reading) -> FoundObjects:
         if not library_of(value):
             return None
         if id(value) not in self._clients:
@@ -125,7 +125,7 @@ class _ClientFinder:
             return False
         return pickled_parts(value, reading, lambda part: self._has_recipe(part, reading)) is None
 
-    def _as_holder(self, value: Any, reading: Reading, refusal: Unbuildable | None) -> Found:
+    def _as_holder(self, value: Any, reading: Reading, refusal: Unbuildable | None) -> FoundObjects:
         if self._frees_embeddings(value, reading):
             return None
         places = self._nearest_places(value)
