@@ -34,7 +34,7 @@ from .review_links import request_review
 
 _log = logging.getLogger(__name__)
 VERBS = ("pause", "resume", "cancel", "finish")
-MAX_ERRORS = 3  #: in the answer to a vote on many proposals
+MAX_ERRORS = 10  #: in the answer to a vote on many proposals
 DRAIN_TIMEOUT = 0.5  #: seconds to wait for a refusal; after that the drain continues in the background
 
 
