@@ -49,7 +49,7 @@ from ..core.dag.code.identity.reading import Reading
 from ..core.dag.code.references import globals_of, module_of
 from ..core.dag.code.signature.params import as_given, objects_in
 from ..core.dag.node import Node, NodeSpec
-from . import clients, encrypted_code, limiters, module_files, sent_modules
+from . import clients, context_variables, encrypted_code, limiters, module_files, sent_modules
 from .loop_connections import separate_by_loop
 from .pickler import Classes, Pickler, Unpickler, class_id, register_all
 from .traits import Traits, agents_in_modules, find_traits
@@ -427,8 +427,8 @@ class _Pickler(Pickler):
             raise PicklingError(f"cannot pickle a live {type(obj).__name__}")
         if (as_client := self._reduced_client(obj)) is not None:
             return as_client
-        if (as_limiter := limiters.reduced(obj)) is not None:
-            return as_limiter
+        if (rebuilt := limiters.reduced(obj) or context_variables.reduced(obj)) is not None:
+            return rebuilt
         if _is_retrying(obj):  # its thread-local statistics cannot be pickled
             state = {name: part for name, part in vars(obj).items() if name != "_local"}
             return _blank_retrying, (type(obj),), state
