@@ -71,7 +71,14 @@ from .inbox import InboxList
 from .inputs import check_start
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
 from .notebook.defining_file import defining_file, this_notebook
-from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of, shell_here, stop_following
+from .notebook.live_graph import (
+    REPEAT_AT_ONCE,
+    LiveGraph,
+    check_other_followers,
+    live_graph_of,
+    shell_here,
+    stop_following,
+)
 from .notebook.live_inputs import LiveInputs
 from .notebook.own_run import own_run
 from .notifiers import Notifiers
@@ -318,13 +325,14 @@ class Lab:
                 `tool_policy` and `budget` only apply to a new run.
 
         Raises:
-            Refused: Outside of a notebook.
+            Refused: Outside of a notebook, or if another run follows it and has called an action.
 
         Example:
             >>> run = lab.live("housing")
         """
         connection = self._connection
         id_ = checked_id(run_id or own_run(connection, shell_here()))
+        check_other_followers(connection, id_)
         given = start.get("inputs")
         inputs = None if given is None else LiveInputs(given, connection.shipping.keep)
         if id_ in {row.id for row in self.runs()}:

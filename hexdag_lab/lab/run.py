@@ -86,7 +86,7 @@ from .file_check import checked_state
 from .file_support import file_support
 from .inputs import checked_place, inputs_of
 from .kernel import in_cell, public_names
-from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, live_graph_of
+from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
 from .proposal import ProposalHandle, ProposalOptions, submit
 from .question import QuestionHandle
 from .results import STORED_WITHIN, has_all_results, outcome, remake_lost, results_of, warn_of_outdated
@@ -454,6 +454,7 @@ class Run:
         Raises:
             Refused: Outside of a notebook, or if the run follows another notebook.
         """
+        check_other_followers(self._connection, self.id)
         LiveGraph(self._connection, self.id, repeat=repeat, take_over=take_over, inputs=None).update()
         return self
 

@@ -282,3 +282,16 @@ def test_a_vote_inside_an_action_waits_in_place(lab, book):
     suspended(run)
     request(lab).vote(ME, "approve")
     assert (result(run), lines(book)) == ("receipt 2", ["begun", "90"])
+
+
+def test_the_request_for_money_counts_the_items_that_are_under_way(lab, book):
+    @hx.node(each="names", concurrency=4)
+    def work(name, book, url):
+        pay(book, name)
+        until(lambda: len(lines(book)) == 4)
+        return [chat(url, f"{name} {turn}") for turn in range(20)]
+
+    with ScriptedEndpoint("word " * 800) as model:  # a cent each
+        run = start(lab, work, book=book, url=model.url, names=list("abcd"), budget=0.1)
+        asked = request(lab)
+        assert 0.09 <= run.state.proposals[asked.id].raises.cost <= 0.11

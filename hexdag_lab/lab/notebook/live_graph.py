@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import threading
 import time
+import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -73,6 +74,22 @@ def shell_here() -> InteractiveShell:
         text = "a run can only follow the cells of a notebook"
         raise Refused(text, rule="notebook", fix="in a script, change the run: run.reload(fn), run.propose(…)")
     return shell
+
+
+def check_other_followers(connection: Connection, run_id: str) -> None:
+    """Call this before a run follows the cells. Each run that does so runs every node, with its calls and actions."""
+    if live_graph_of(connection, run_id) is not None:
+        return
+    shell = shell_here()
+    for other in followers:
+        if not isinstance(other, LiveGraph) or other.shell is not shell or other._connection is not connection:
+            continue
+        text = f"run {other.run_id} follows these cells already, so each node would run in {run_id} too"
+        fix = f"call lab.attach({other.run_id!r}).unfollow() first, and delete the nodes that {run_id} must not run"
+        if actors := other.feed.state.steps.actors:
+            text = f"{text}, and repeat the actions of {', '.join(actors)}"
+            raise Refused(text, rule="followed", fix=f"{fix}, as with `del {next(iter(actors))}`")
+        warnings.warn(f"{text}; to avoid that, {fix}", stacklevel=3)
 
 
 class GraphSync(NamedTuple):

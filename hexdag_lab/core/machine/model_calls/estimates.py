@@ -27,8 +27,14 @@ def money_for_remaining_items(state: RunState) -> Fraction:
     total = FREE
     for name in _waiting(state):
         rec = state.nodes[name]
-        if rec.items.done and rec.items.total:
-            total += rec.calls.cost * (rec.items.total - rec.items.done) / rec.items.done
+        items = rec.items
+        if not items.total:
+            continue
+        paid_for = Fraction(items.done)
+        if name in state.steps.actors:  # its items are long, and those under way have made about half of their calls
+            paid_for += Fraction(max(0, items.total - items.unstarted - items.done - len(items.failed)), 2)
+        if paid_for:
+            total += rec.calls.cost * (items.total - paid_for) / paid_for
     return total
 
 
