@@ -25,6 +25,7 @@ from urllib.parse import unquote, urlsplit
 from weakref import WeakKeyDictionary
 
 from ...core.runs.files import StampKind
+from ...model_calls.recorder import current_steps
 from .mentions import MOST_VALUES
 from .stamps import MOST_IN_TREE, fixed_part, is_below, signature_of, status
 
@@ -237,6 +238,8 @@ def _of_this_thread(caller: FrameType) -> list[Accesses]:
         return [starter]
     # A thread pool outlives the attempt or the import that has started it, and then works for later attempts.
     running = [accesses for accesses in tuple(_active) if starter or accesses.own_process]
+    if current_steps() is not None:  # a job of a node, although our wrapper is on its stack
+        return running
     return [] if running and any(package_of_frame(frame) in _WORKERS for frame, _ in walk_stack(caller)) else running
 
 
