@@ -88,7 +88,7 @@ def lead(folder, url):
         while run.status not in ("SUCCEEDED", "FAILED"):
             for request in lab.inbox():
                 with suppress(hx.AlreadyDecided):
-                    if hasattr(request, "answer"):
+                    if not isinstance(request, hx.ProposalHandle):
                         was_done = any(entry in request.text for entry in entries(folder))
                         request.answer(lab.owner.id, "it was done" if was_done else "run it again")
                     else:
