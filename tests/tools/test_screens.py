@@ -251,13 +251,18 @@ def test_an_assistant_approves_only_what_it_can_read(lab):
     assert result(run) == ["paid"]
 
 
-def test_a_private_call_is_read_and_approved_only_by_people(lab, screen_of):
-    @hx.node(preview=False)
+@pytest.mark.parametrize("private", ["work", "order"])
+def test_a_private_call_is_read_and_approved_only_by_people(lab, screen_of, private):
+    @hx.node(preview=False if private == "order" else None)
+    def order(name):
+        return f"of-{name}"
+
+    @hx.node(preview=False if private == "work" else None)
     def work(order):
         return refund(order)
 
     lab.add_agent(hx.Agent("helper", role="orchestrator"))
-    lab.start(hx.Dag.of(work), {"order": "of-ann"}, tool_policy=hx.Majority())
+    lab.start(hx.Dag.of(order, work), {"name": "ann"}, tool_policy=hx.Majority())
     call = request(lab)
     assert ["of-ann" in json.dumps(state_of(lab, viewer)) for viewer in (ME, "helper", "")] == [True, False, False]
     assert vote(screen_of("helper"), [call])
