@@ -23,6 +23,7 @@ ONLY_FOR_PEOPLE = (
     "core/dag/followers.py",
     "core/dag/node.py::__getitem__",
     "core/machine/proposals/outcomes.py::judge",
+    "core/machine/trials/trials.py::_barred_without_proposal",
     "core/votes/agent.py::key_of",
     "core/evidence/proposed_parts.py::_find",
     "lab/agent_bench.py",
@@ -45,6 +46,7 @@ ONLY_FOR_PEOPLE = (
     "lab/study/study.py::table",
     "lab/study/wrong_rows.py::find_wrong_rows",  # tools catch its refusals, and pass on no fix
     "lab/tools/",
+    "lab/trial_plans.py",
     "runtime/follower.py::_drain",
     "runtime/journal/export_import.py",
     "runtime/journal/journal.py::drafts_of",

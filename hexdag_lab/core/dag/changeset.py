@@ -62,7 +62,7 @@ class Handling:
     def __post_init__(self) -> None:
         is_listed = type(self.items) is tuple and all(type(item) is RerunItem for item in self.items)
         if not is_listed or not all(type(text) is str for item in self.items for text in astuple(item)):
-            raise SchemaError("the items of a rerun are not valid; propose it with run.rerun(node, items=[…])")
+            raise SchemaError("the items of a rerun are not valid; call rerun with their positions or keys as items=")
 
     def describe(self, node: str) -> str:
         """Say what runs again: "solve[3, 7] with its actions"."""

@@ -208,7 +208,7 @@ class MapValues:
             return dict(enumerate(self._whole.values))
         done = [row.position for row in self.rows if row.state in WITH_RESULT]
         if any(position not in self._outcomes for position in done):
-            raise NotFinished(f"the results of {self._node} cannot be matched with its items; run.retry() makes them")
+            raise NotFinished(f"the results of {self._node} cannot be matched with its items; retry it to make them")
         return {position: self._outcomes[position].value for position in done}
 
     def results(self) -> dict[Any, Any]:
