@@ -21,7 +21,7 @@ FIXES = {
     "nothing-failed": "`rerun` with node= runs a finished node again",
     "nothing-stale": "`rerun` with node= runs a finished node again",
     "not-failed": "`rerun` with the same node= runs it again",
-    "not-run": "`rerun` without items= runs all items of the node",
+    "item-not-run": "`rerun` without items= runs all items of the node",
     "tool-call": "`vote` on it while it is open; afterwards, `rerun` with its node= lets the node ask again",
     "applied": "`rerun` with node= runs a finished node again",
     "pruned-result": "`revert` to its version computes it again",

@@ -91,7 +91,7 @@ class LatestPasses:
             ids = self.rows.ids.get(self.positions.get(key, -1))
             if ids is None:
                 text = f"item {key} of {node} has not run in this run, or has run under an earlier release"
-                raise Refused(text, rule="not-run", fix=f"run.rerun({node!r}) runs all its items")
+                raise Refused(text, rule="item-not-run", fix=f"run.rerun({node!r}) runs all its items")
             if counts[key] > 1:
                 raise SchemaError(f"several items of {node} are shown as {key}; give the map short, distinct keys")
             found.append(RerunItem(key, ids.content, ids.scope))
