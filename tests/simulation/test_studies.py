@@ -51,9 +51,9 @@ def early_holdout(target: Any) -> Any:
     return lambda state, experiment: state.study.terms.holdout or target(state, experiment)
 
 
-def no_person(electorate_type: Any) -> Any:
+def no_person(make_electorate: Any) -> Any:
     def made(*args: Any, measured: bool = False, **options: Any) -> Any:
-        found = electorate_type(*args, **options)
+        found = make_electorate(*args, **options)
         return replace(found, risky=()) if measured else found
 
     return made
@@ -73,7 +73,7 @@ FAULTS = [
     (experiments, "closed", lambda _: lambda *args: None, "are allowed|has ended, but"),
     (progress, "task_for", unconfined, "is not confined"),
     (experiments, "_target", early_holdout, "the holdout is evaluated before the end"),
-    (electorate, "Electorate", no_person, "without a person's ballot"),
+    (electorate, "replace", no_person, "without a person's ballot"),
     (ending, "_drop_losers", deletes_all, "was deleted"),
 ]
 
