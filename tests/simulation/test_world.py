@@ -81,9 +81,11 @@ def test_the_worlds_are_rough_enough_and_what_follows_in_them_is_what_the_tables
 
 def what_was_seen_to_follow_is_what_the_tables_say() -> None:
     """Every transition in the worlds is in a table, and nearly every one in a table is seen."""
+    worlds = [outcome(seed) for seed in ALL]
+    worlds.append(World(3, tools=True, maps=True, moves=2).run())  # only with tools does a node wait in place
     for table, field in ((NODE_TRANSITIONS, "nodes"), (TRANSITIONS, "proposals"), (RUN_TRANSITIONS, "runs")):
         allowed = {(old.value, new.value) for old, following in table.items() for new in following}
-        seen = {move for seed in ALL for move in getattr(outcome(seed), field)}
+        seen = {move for world in worlds for move in getattr(world, field)}
         assert seen <= allowed, field
         assert allowed - seen <= UNSEEN[field], field
 
