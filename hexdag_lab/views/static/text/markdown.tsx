@@ -1,0 +1,34 @@
+// Text of models and users as Markdown. It has no HTML, loads nothing, and links only to the web and to mail.
+
+import MarkdownIt from "markdown-it";
+import { useMemo } from "preact/hooks";
+
+const MAX_PARSED = 200_000; // characters; a longer text would freeze the page, so it stays plain
+const SAFE_LINK = /^(https?:\/\/|mailto:)/i;
+
+// A definition such as `[note]: text` would vanish, and `&#x202e;` would turn the line around.
+const parser = new MarkdownIt({ html: false, breaks: true }).disable(["reference", "entity"]);
+const { escapeHtml } = parser.utils;
+parser.validateLink = (address) => SAFE_LINK.test(address);
+
+function openingOfLink(address: unknown): string {
+  const escaped = escapeHtml(String(address));
+  return `<a href="${escaped}" title="${escaped}" target="_blank" rel="noopener noreferrer nofollow">`;
+}
+
+parser.renderer.rules.link_open = (tokens, index) => openingOfLink(tokens[index]?.attrGet("href"));
+
+// Loading an image would send whatever a model has put into its address.
+parser.renderer.rules.image = (tokens, index) => {
+  const image = tokens[index];
+  const label = image?.content ? `image: ${image.content}` : "image";
+  return `${openingOfLink(image?.attrGet("src"))}[${escapeHtml(label)}]</a>`;
+};
+
+parser.renderer.rules.table_open = () => '<table tabindex="0">'; // it may scroll
+
+export function Markdown({ text }: { text: string }) {
+  const html = useMemo(() => (text.length > MAX_PARSED ? null : parser.render(text)), [text]);
+  if (html === null) return <div class="markdown unparsed">{text}</div>;
+  return <div class="markdown" dangerouslySetInnerHTML={{ __html: html }} />;
+}
