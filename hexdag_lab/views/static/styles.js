@@ -4,10 +4,11 @@ import FILE from "./file/file.css";
 import ITEMS from "./node/items.css";
 import PAGES from "./pages/pages.css";
 import { REVIEW_STYLE } from "./review/styles.ts";
+import RUN from "./run/run.css";
 import BOARD from "./study/board.css";
 import CELL from "./study/cell.css";
 import MARKDOWN from "./text/markdown.css";
 import WAVES from "./waves/cell_waves.css";
 import WORKBENCH from "./workbench/workbench.css";
 
-export const STYLES = [WORKBENCH, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, MARKDOWN, ITEMS].join("\n");
+export const STYLES = [WORKBENCH, RUN, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, MARKDOWN, ITEMS].join("\n");

@@ -5,13 +5,14 @@
 // sends {t: "hello"} and gets everything. Changes are drawn at most once per animation frame.
 
 import { Controls } from "./controls.js";
+import { outlineOf } from "./outline.ts";
 import { element, RUNNING } from "./theme.js";
 import { Scene } from "./scene.js";
 import { Screen } from "./screen.js";
 
 const FOLLOW_EVERY = 600, TIME_EVERY = 500; // milliseconds
 
-export function render({ model, el }) {
+export function render({ model, el, outlined = /** @type {unknown} */ (undefined) }) {
   const say = (message) => model.send(message);
   const fills = model.get("theme")?.fills ? ";height:100%;display:flex;flex-direction:column" : "";
   const box = element("div", el, {}, "position:relative;width:100%;font:13px system-ui,sans-serif" + fills);
@@ -32,6 +33,7 @@ export function render({ model, el }) {
 
   let selected = null, following = false, hit = -1; // selected: a node's name
   const chosen = () => (selected === null ? undefined : scene.number?.get(selected));
+  const outline = () => { if (scene.graph) outlined?.(outlineOf(scene, chosen(), box.matches(":focus-within"))); };
 
   function receive(message) {
     message = message.data ?? message;
@@ -49,6 +51,7 @@ export function render({ model, el }) {
       screen.stats.deltas += 1;
       screen.touch(changed);
     }
+    outline();
   }
 
   // Updates the view after positions have changed.
@@ -117,6 +120,7 @@ export function render({ model, el }) {
       screen.reveal(screen.chosen);
     }
     say({ t: "select", node: selected });
+    outline();
     screen.all();
   }
 
@@ -224,7 +228,8 @@ export function render({ model, el }) {
     if (message.node !== undefined && message.node !== selected) {
       selected = message.node || null;
       screen.chosen = n === undefined ? null : scene.at[n];
-      if (n !== undefined) screen.reveal(screen.chosen);
+      if (n !== undefined && box.clientWidth) screen.reveal(screen.chosen);
+      outline();
       screen.all();
     }
   };

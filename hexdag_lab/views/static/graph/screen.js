@@ -41,6 +41,7 @@ export class Screen {
 
   // The room for the graph has changed.
   measure() {
+    if (!this.box.clientWidth) return; // it is hidden
     if (this.fills) {
       this.scene.room = { width: this.box.clientWidth, height: this.box.clientHeight };
       this.scene.place();

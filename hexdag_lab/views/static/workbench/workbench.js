@@ -23,7 +23,10 @@ import { Review } from "../review/review.tsx";
 import { restoreSources, scrolledThrough } from "../review/sources.ts";
 import { followTheme } from "../review/theme.ts";
 import { Decisions, isOpen } from "../run/decisions.js";
+import { FinalResults } from "../run/final_results.tsx";
+import { useRunLayout } from "../run/layout.ts";
 import { Pane } from "../run/pane.tsx";
+import { Strip } from "../run/strip.tsx";
 import { Studies } from "../study/studies.tsx";
 import { STYLES } from "../styles.js";
 import { duration } from "./format.js";
@@ -84,7 +87,7 @@ class Bench {
 }
 
 // The graph draws itself; Preact only gives it a place.
-export function Graph({ bench, node, groups = true, unlabelled = false }) {
+export function Graph({ bench, node, groups = true, unlabelled = false, outlined }) {
   const at = useRef(), host = useRef(() => {});
   useEffect(() => {
     let searching = 0;
@@ -100,7 +103,7 @@ export function Graph({ bench, node, groups = true, unlabelled = false }) {
         else if (message.t === "search") { clearTimeout(searching); searching = setTimeout(() => bench.go({ search: message.text }), SEARCH_AFTER); }
       },
     };
-    return graphWidget({ model, el: at.current });
+    return graphWidget({ model, el: at.current, outlined });
   }, []);
   useEffect(() => host.current({ node }), [node]);
   bench.find = (text) => host.current({ search: text });
@@ -112,7 +115,7 @@ export function Header({ run, nav, me, bench }) {
   const steer = async (verb) => say(await bench.acts({ act: "steer", verb }));
   const facts = [
     `${run.done} of ${run.nodes} done`, run.running > 0 && `${run.running} running`, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent,
-    run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting",
+    run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting", run.lost,
   ].filter(Boolean);
   const may = me.name && !run.past && !run.finished;
   return html`<header class="top">
@@ -123,7 +126,7 @@ export function Header({ run, nav, me, bench }) {
     <span class="facts">${facts.map((fact, k) => html`${k > 0 && " · "}${fact}`)}</span>
     <span class="acts">${may && !run.resting && html`<button type="button" onClick=${() => steer(run.paused ? "resume" : "pause")}>${run.paused ? "Resume" : "Pause"}</button>
       <${Twice} label="Cancel" again="Cancel the run?" act=${() => steer("cancel")} />`}
-    ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Run failed again</button>`}
+    ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Retry failed nodes</button>`}
     ${may && run.stale > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "stale" }))}>Run stale again</button>`}</span>
     ${said && html`<span role="status" class="bad">${said}</span>`}</header>`;
 }
@@ -137,17 +140,28 @@ function RunOrFile({ bench, parts }) {
   return html`<${FilePage} key=${file} bench=${bench} parts=${parts} page=${page} ours=${html`<${Run} bench=${bench} parts=${ours} Frame="section" />`} />`;
 }
 
-function Run({ bench, parts, Frame = "main" }) {
+function Run(props) {
+  const { run, nav } = props.parts;
+  if (run) return html`<${LoadedRun} ...${props} />`;
+  return html`<main class="page">${nav?.runs.length ? html`<${Empty}>Loading …<//>` : html`<h2>Run</h2><${NoRuns} />`}</main>`;
+}
+
+function LoadedRun({ bench, parts, Frame = "main" }) {
   const { run, decisions = [], questions = [], node, more = {}, group, pane, me } = parts, [side, turn] = useState("decisions");
   const selected = node?.node ?? (group ? bench.groupName : "");
   useEffect(() => { turn(selected ? "node" : "decisions"); }, [selected]);
-  if (!run) return html`<main class="page">${parts.nav?.runs.length ? html`<${Empty}>Loading …<//>` : html`<h2>Run</h2><${NoRuns} />`}</main>`;
+  const { frame, outline, setOutline, isWide, offersStrip, hasStrip, setWantsGraph } = useRunLayout(selected, Boolean(node?.map));
+  const hasResult = !isWide && parts.final_results?.length > 0;
+  const looks = ["run", outline.isSmall && "small", isWide && "wide", hasResult && "has-result", selected && "has-selection"];
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
   const waiting = questions.length + decisionsIn(decisions.filter(isOpen));
   const names = [["decisions", waiting === 0 ? "Decisions" : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
   const open = names.some(([name]) => name === side) ? side : "decisions";
-  return html`<${Frame} class="run"><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
-    <section class="picture" aria-label="Graph"><${Graph} bench=${bench} node=${node?.node ?? ""} /></section>
+  return html`<${Frame} class=${looks.filter(Boolean).join(" ")} ref=${frame} style=${{ "--graph-height": `${outline.height}px` }}><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
+    ${offersStrip && html`<div class="strip-bar">${hasStrip && html`<${Strip} outline=${outline} selected=${selected} select=${(name) => go({ node: name, group: [] })} />`}
+      <button type="button" class="link" onClick=${() => setWantsGraph(hasStrip)}>${hasStrip ? "Show the graph" : "Hide the graph"}</button></div>`}
+    <section class="picture" aria-label="Graph" hidden=${hasStrip}><${Graph} bench=${bench} node=${node?.node ?? ""} outlined=${setOutline} /></section>
+    ${hasResult && html`<${FinalResults} all=${parts.final_results} go=${go} />`}
     <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "calls" ? html`<${RunCalls} parts=${parts} go=${go} />` : open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} parts=${parts} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
