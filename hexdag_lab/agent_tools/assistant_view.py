@@ -192,7 +192,7 @@ class AssistantView:
         if node in self.view.dag and _template_in(self.view.dag.nodes[node].params) is not None:
             return preview.text  # somebody's answer, perhaps to this assistant
         if isinstance(preview.data, str):
-            size = f"{len(preview.data):,}{' or more' if len(preview.data) >= TEXT else ''}"
+            size = f"{len(preview.text):,}{' or more' if len(preview.text) >= TEXT else ''}"
             return preview.text if preview.text in _CONSTANTS else f"str of {size} characters"
         if preview.data is None:  # an earlier release made it, without an outline
             return "a value that is only shown with rows=True"

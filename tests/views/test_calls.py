@@ -280,7 +280,7 @@ def test_a_diff_has_the_change_in_dollars_once_both_sides_are_known(lab, url):
     run.set_params("read", {"name": "large"})
     run.wait(60)
     assert run.calls[-1].replayed
-    assert model.money_line(run.state) == "8 calls (1 replayed) · $0.39"
+    assert model.money_line(run.state) == "7 calls (+1 replayed) · $0.39"
     assert run.diff(1, 2).cost == run.compare(1, 2).cost == (0.12, 0.30)
     assert str(run.compare(1, 2)).endswith("one pass costs $0.12 -> $0.30 (+$0.18)")
     run.set_params("read", {"name": "unheard-of"})

@@ -90,6 +90,7 @@ class Seat:
     no_foreign_code  that function is this package's, and sends only code of its own making: a built-in agent
     holds         the events after which the nodes below their node wait for it, as patterns: "NodeSucceeded:fit_*"
     votes_by      identifies the models and the goal of its `vote` function, or its source, in any process
+    goal          that of a language model, for people to read
     """
 
     id: str
@@ -116,6 +117,7 @@ class Seat:
     no_foreign_code: bool = False
     holds: tuple[str, ...] = ()
     votes_by: str = field(default="", repr=False)
+    goal: str = field(default="", repr=False)
 
     @property
     def limits(self) -> Caps:

@@ -11,6 +11,9 @@ from typing import Any
 from ...agents import Agent, HumanAgent
 from ...core.base.canon import hash_of
 from ...core.base.errors import SchemaError
+from ...core.base.field_types import encodable
+from ...core.base.secrets import masked_text
+from ...core.base.wording import shortened
 from ...core.votes.agent import EXECUTOR, Role, Seat, weight_of
 from ...core.votes.ballot import Choice
 from ...runtime.agents.agent_runner import Functions
@@ -18,6 +21,8 @@ from ...runtime.artifacts.shipping import Shipping
 from ...runtime.journal.agent_keys import Keys
 from ..connection.connection import Connection
 from ..kernel import keep_app_globals
+
+MAX_GOAL = 200  #: characters; each proposal's electorate repeats the seats
 
 
 def seats_of(connection: Connection) -> tuple[Seat, ...]:
@@ -56,9 +61,13 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         experiments=stored_function(agent.experiment, agent.id, shipping),
         only_if_named=getattr(agent.experiment, "only_if_named", False) is True,
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
-        holds=agent.held_events, votes_by=_votes_by(agent.vote),
+        holds=agent.held_events, votes_by=_votes_by(agent.vote), goal=_goal_of(agent),
         desk=desk if agent.vote or agent.on_event or agent.answer or agent.experiment else "", **_silence(agent),
     )  # fmt: skip
+
+
+def _goal_of(agent: Agent) -> str:
+    return encodable(shortened(masked_text(str(getattr(agent, "goal", ""))), MAX_GOAL))
 
 
 def _votes_by(vote: Callable[..., Any] | None) -> str:

@@ -671,6 +671,15 @@ def diff_in(view: RunView, old: int, new: int, earlier: FunctionText | None = No
     )
 
 
+def shown_inputs(view: RunView) -> dict[str, Any]:
+    """Return the inputs of a run for a list: without secrets, and without reading a pickle."""
+    found = {}
+    for name, kept in view.state.inputs.items():
+        is_data = kept.codec in DATA_CODECS
+        found[name] = input_shown(name, kept, partial(view._read, name, 0)) if is_data else f"<{kept.size:,} bytes>"
+    return found
+
+
 def preview_in(view: RunView, name: str, rec: NodeRecord) -> Preview:
     """Return the preview of the result in a node's record, which may be of an earlier version."""
     return preview(view._read, name, rec)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
+from operator import sub
 from typing import Any, NamedTuple
 
 from ...core.base.safe_text import safe
 from ...core.base.wording import counted, dollars
 from ...core.machine.budget.limits import counts_dollars
-from ...core.machine.model_calls.ledger import CallLedger
 from ...core.machine.state import RunState
 from ...core.runs.model_calls import NO_CALLS, CallTotals
 from ...model_calls.formats.format import ChatMessage
@@ -40,24 +40,53 @@ class CallsAsked(NamedTuple):
 # -- sums
 
 
-def totals_by_node(ledger: CallLedger) -> dict[str, CallTotals]:
-    """Return the sums of each node that has made calls, in all its attempts."""
+def totals_by_node(state: RunState) -> dict[str, CallTotals]:
+    """Return the sums of each node that has made calls in its latest pass, with that pass's retries."""
+    ledger = state.ledger
     if not ledger.totals.calls:
         return {}
-    found = {name: account.totals for name, account in ledger.accounts.items() if account.totals.calls}
+    found = {
+        name: CallTotals._make(map(sub, account.totals, account.outside_pass))
+        for name, account in ledger.accounts.items()
+        if account.totals.calls > account.outside_pass.calls
+    }
     if found.pop("", None) is None:
         return found
     # Agents share an account, also for the nodes that they run.
     for entry in ledger.entries.values():
-        if entry.source.agent and (node := entry.source.node):
+        node = entry.source.node
+        if entry.source.agent and node in state.nodes and entry.version >= state.nodes[node].version:
             found[node] = found.get(node, NO_CALLS).plus(entry.receipt)
     return found
 
 
 def box_labels(state: RunState) -> dict[str, tuple[str, str]]:
     """Return what the boxes of a graph say about calls, in little room: ("54 calls", "$0.38")."""
-    found = totals_by_node(state.ledger).items()
-    return {name: (counted(totals.calls, "call"), short_money(totals)) for name, totals in found if name in state.dag}
+    found = totals_by_node(state).items()
+    return {name: (short_count(totals), short_money(totals)) for name, totals in found if name in state.dag}
+
+
+def short_count(totals: CallTotals) -> str:
+    """Return the calls that were really sent: "54 calls", or "replayed" if none was."""
+    sent = totals.calls - totals.replayed
+    return counted(sent, "call") if sent else "replayed"
+
+
+def count_line(totals: CallTotals) -> str:
+    """Return "7 calls", "7 calls (+1 replayed)" or "8 replayed calls"."""
+    sent = totals.calls - totals.replayed
+    if not totals.replayed:
+        return counted(sent, "call")
+    if not sent:
+        return counted(totals.replayed, "replayed call")
+    return f"{counted(sent, 'call')} (+{totals.replayed:,} replayed)"
+
+
+def paid_money(state: RunState) -> str:
+    """Return what a run and its studies have paid for calls; empty if they have made none."""
+    totals = state.ledger.totals
+    cost = totals.cost + sum(paid for paid, _ in state.ledger.studies.values())
+    return short_money(totals._replace(cost=cost)) if totals.calls or cost else ""
 
 
 def short_money(totals: CallTotals) -> str:
@@ -73,8 +102,7 @@ def money_line(state: RunState) -> str:
     limit = None if state.budget is None else state.budget.cost
     in_studies = sum(paid for paid, _ in state.ledger.studies.values())
     totals = totals._replace(cost=totals.cost + in_studies)
-    replayed = f" ({totals.replayed:,} replayed)" if totals.replayed else ""
-    parts = [counted(totals.calls, "call") + replayed] if totals.calls else []
+    parts = [count_line(totals)] if totals.calls else []
     note = f" ({dollars(in_studies)} in studies)" if in_studies else ""
     if limit is not None and counts_dollars(state):
         return " · ".join([*parts, _money_within(totals, dollars(limit)) + note])

@@ -446,6 +446,7 @@ class ShownParts(TypedDict, total=False):
     decisions: list[dict[str, Any]]
     node: dict[str, Any] | None
     more: dict[str, Any]
+    final_results: list[dict[str, Any]]
     calls: CallPages
     call_texts: dict[str, CallTextData]  # by the id of an opened call
     calls_under_way: CallsUnderWay

@@ -7,14 +7,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ...core.base.wording import counted
 from ...core.machine.explain.why import why
 from ...core.machine.state import RunState
 from ...core.runs import estimate
 from ...core.runs.model_calls import CallTotals
 from ...core.runs.run import SETTLED, STARTED, NodeRecord, NodeState
 from ...runtime.publish.node_output import Line
-from .calls import short_money, totals_by_node
+from .calls import short_count, short_money, totals_by_node
 from .items import progress_line
 
 #: states by shape: readable without colour
@@ -88,7 +87,7 @@ def waves(state: RunState) -> tuple[tuple[NodeRow, ...], ...]:
     """The nodes by wave, each wave sorted."""
     head = state.version
     before = state.versions[-2].dag if head > 1 else None
-    calls = totals_by_node(state.ledger)
+    calls = totals_by_node(state)
     found = []
     for names in state.dag.waves:
         rows = []
@@ -108,7 +107,7 @@ def progress_with_calls(rec: NodeRecord, calls: CallTotals | None) -> str:
     progress = progress_line(rec.items)
     if calls is None:
         return progress
-    return f"{progress or counted(calls.calls, 'call')} · {short_money(calls)}"
+    return f"{progress or short_count(calls)} · {short_money(calls)}"
 
 
 def _took(rec: NodeRecord) -> str:

@@ -22,6 +22,7 @@ from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import numbers_to_json
 from ...worker.results.preview import EXACT
 from . import run_panel, wording
+from .readable import readable
 
 MOST_PEERS, MOST_INPUTS, MOST_CELLS, MOST_CURVES = 40, 20, 2000, 50
 LONGEST_TRACE, LONGEST_INPUT = 6000, 300  #: characters
@@ -63,6 +64,7 @@ def _map(source: str, items: ItemRecord) -> dict[str, Any]:
 
 def shown_as_data(shown: Any) -> dict[str, Any]:
     """A preview as plain data."""
+    shown = readable(shown)
     data = {"kind": shown.kind, "text": shown.text, "data": _exact(shown.data)}
     return data | numbers_to_json(shown.metrics, dict(islice(shown.curves.items(), MOST_CURVES)))
 

@@ -50,6 +50,9 @@ class RunFacts(TypedDict):
     objective: RunObjective | None
     seconds: float
     waits: list[RunWaits]
+    done: int
+    cost: str
+    inputs: str
 
 
 class ListedRun(TypedDict):
@@ -60,7 +63,6 @@ class ListedRun(TypedDict):
     word: str
     orphaned: bool
     version: int
-    done: int
     nodes: int
     by: str
     started: float

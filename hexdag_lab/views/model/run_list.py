@@ -1,10 +1,11 @@
-"""A run in the list of runs: its objective, how long it has run, and what waits."""
+"""A run in the list of runs: its inputs, its objective, its time and cost, and what waits."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from ...core.base.wording import counted
+from ...core.base.wording import counted, first_few
 from ...core.machine.explain.needed import needed_for
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.state import RunState
@@ -13,9 +14,13 @@ from ...core.runs.metrics import directed_objective
 from ...core.runs.run import NodeState
 from ...core.studies.terms import StudyTerms
 from ...lab.study.study import Study
-from ...runtime.publish.run_view import RunView
+from ...runtime.publish.run_view import RunView, shown_inputs
 from . import wording
+from .calls import paid_money
 from .page_data import RunFacts, RunObjective, RunWaits
+from .run_panel import count_done, short
+
+MAX_INPUTS = 3
 
 
 def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) -> RunFacts:
@@ -23,7 +28,15 @@ def run_facts(view: RunView, studies: Sequence[Study], viewer: str, now: float) 
     waits = [*_decisions(view.state, viewer), *_studies(studies)]
     if count := len(outdated(view.state)):
         waits.append({"kind": "outdated", "text": counted(count, "stale node"), "tone": "warn"})
-    return {"objective": objective(view), "seconds": view.state.used(now).seconds or 0.0, "waits": waits}
+    inputs = [f"{wording.clean(name, 40)}: {short(value)}" for name, value in shown_inputs(view).items()]
+    return {
+        "objective": objective(view),
+        "seconds": view.state.used(now).seconds or 0.0,
+        "waits": waits,
+        "done": count_done(Counter(rec.state for rec in view.state.nodes.values())),
+        "cost": paid_money(view.state),
+        "inputs": first_few(inputs, MAX_INPUTS),
+    }
 
 
 def objective(view: RunView) -> RunObjective | None:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ...core.base.field_types import full_repr
-from ...core.base.wording import duration, natural
+from ...core.base.wording import duration, first_few, natural
 from ...core.evidence.digits import margin_of, rounded_pair
 from ...core.evidence.evidence import Evidence
 from ...core.machine.events import AnyEvent
@@ -36,6 +36,7 @@ from .tool_calls import is_about_call, is_person
 MOST_ROWS, MOST_EVENTS, MOST_LINES = 500, 300, 500  #: rows of a table, events of the history, lines of the log
 MAX_CALL_EVENTS = 30  #: of the events of the history, those about calls of tools
 MOST_COLUMNS = 40  #: parameters, and metrics, in a table
+AFTER_LOSS = "started again after a worker or a result was lost"
 WORDS = {
     RunStatus.RUNNING: "Running", RunStatus.PAUSED: "Paused", RunStatus.SUCCEEDED: "Succeeded",
     RunStatus.FAILED: "Failed", RunStatus.CANCELLED: "Cancelled",
@@ -55,7 +56,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     """The line above a run. `chips`: what needs attention, each with the search that finds it; `left`: the
     estimated remaining seconds."""
     count = Counter(rec.state for rec in state.nodes.values())
-    done = sum(count[each] for each in SETTLED if each not in (NodeState.FAILED, NodeState.BLOCKED))
+    done = count_done(count)
     chips = [
         {"text": f"{count[each]} {word}", "search": f"state:{each.value.lower()}", "tone": each.value.lower()}
         for each, word in ATTENTION.items()
@@ -71,7 +72,7 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     return {
         "run": state.run, "status": state.status.value, "word": _word(state, viewer), "version": state.version,
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
-        "chips": chips, "best": best,
+        "chips": chips, "best": best, "lost": lost_line(state),
         "calls": state.ledger.totals.calls, "spent": _spent(state), "left": None if left is None else round(left),
         "starting": not state.slots and not state.resting and state.started, "resting": state.resting,
         "finished": state.finished, "paused": state.status is RunStatus.PAUSED, "stale": len(old),
@@ -79,6 +80,17 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
         "failures": failures(state) if count[NodeState.FAILED] else [],
         "versions": [{"number": v.number, "at": v.at} for v in state.versions],
     }  # fmt: skip
+
+
+def count_done(count: Counter[NodeState]) -> int:
+    """Failed, blocked and cancelled nodes have ended, but are not done."""
+    return count[NodeState.SUCCEEDED] + count[NodeState.SKIPPED]
+
+
+def lost_line(state: RunState) -> str:
+    """Name the nodes that have lost their worker, since that explains extra time and calls."""
+    names = sorted(name for name, rec in state.nodes.items() if rec.lost or rec.repeats)
+    return f"{first_few(names, MOST_NAMES)} {AFTER_LOSS}" if names else ""
 
 
 def _holds(state: RunState) -> list[dict[str, str]]:
@@ -261,7 +273,7 @@ def _wave(state: RunState, number: int, names: Sequence[str]) -> dict[str, Any]:
         "number": number,
         "name": _name(state, names),
         "total": len(names),
-        "done": sum(count[each] for each in SETTLED if each not in (NodeState.FAILED, NodeState.BLOCKED)),
+        "done": count_done(count),
         "running": count[NodeState.RUNNING],
         "failed": count[NodeState.FAILED],
         "nodes": [[name, states[name].value] for name in sorted(listed, key=natural)],

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from ...core.base.wording import counted, first_few, size
+from ...core.base.wording import counted, dollars, first_few, size
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.runs.agent_calls import CallOutcome, Usage
+from ...core.runs.agent_calls import Call, CallOutcome, Usage
 from ...core.runs.region import Region, clock
 from ...core.runs.worker import Worker
-from ...core.votes.agent import EXECUTOR, Seat
+from ...core.votes.agent import EXECUTOR, Role, Seat
 from ...core.votes.trust import Standing
 from ...runtime.publish.receipts import VersionScore
 from . import models, outcomes, wording
@@ -42,7 +42,7 @@ def toned(text: str, tone: Tone = "") -> TableCell:
 
 def agents(state: RunState, standings: Mapping[str, Standing | None]) -> TableData:
     """The members of a run: role, weight, activity, and earned trust with its evidence."""
-    heads = ("agent", "role", "weight", "proposals", "ballots", "model calls", "earned trust")
+    heads = ("agent", "role", "goal", "weight", "proposals", "ballots", "model calls", "earned trust")
     # Each run has a seat from which nodes propose. She has not added it, so it is listed only once one has.
     is_used = any(proposal.by == EXECUTOR and proposal.node for proposal in state.proposals.values())
     seats = [seat for name, seat in sorted(state.seats.items()) if name != EXECUTOR or is_used]
@@ -55,18 +55,31 @@ def _agent(state: RunState, seat: Seat, standing: Standing | None) -> _Row:
         name["note"] = {"text": f"suspended: {clean(why, 300)}", "tone": "bad"}
     elif seat.id == EXECUTOR:
         name["note"] = {"text": "built in; it proposes for your nodes", "tone": "dim"}
-    who = "person" if seat.human else "function" if seat.votes or seat.hooks else "agent"
-    role = ", ".join(filter(None, (who, str(seat.role), seat.family, *sorted(seat.capabilities))))
     made = [p.state for p in state.proposals.values() if p.by == seat.id]
     return (
         name,
-        clean(role, 80),
+        _role(seat),
+        clean(seat.goal, 300),
         "decides" if seat.implicit else f"{float(seat.weight):g}",
         f"{len(made)}, {made.count(ProposalState.APPLIED)} applied" if made else toned("none", "dim"),
         _ballots(state, seat),
         _calls(state.calls[seat.id]) if seat.id in state.calls else "",
         _earned(standing),
     )
+
+
+def _role(seat: Seat) -> TableCell:
+    """What it does, and below that what it is."""
+    if seat.role is Role.OBSERVER:
+        does = ["watches"]
+    else:
+        is_by_hand = seat.human or not (seat.votes or seat.hooks or seat.runs or seat.answers or seat.experiments)
+        vote = "votes" if seat.role is Role.ORCHESTRATOR else "advises"
+        tasks = {"proposes": seat.hooks or is_by_hand, vote: seat.votes or is_by_hand, "answers": seat.answers}
+        does = [task for task, has in tasks.items() if has] or ["runs nodes" if seat.runs else "experiments"]
+    kind = "person" if seat.human else "model" if "llm" in seat.capabilities else "program"
+    about = [f"{kind} {seat.family}".strip(), *sorted(seat.capabilities - {"llm"})]
+    return {"text": " and ".join(does), "tone": "", "note": {"text": clean(", ".join(about), 80), "tone": "dim"}}
 
 
 def _ballots(state: RunState, seat: Seat) -> str | TableCell:
@@ -92,12 +105,29 @@ def _was_decided_without(proposal: Proposal, seat: Seat) -> bool:
 def _calls(usage: Usage) -> TableCell:
     """An agent's calls of language models: the totals, and the latest calls one by one."""
     details = [
-        TonedText(text=str(call), tone="ok" if call.outcome is CallOutcome.ANSWERED else "bad")
+        TonedText(text=_call_line(call), tone="ok" if call.outcome is CallOutcome.ANSWERED else "bad")
         for call in reversed(usage.recent)
     ]
     if earlier := usage.calls - len(usage.recent):
         details.append({"text": f"… and {earlier} earlier calls, in the journal", "tone": "dim"})
-    return {"text": str(usage), "tone": "", "details": details}
+    money = dollars(usage.cost)
+    if any(map(_is_unpriced, usage.recent)):
+        money = f"{money} + unknown" if usage.cost else "price unknown"
+    parts = [counted(usage.calls, "call"), money]
+    if failed := usage.calls - usage.answered:
+        parts.append(f"{failed} without an answer")
+    return {"text": " · ".join(parts), "tone": "", "details": details}
+
+
+def _is_unpriced(call: Call) -> bool:
+    return call.price is None and not call.cost and not call.rehearsed and any(call.tokens)
+
+
+def _call_line(call: Call) -> str:
+    money = "price unknown" if _is_unpriced(call) else dollars(call.cost)
+    tokens = f"{call.tokens[0]:,} in, {call.tokens[1]:,} out"
+    parts = [f"{call.purpose} {call.about}: {call.outcome}", call.model, tokens, f"{call.seconds:.1f} s"]
+    return clean(" · ".join([*parts, "rehearsed" if call.rehearsed else money]), 300)
 
 
 def _earned(standing: Standing | None) -> TableCell:

@@ -6,15 +6,13 @@ import json
 from collections.abc import Iterable, Mapping
 from html import escape
 from itertools import groupby
-from operator import attrgetter, sub
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe, safe_line
 from ...core.machine.history import code_from_cells
 from ...core.machine.model_calls.cost_guard import open_holds, why_held
-from ...core.machine.model_calls.ledger import CallLedger
-from ...core.runs.model_calls import CallTotals
 from ...core.runs.run import NodeRecord, NodeState, RunStatus
 from ...core.runs.value import Kept
 from ...lab.tracebacks import as_in_jupyter
@@ -22,13 +20,22 @@ from ...runtime.publish.feed import Feed
 from ...runtime.publish.results_shown import missing_metric
 from ...runtime.publish.run_view import Read, RunView
 from ...worker.cell.recording import OutputItem
+from ...worker.results.preview import Preview
+from ...worker.results.preview_html import html_of
 from ..model.calls import totals_by_node
 from ..model.models import progress_with_calls
+from ..model.readable import readable
+from ..model.run_panel import AFTER_LOSS
 
 MOST_FAILED_ITEMS = 5  #: of a map
 PLAIN = frozenset({"text/plain", "image/png", "image/jpeg"})  #: all that is shown of code that others wrote
 _ERROR = "background:var(--jp-rendermime-error-background,#fdd);color:var(--jp-content-font-color1,#000)"
 _STATE = "color:var(--jp-ui-font-color2,#666);font-size:var(--jp-ui-font-size1,13px)"
+MAX_HEIGHT = 400  #: pixels of a report or a table
+_READABLE = "hexdag-result tex2jax_ignore mathjax_ignore"  # MathJax would take "$5 or $6" for a formula
+_LEFT_ALIGNED = "<style>div.hexdag-result table :is(td, th, caption){text-align:left}</style>"
+#: However much a node prints or draws, the outputs of its cell scroll as one.
+_ONE_SCREEN = "<style>.jp-Cell .jp-OutputArea:has(.hexdag-state){max-height:80vh;overflow-y:auto}</style>"
 _MARKS = {
     "✓": "var(--jp-success-color1,#388e3c)",
     "✗": "var(--jp-error-color1,#d32f2f)",
@@ -49,17 +56,11 @@ def state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
         return "⚠", why_held(hold)
     mark, words = _state_of(view, name, since)
     rec = view.state.nodes.get(name)
-    if rec is not None and (progress := progress_with_calls(rec, _calls_of_pass(view.state.ledger, name))):
-        return mark, f"{words} {progress}" if rec.items.total is not None else f"{words} · {progress}"
+    if rec is not None and (progress := progress_with_calls(rec, totals_by_node(view.state).get(name))):
+        words += f" {progress}" if rec.items.total is not None else f" · {progress}"
+    if rec is not None and (rec.lost or rec.repeats):
+        words += f" · {AFTER_LOSS}"
     return mark, words
-
-
-def _calls_of_pass(ledger: CallLedger, name: str) -> CallTotals | None:
-    totals = totals_by_node(ledger).get(name)
-    if totals is None:
-        return None
-    own = CallTotals._make(map(sub, totals, ledger.account(name).outside_pass))
-    return own if own.calls else None
 
 
 def _state_of(view: RunView, name: str, since: float) -> tuple[str, str]:
@@ -99,7 +100,8 @@ def state_lines(lines: Iterable[tuple[str, str, str]]) -> Bundle:
         plain.append(safe_line(f"{mark} {name} {words}"))
         colored = f'<span style="color:{_MARKS.get(mark, "inherit")}">{mark}</span>'
         html.append(f"{colored} <b>{escape(name)}</b> {escape(safe_line(words))}")
-    return Bundle({"text/plain": "\n".join(plain), "text/html": f'<div style="{_STATE}">{"<br>".join(html)}</div>'})
+    shown = f'<div class="hexdag-state tex2jax_ignore mathjax_ignore" style="{_STATE}">{"<br>".join(html)}</div>'
+    return Bundle({"text/plain": "\n".join(plain), "text/html": _ONE_SCREEN + shown})
 
 
 def is_own(view: RunView, name: str, owner: str) -> bool:
@@ -126,16 +128,34 @@ def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> 
         return []
     if any("data" in item for item in items) and not is_own(view, name, owner):
         items = [plain for item in items if (plain := _plain(item))]
+    if rec.state is NodeState.SUCCEEDED and rec.result is not None and rec.result.inline != b"null":
+        items = _with_result(items, view.result_preview(name))
     bundles = [_bundle(item) for item in items]
-    returned = rec.state is NodeState.SUCCEEDED and rec.result is not None and rec.result.inline != b"null"
-    if returned and not any(item.get("result") for item in items):
-        preview = view.result_preview(name)
-        bundles += [Bundle(preview._repr_mimebundle_())] if preview.text else []
     if failed := rec.items.failed_lines(MOST_FAILED_ITEMS):
         bundles.append(_bundle({"stream": "stderr", "text": "\n".join(failed)}))
     if missing := missing_metric(view, name):
         bundles.append(_bundle({"stream": "stderr", "text": missing}))
     return [bundle for bundle in bundles if bundle.data]
+
+
+def _with_result(items: list[OutputItem], preview: Preview) -> list[OutputItem]:
+    """Let the preview stand in for a result that was not displayed, or that has only a repr which is hard to read."""
+    result = next((item for item in items if item.get("result")), None)
+    if result is None:
+        if not preview.text:
+            return items
+        result = {"data": preview._repr_mimebundle_(), "metadata": {}, "result": True}
+        items = [*items, result]
+    shown = readable(preview)
+    if set(result["data"]) != {"text/plain"} or preview.kind != "text" or shown.kind == "text":
+        return items
+    html = html_of(shown.kind, shown.text, shown.data)
+    data = {**result["data"], "text/html": _scrolling(f'<div class="{_READABLE}">{_LEFT_ALIGNED}{html}</div>')}
+    return [{**item, "data": data} if item is result else item for item in items]
+
+
+def _scrolling(html: str) -> str:
+    return f'<div tabindex="0" style="max-height:{MAX_HEIGHT}px;overflow:auto">{html}</div>'
 
 
 def _stored(read: Read, name: str, rec: NodeRecord, output: Kept | None) -> list[OutputItem]:

@@ -37,7 +37,7 @@ def run_svg(state: RunState) -> str:
     drawn = Drawn(state)
     nodes = [(name, STATES[code], mark) for name, code, mark in zip(drawn.names, drawn.codes, drawn.marks, strict=True)]
     edges = [(drawn.names[up], drawn.names[down]) for up, down in drawn.edges]
-    calls = totals_by_node(state.ledger)
+    calls = totals_by_node(state)
     with_progress = sorted({*drawn.maps.values(), *(name for name in calls if name in state.dag)})
     bars = [_progress(state.nodes[name], calls.get(name), drawn.places[name]) for name in with_progress]
     return _svg(drawn.places, nodes, edges, f"run {state.run}: {state.status}, v{state.version}", bars)

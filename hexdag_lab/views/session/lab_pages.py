@@ -249,7 +249,7 @@ class RunList:
             word = "Interrupted"
         return {
             "id": row.id, "status": status.value, "word": word, "version": row.version,
-            "orphaned": row.status in GOING_ON and not row.led, "done": row.done, "nodes": row.nodes, "by": row.by,
+            "orphaned": row.status in GOING_ON and not row.led, "nodes": row.nodes, "by": row.by,
             "started": row.started, "facts": known.facts if known else None,
         }  # fmt: skip
 

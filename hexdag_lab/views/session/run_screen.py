@@ -26,6 +26,7 @@ from ..model import models, run_panel
 from ..model.calls import box_labels
 from ..model.changed_rows import add_row_texts
 from ..model.decision import calls_decision, decided, decision, expired
+from ..model.final_results import final_results
 from ..model.graph import Stream
 from ..model.items import ItemsAsked, item_page
 from ..model.messages import LabelsMessage, ShownParts
@@ -134,7 +135,7 @@ class RunScreen:
             return {"run": head}
         return {
             "run": head, "questions": asked(state, self._viewer) if moment.live else [],
-            "decisions": self._decisions(moment),
+            "decisions": self._decisions(moment), "final_results": final_results(view),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
             "pane": self._pane(moment, view, found), **self._calls(moment, view),

@@ -525,6 +525,9 @@ export interface ShownParts {
   more?: {
     [k: string]: unknown;
   };
+  final_results?: {
+    [k: string]: unknown;
+  }[];
   calls?: CallPages;
   call_texts?: {
     [k: string]: CallTextData;
@@ -702,7 +705,6 @@ export interface ListedRun {
   word: string;
   orphaned: boolean;
   version: number;
-  done: number;
   nodes: number;
   by: string;
   started: number;
@@ -715,6 +717,9 @@ export interface RunFacts {
   objective: RunObjective | null;
   seconds: number;
   waits: RunWaits[];
+  done: number;
+  cost: string;
+  inputs: string;
 }
 /**
  * The name of a run's score, and its present value, which is empty if there is none.

@@ -27,9 +27,11 @@ from ..process.timeout import Stopped
 from . import preview_tables
 from .preview_html import html_of
 from .preview_pictures import MOST_IMAGE, bundle_of, png_of_bundle, png_of_figure, png_of_image, png_of_repr, scaled
+from .preview_records import fields_of, is_long_text, of_records
 from .preview_tables import CELL, COLUMNS, TABLES, shortened
 
 TEXT = 1000  #: characters that are shown of a text
+MAX_DOCUMENT = 50_000  #: characters of a text that screens show
 PARTS = 12  #: items that are shown of a container
 DEPTH = 2  #: levels of nested containers that are shown part by part
 MOST = 64 * 1024  #: bytes of a preview without pictures
@@ -141,7 +143,23 @@ def _made(value: Any, depth: int = DEPTH) -> Preview:
         return shown if shown.kind == "image" else fitted(shown, MOST)
     if _has_parts(value, depth):
         return _parts(value, depth)
-    return _plain(value) if _number(value) is not None else _structure(value)
+    if _number(value) is not None:
+        return _plain(value)
+    shown = _structure(value)
+    readable = _guarded(_readable, value, depth)
+    if readable.kind != "none":
+        shown.data["readable"] = list(readable[:3])
+    return shown
+
+
+def _readable(value: Any, depth: int) -> Preview:
+    """Records as a table, or one record by its fields if its repr would cut them."""
+    if (table := of_records(value)) is not None:
+        return Preview("table", *table)
+    record = fields_of(value) if depth > 0 else None
+    if record and any(is_long_text(item) or of_records(item) for item in islice(record.values(), PARTS)):
+        return _parts(record, depth)
+    return NONE
 
 
 def _maker_of(value: Any) -> Callable[[Any], Preview] | None:
@@ -177,8 +195,8 @@ def _plain(value: Any) -> Preview:
         text = f"{value:g}" if isinstance(value, float) else str(value)
         exact = isinstance(value, Integral) and abs(number) >= EXACT
         return Preview("number", text, int(value) if exact else number)
-    text = shortened(value if isinstance(value, str) else repr(value), TEXT)
-    return Preview("text", text, text)
+    text = value if isinstance(value, str) else repr(value)
+    return Preview("text", shortened(text, TEXT), shortened(text, MAX_DOCUMENT))
 
 
 _SHORT = reprlib.Repr()
@@ -194,7 +212,7 @@ def show_more() -> None:
 
 
 def _structure(value: Any) -> Preview:
-    """A list or dict by its beginning, anything else by its own words. `data` describes it without its values."""
+    """A list or dict by its beginning, anything else by its own words. Its outline has none of its values."""
     if isinstance(value, bytes | bytearray | memoryview):
         size = f"{memoryview(value).nbytes:,} bytes"
         return Preview("text", size, {"outline": [size]})
@@ -318,7 +336,13 @@ def fitted(shown: Preview, room: int) -> Preview:
         return shown._replace(data={**shown.data, "parts": list(map(_part, names, smaller))})
     if shown.kind in ("table", "image", "chart"):
         return Preview("none", f"{shortened(shown.text, 200)} ({size:,} bytes, too large for a preview)")
-    return shown._replace(text=shortened(shown.text, max(room, CELL)))
+    shown = shown._replace(text=shortened(shown.text, max(room, CELL)))
+    if isinstance(shown.data, str):
+        length = max(len(shown.data) * room // size - len(shown.text), len(shown.text))
+        return shown._replace(data=shortened(shown.data, length))
+    if isinstance(shown.data, dict):
+        return shown._replace(data={key: item for key, item in shown.data.items() if key != "readable"})
+    return shown
 
 
 # -- The placeholder that a result is reported with while its preview is still being made.

@@ -14,6 +14,8 @@ def html_of(kind: str, text: str, data: Any) -> str:
     """Render the `kind`, `text` and `data` of a preview. A chart needs scripts, so it is only named."""
     if kind == "table":
         return _table(text, data)
+    if kind == "markdown":
+        return _markdown(text)
     if kind == "image":
         return f'<img alt="{_escaped(text)}" src="data:image/png;base64,{escape(data["base64"])}">'
     if kind == "parts":
@@ -23,6 +25,15 @@ def html_of(kind: str, text: str, data: Any) -> str:
         ]
         return "".join(parts) + (f"<p>{and_more(data['more'])}</p>" if data["more"] else "")
     return f"<pre>{_escaped(text)}</pre>" if text else ""
+
+
+def _markdown(text: str) -> str:
+    """Without HTML, and without images, whose addresses could carry data to another host."""
+    from markdown_it import MarkdownIt  # workers never need it
+
+    parser = MarkdownIt("js-default", {"breaks": True}).disable(["image", "reference", "entity"])
+    parser.validateLink = lambda url: url.lower().startswith(("http://", "https://", "mailto:"))
+    return str(parser.render(safe(text)))
 
 
 def _table(text: str, data: Mapping[str, Any]) -> str:

@@ -58,7 +58,7 @@ class _IgnoreErrors:
         return kind is not Stopped
 
 
-def _cell(value: Any) -> Any:
+def cell_of(value: Any) -> Any:
     if value is None or type(value) is bool:
         return value
     with _IgnoreErrors():
@@ -77,7 +77,7 @@ def _cell(value: Any) -> Any:
 def _name(name: Any) -> str:
     """A column's name; the levels of a MultiIndex are joined."""
     levels = name if isinstance(name, tuple) else (name,)
-    return shortened(" / ".join(text for level in levels if (text := str(_cell(level)))))
+    return shortened(" / ".join(text for level in levels if (text := str(cell_of(level)))))
 
 
 def _described(column: _Column, *, measure: bool = True) -> dict[str, Any]:
@@ -87,7 +87,7 @@ def _described(column: _Column, *, measure: bool = True) -> dict[str, Any]:
         if missing:
             found["missing"] = int(missing)
         if low is not None:
-            found |= {"min": _cell(low), "max": _cell(high)}
+            found |= {"min": cell_of(low), "max": cell_of(high)}
     return found
 
 
@@ -99,7 +99,7 @@ def _table(shape: Sequence[int], length: int, columns: Iterable[_Column], width:
         heads.append(_described(column, measure=time.thread_time() < deadline))
         cells.append([UNREAD] * rows)
         with _IgnoreErrors():
-            cells[-1] = [_cell(value) for value in column.head()]
+            cells[-1] = [cell_of(value) for value in column.head()]
     size = size or _size(shape)
     names = ", ".join(head["name"] for head in heads[:8]) + (", …" if width > 8 else "")
     data = {"shape": list(shape), "columns": heads, "rows": [[each[row] for each in cells] for row in range(rows)]}
@@ -113,7 +113,7 @@ def _size(shape: Sequence[int]) -> str:
 def _add_index(table: TablePreview, names: Iterable[Any], labels: Iterable[Iterable[Any]]) -> None:
     table.data["index"] = {
         "names": ["" if name is None else _name(name) for name in names],
-        "rows": [[_cell(label) for label in row] for row in labels],
+        "rows": [[cell_of(label) for label in row] for row in labels],
     }
 
 
@@ -135,7 +135,7 @@ def of_numpy(array: Any) -> TablePreview:
     data = {
         "shape": list(array.shape),
         "columns": [_described(_Column("array", array.dtype, list, statistics), measure=array.size <= MOST_CELLS)],
-        "rows": [[_cell(value) for value in row] for row in corner],
+        "rows": [[cell_of(value) for value in row] for row in corner],
     }
     return TablePreview(shortened(f"{' x '.join(map(str, array.shape))} {array.dtype}", 200), data)
 

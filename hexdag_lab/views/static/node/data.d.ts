@@ -24,7 +24,7 @@ export type Pictured = { text: string } & (
   | { kind: "image"; data: { type: string; base64: string } }
   | { kind: "chart"; data: ChartData }
   | { kind: "number"; data: Metric }
-  | { kind: "text" | "none" }
+  | { kind: "text" | "markdown" | "none" }
 );
 
 export type Shown = Pictured & { metrics?: Record<string, Metric>; curves?: Record<string, [number, Metric][]> };

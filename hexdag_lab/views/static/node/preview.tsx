@@ -1,7 +1,10 @@
 // A node's result, as its worker has pictured it: numbers, tables, pictures, charts and texts.
 
 import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { Link } from "../review/controls.tsx";
 import { type Column, Pairs, Table } from "../table/table.tsx";
+import { Markdown } from "../text/markdown.tsx";
 import { short } from "../workbench/format.js";
 import { Empty } from "../workbench/parts.js";
 import { Chart, Curve } from "./charts.tsx";
@@ -72,6 +75,8 @@ function Picture({ of }: { of: Pictured }) {
       return <img alt={of.text} src={`data:${of.data.type};base64,${of.data.base64}`} />;
     case "chart":
       return <Chart text={of.text} chart={of.data} />;
+    case "markdown":
+      return <Prose text={of.text} />;
     case "text":
       return <Text text={of.text} />;
     default: {
@@ -79,6 +84,16 @@ function Picture({ of }: { of: Pictured }) {
       return of.text && !isRepeated ? <Empty>{of.text}</Empty> : null;
     }
   }
+}
+
+function Prose({ text }: { text: string }) {
+  const [isPlain, setPlain] = useState(false);
+  return (
+    <div class="prose">
+      {isPlain ? <Text text={text} /> : <Markdown text={text} />}
+      <Link act={() => setPlain(!isPlain)}>{isPlain ? "Show as Markdown" : "Show as plain text"}</Link>
+    </div>
+  );
 }
 
 export const Text = ({ text }: { text: string }) => (
@@ -99,26 +114,31 @@ function Frame({ text, data: { index, columns, rows } }: { text: string; data: F
     head: name ?? "",
     cell: (k) => cellText(index?.rows[k]?.[level]),
   }));
+  const isRecords = columns.every(({ type }) => !type);
+  const kindOf = (place: number) => {
+    if (!isRecords) return NUMERIC.test((columns[place] ?? columns[0])?.type ?? "") ? "number" : "line";
+    return rows.every((row) => !row[place] || typeof row[place] === "number") ? "number" : undefined;
+  };
   // An array has one description for all its columns.
   const values = Array.from({ length: Math.max(columns.length, rows[0]?.length ?? 0) }, (_, place): Column<number> => {
     const column = columns[place];
     const range = column?.min === undefined ? undefined : `${column.min} to ${column.max}`;
     return {
       head: String(column?.name ?? ""),
-      note: column && (
+      note: column?.type && (
         <span title={range}>
           {column.type}
           {column.missing ? <small>{short(column.missing)} missing</small> : null}
         </span>
       ),
-      kind: NUMERIC.test((column ?? columns[0])?.type ?? "") ? "number" : "line",
+      kind: kindOf(place),
       cell: (k) => cellText(rows[k]?.[place]),
     };
   });
   return (
     <>
       <p class="dim">{text}</p>
-      <Table label={text} columns={[...labels, ...values]} rows={[...rows.keys()]} names={labels.length} />
+      <Table look={isRecords ? "records" : ""} label={text} columns={[...labels, ...values]} rows={[...rows.keys()]} names={labels.length} />
     </>
   );
 }

@@ -11,7 +11,7 @@ import { Sheet } from "../table/sheet.tsx";
 /** @import { ListedFile, ListedRun, RunsPage, RunWaits } from "../messages" */
 /** @import { Go } from "./actions" */
 
-const HEADS = ["run", "state", "objective", "waiting", "version", "nodes done", "duration", "by", "started"];
+const HEADS = ["run", "state", "inputs", "objective", "waiting", "version", "nodes done", "cost", "duration", "by", "started"];
 const FILE_HEADS = ["file", "test score", "verdict", "waiting", "version", "by", "changed"];
 const PAGE_OF = { proposal: "Decide", question: "Decide", study: "Studies", outdated: "Run" };
 
@@ -55,15 +55,17 @@ function cellsOfFile({ file, latest, scored, waits }, go) {
  * @param {Go} go
  */
 function cellsOf(run, go) {
-  const { objective, seconds, waits = [] } = run.facts ?? {};
+  const { objective, seconds, done, cost = "", inputs = "", waits = [] } = run.facts ?? {};
   const open = (/** @type {string} */ page) => go({ page, run: run.id });
   return [
     html`<button type="button" class="link" onClick=${() => open("Run")}>${run.id}</button>`,
     html`<${Status} ...${run} />`,
+    inputs,
     objective ? html`<span><b>${objective.value || "–"}</b> <span class="dim">${objective.name}</span></span>` : "",
     waits.length > 0 ? html`<${Waiting} of=${waits} open=${open} />` : "",
     `v${run.version}`,
-    `${run.done.toLocaleString("en")} of ${run.nodes.toLocaleString("en")}`,
+    done === undefined ? "" : `${done.toLocaleString("en")} of ${run.nodes.toLocaleString("en")}`,
+    cost,
     seconds === undefined ? "" : seconds < 0.05 ? "< 0.1 s" : duration(seconds),
     run.by,
     ago(run.started),
@@ -79,6 +81,6 @@ export function Runs({ data, go }) {
     <${Sheet} label="Files" heads=${FILE_HEADS} rows=${files} />
     ${(rows.length > 0 || files.length === 0) && html`<h2>Runs</h2>`}
     ${rows.length + files.length === 0 && html`<${NoRuns} />`}
-    <${Sheet} label="Runs" heads=${HEADS} rows=${rows} numbers=${["nodes done", "duration"]} />
+    <${Sheet} label="Runs" heads=${HEADS} rows=${rows} numbers=${["nodes done", "cost", "duration"]} />
   </main>`;
 }
