@@ -8,6 +8,17 @@ Example:
 from .board import StudyBoard
 from .deciding import Approvals, RunPanel
 from .files import CellWaves, History
-from .showing import Calls, NodeResult, VersionDiff, Waves
+from .showing import Calls, Items, NodeResult, VersionDiff, Waves
 
-__all__ = ["Approvals", "Calls", "CellWaves", "History", "NodeResult", "RunPanel", "StudyBoard", "VersionDiff", "Waves"]
+__all__ = [
+    "Approvals",
+    "Calls",
+    "CellWaves",
+    "History",
+    "Items",
+    "NodeResult",
+    "RunPanel",
+    "StudyBoard",
+    "VersionDiff",
+    "Waves",
+]

@@ -153,7 +153,7 @@ def test_a_row_leads_to_the_conversation_of_its_item_which_is_asking(lab, screen
     screen.go(conversation=[b.id, None])
     (text,) = until(lambda: screen.parts.get("conversation"))["texts"].values()
     assert [message["text"] for message in text["messages"]] == ["about B"]
-    assert [row["state"] for row in screen.parts["more"]["items"]["rows"]] == ["asking", "asking"]
+    assert [row["state"] for row in screen.parts["item_table"]["rows"]] == ["asking", "asking"]
     assert screen.parts["calls"]["node"]["total"] == 2
     stranger = screen_of(None)
     stranger.go(conversation=[b.id, None])

@@ -25,7 +25,6 @@ from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint, ToolCall
 from hexdag_lab.views.model import calls as model
 from hexdag_lab.views.model.calls import CallsAsked, call_page, call_text, excerpt_of
 from hexdag_lab.views.model.decision import decision
-from hexdag_lab.views.model.items import ItemsAsked
 from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.svg import run_svg
 from hexdag_lab.views.session.run_parts import CallsPart
@@ -164,14 +163,6 @@ def test_a_second_click_shows_the_prompt_the_answer_and_the_tool_calls(lab, url)
     assert (text["messages"], text["answer"]) == ([{"role": "user", "text": "Read secret 2"}], ANSWER)
     (tool,) = opened(screen_of(run, "summary"), "node")["tools"]
     assert (tool["role"], json.loads(tool["text"])) == ("search", {"q": "abc"})
-
-
-def test_an_opened_item_shows_its_own_call_whatever_its_key(lab, url):
-    screen = screen_of(finished(lab, url), "read")
-    for position in range(3):
-        screen.items = ItemsAsked("read", 0, position)
-        (text,) = screen.parts()["call_texts"].values()
-        assert text["messages"][0]["text"] == f"Read secret {position + 1}"
 
 
 def test_the_widget_lists_the_calls_of_a_node_or_of_the_whole_run(lab, url):

@@ -19,7 +19,6 @@ from hexdag_lab.core.runs.run import NodeRecord, NodeState
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.runtime.publish.item_list import ItemList, ItemReader
 from hexdag_lab.views.model.graph import Stream
-from hexdag_lab.views.model.items import PAGE, ItemsAsked, item_page
 from hexdag_lab.views.model.run_panel import wave_progress
 from hexdag_lab.views.notebook.node_outputs import state_of
 from hexdag_lab.views.render import terminal
@@ -74,15 +73,12 @@ def test_items_wait_again_after_their_attempt_has_ended_or_a_retry_was_asked_for
     assert states(Reading()(rec)) == [(0, "done"), (1, "waiting"), (2, "waiting")]
 
 
-def test_an_update_reads_only_new_batches_and_a_page_has_only_its_rows():
+def test_an_update_reads_only_new_batches():
     first, second, reading = reported(done=range(500)), reported(failed=[70_000]), Reading()
     reading(record(100_000, first))
     items = reading(record(100_000, first, second, failed=1))
     assert reading.batches == [first, second]
-    page = item_page(items, ItemsAsked())
-    assert [row["position"] for row in page["rows"]] == [70_000, *range(PAGE - 1)]
-    beyond_the_end = item_page(items, ItemsAsked("read", 10**9))
-    assert (beyond_the_end["first"], beyond_the_end["rows"][-1]["position"]) == (100_000 - PAGE, 99_999)
+    assert [row.position for row in (*items[:3], items[-1])] == [70_000, 0, 1, 99_999]
 
 
 def test_the_rows_of_another_attempt_replace_all_earlier_ones():
@@ -167,9 +163,9 @@ def test_every_screen_has_the_progress(run: hx.Run):
 def test_only_the_opened_item_is_sent_with_its_traceback(run: hx.Run):
     screen = RunScreen(run, "", lambda message: None)
     screen.node = "read"
-    assert [row["failure"] for row in screen.parts()["more"]["items"]["rows"]] == [None] * 3
-    screen.items = ItemsAsked("read", 0, 1)
-    assert "raise ValueError" in screen.node_parts()["more"]["items"]["rows"][0]["failure"]["trace"]
+    assert "raise ValueError" not in str(screen.parts()["item_table"])
+    screen.items = {"node": "read", "opened": 1}
+    assert "raise ValueError" in screen.node_parts()["opened_item"]["failure"]["trace"]
 
 
 def test_the_story_has_one_line_for_the_items_of_an_attempt(run: hx.Run):

@@ -135,11 +135,15 @@ def _difference(before: Any, after: Any) -> str:
         same = {name for name in old if name in new and is_same(old[name], new[name])}
         before, after = ({name: value for name, value in side.items() if name not in same} for side in (old, new))
     texts = [value if isinstance(value, str) else value_text(value, 10 * MAX_VALUE) for value in (before, after)]
-    differing = (at for at, (one, two) in enumerate(zip(*texts, strict=False)) if one != two)
-    start = next(differing, min(map(len, texts))) - CONTEXT
+    start = first_difference(*texts) - CONTEXT
     if start > CONTEXT:
         texts = ["…" + text[start:] for text in texts]
     return " -> ".join(shortened(text, MAX_VALUE) for text in texts)
+
+
+def first_difference(old: str, new: str) -> int:
+    differing = (at for at, (one, two) in enumerate(zip(old, new, strict=False)) if one != two)
+    return next(differing, min(len(old), len(new)))
 
 
 def is_same(one: Any, two: Any) -> bool:

@@ -229,7 +229,7 @@ class MapValues:
             "error": [row.error or None for row in self.rows],
             "calls": [sum(step.kind == "model" for step in own) for own in steps],
             "actions": [sum(step.is_action and step.state == "done" for step in own) for own in steps],
-            "cost": list(map(_cost_of, steps)),
+            "cost": list(map(cost_of, steps)),
             "seconds": list(map(seconds.get, positions)),
         }
         return frame_of(self.keys, columns | field_columns("item", items) | field_columns("result", results))
@@ -240,7 +240,7 @@ class MapValues:
         return [list(reader.of_pass(passes.entries(row.key))) for row in self.rows]
 
 
-def _cost_of(steps: Sequence[RecordedStep]) -> float:
+def cost_of(steps: Sequence[RecordedStep]) -> float:
     """It is NaN if a price is unknown."""
     costs = (step.cost for step in steps if step.kind == "model")
     return sum((float("nan") if cost is None else cost for cost in costs), 0.0)

@@ -693,11 +693,16 @@ def items_in(view: RunView, name: str, reader: ItemReader) -> ItemList:
     if entry.spec.each is None:
         raise SchemaError(f"{name} has no items, because it has no each=; use run.result({name!r})")
     rec = view.state.nodes[name]
-    is_hidden = any(_hides_result(view, wire.up) for wire in entry.wires if wire.param == entry.spec.each)
+    is_hidden = any(hides_result(view, wire.up) for wire in entry.wires if wire.param == entry.spec.each)
     waiting = view.state.steps.waiting_in(name)
     asking = [step.intent.place for step in waiting if not is_decided(view.state, step.request)]
     read = partial(view._read, name, rec.fence)
     return reader.items(name, rec, read, values=values_in(view, name), shows_items=not is_hidden, asking=asking)
+
+
+def reader_of(view: RunView) -> Read:
+    """Return the function with which a view reads stored values."""
+    return view._read
 
 
 def values_in(view: RunView, name: str) -> MapValues:
@@ -708,7 +713,7 @@ def values_in(view: RunView, name: str) -> MapValues:
 def shows_results(view: RunView, name: str) -> bool:
     """Whether screens may show the results of a map's items. A worker reports none under a `preview` option."""
     if view.state.nodes[name].items.total is None:
-        return not _hides_result(view, name)
+        return not hides_result(view, name)
     done = [row for row in view.items(name) if row.state in ("done", "rescued")]
     return not done or any(row.result for row in done)
 
@@ -718,7 +723,7 @@ def step_reader(view: RunView, *, previews: bool = True) -> StepReader:
     return StepReader(view.state, partial(view._read, "a step", 0), view._why_no_text, previews=previews)
 
 
-def _hides_result(view: RunView, name: str) -> bool:
+def hides_result(view: RunView, name: str) -> bool:
     """Whether a node has a `preview` option. A spec from the journal lacks it, so its traces are looked for too."""
     spec = view.dag.nodes[name]
     if spec.preview not in (None, True) or (spec.source is not None and "preview" in dict(spec.source.options)):

@@ -34,11 +34,10 @@ class CallPage(TypedDict):
 
 
 class CallPages(TypedDict, total=False):
-    """The lists on a screen: those of the whole run, of the selected node, and of its opened item."""
+    """The lists on a screen: those of the whole run and of the selected node."""
 
     run: CallPage
     node: CallPage
-    item: CallPage
 
 
 class MessageData(TypedDict):

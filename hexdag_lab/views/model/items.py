@@ -1,32 +1,18 @@
-"""A map on a screen: its progress in a line, its first failed items, and one page of its list as plain data."""
+"""A map on a screen: its progress in a line, and the previews of its first items for a saved report."""
 
 from __future__ import annotations
 
 from textwrap import dedent
-from typing import Any, NamedTuple
+from typing import Any
 
 from ...core.runs.items import ItemRecord, ItemRow
 from ...runtime.publish.item_list import ItemList
 from . import wording
+from .item_data import ItemFailure
 
-PAGE = 20  #: items
+MAX_SAVED = 20  #: items of a map in a report
 BAR = 5  #: characters of a progress bar
-MAX_KEY, MAX_TEXT = 60, 300  #: characters of a key, and of an item, its result or its error in the list
-MAX_OPENED = 50_000  #: characters of the error or the traceback of an opened item
-
-
-class ItemsAsked(NamedTuple):
-    """What a user looks at: the list of `node` from its `first` entry on, with the item at position `opened`."""
-
-    node: str = ""
-    first: int = 0
-    opened: int | None = None
-
-    @classmethod
-    def of(cls, sent: Any) -> ItemsAsked:
-        """Return what a page has asked for, with the right types."""
-        node, first, opened = sent
-        return cls(str(node), int(first), None if opened is None else int(opened))
+MAX_KEY, MAX_TEXT = 60, 300  #: characters of a key, and of an item or its result
 
 
 def progress_line(items: ItemRecord) -> str:
@@ -37,35 +23,27 @@ def progress_line(items: ItemRecord) -> str:
     return f"{'▰' * full}{'▱' * (BAR - full)} {items.summary}"
 
 
-def item_page(items: ItemList, asked: ItemsAsked) -> dict[str, Any]:
-    """Return one page of a map's items. Only the opened item has its whole error."""
-    if asked.node != items.node:
-        asked = ItemsAsked()
-    first = max(0, min(asked.first, len(items) - 1)) // PAGE * PAGE
-    rows = items[first : first + PAGE]
+def saved_items(items: ItemList, max_error: int) -> dict[str, Any]:
+    """Return the first items of a map. A report cannot ask for their tracebacks, so it has them."""
     return {
         "node": items.node,
-        "first": first,
-        "size": PAGE,
         "total": len(items),
-        "rows": [_row(row, is_opened=row.position == asked.opened) for row in rows],
+        "rows": [_row(row, max_error) for row in items[:MAX_SAVED]],
         "unreadable": wording.clean(items.unreadable, MAX_TEXT),
     }
 
 
-def _row(row: ItemRow, *, is_opened: bool) -> dict[str, Any]:
-    texts = {name: wording.clean(getattr(row, name), MAX_TEXT) for name in ("item", "result", "error")}
+def _row(row: ItemRow, max_error: int) -> dict[str, Any]:
+    texts = {name: wording.clean(getattr(row, name), MAX_TEXT) for name in ("item", "result")}
     return {
-        "position": row.position,
         "key": wording.clean(row.key, MAX_KEY) or str(row.position),
         "state": row.state,
         **texts,
-        "failure": whole_failure(row, MAX_OPENED) if is_opened else None,
-        "is_opened": is_opened,
+        "failure": whole_failure(row, max_error),
     }
 
 
-def whole_failure(row: ItemRow, most: int) -> dict[str, str] | None:
+def whole_failure(row: ItemRow, most: int) -> ItemFailure | None:
     """Return an item's error and its traceback, each in at most `most` characters; None if it has no error."""
     if not row.error:
         return None

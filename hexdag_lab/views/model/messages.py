@@ -11,6 +11,7 @@ from typing_extensions import TypedDict  # pydantic does not read that of Python
 
 from .call_data import CallPages, CallsUnderWay, CallTextData, ConversationData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
+from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
 from .review_data import DiffData, ReviewData
 from .study_data import CellEdit, ExperimentData, ExperimentRow, StudiesData, StudyCellData, StudyHead
@@ -41,7 +42,7 @@ class GoMessage(TypedDict):
     node: NotRequired[str]
     group: NotRequired[list[str]]
     tab: NotRequired[str]
-    items: NotRequired[tuple[str, int, int | None]]  # a map, the start of a page of its items, and the opened one
+    items: NotRequired[ItemQuery]
     calls: NotRequired[tuple[str, int, str, bool]]  # the name of a list, and the fields of `CallsAsked`
     conversation: NotRequired[tuple[str, tuple[int, str, bool] | None]]  # the same for a tool call; "" closes it
     pane: NotRequired[str]
@@ -447,6 +448,9 @@ class ShownParts(TypedDict, total=False):
     node: dict[str, Any] | None
     more: dict[str, Any]
     final_results: list[dict[str, Any]]
+    item_table: ItemTablePage | None
+    opened_item: OpenedItem | None
+    items_csv: ItemsCsv | None
     calls: CallPages
     call_texts: dict[str, CallTextData]  # by the id of an opened call
     calls_under_way: CallsUnderWay

@@ -23,6 +23,7 @@ from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
 from ..render.module import bundle_text
 from ..session.lab_pages import draft_data
 from ..session.proposal_card import ProposalPart, RequestsPart
+from ..session.run_parts import ItemsPart
 from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
 from ..session.workbench import DECIDING, PageAddress, SendToPage, Workbench
@@ -114,6 +115,13 @@ class RequestsWidget(BenchWidget):
         user = UserSession(lab, Identity(lab.owner.id, "notebook"))
         warning = NEEDS_IPYKERNEL_7 if deaf_in_cells() else ""
         super().__init__(partial(RequestsPart, user, run, node, warning=warning), kind="Requests")
+
+
+class ItemsWidget(BenchWidget):
+    """The table of a map's items, below its cell. It is empty until the map starts."""
+
+    def __init__(self, run: Run, node: str, *, hides: str = "") -> None:
+        super().__init__(partial(ItemsPart, lab_of(run), run, node=node), kind="CellItems", hides=hides)
 
 
 class InboxWidget(BenchWidget):

@@ -32,7 +32,7 @@ from ..model import models, run_panel, tables, wording
 from ..model.calls import box_labels, money_line
 from ..model.decision import decision
 from ..model.graph import Stream
-from ..model.items import ItemsAsked, item_page, whole_failure
+from ..model.items import saved_items
 from ..model.messages import LabelsMessage
 from ..model.node_panel import failure_of, shown_as_data
 from ..model.shown_diff import between
@@ -115,17 +115,11 @@ def _without_call_text(event: AnyEvent) -> AnyEvent:
 
 
 def _items(view: RunView) -> list[dict[str, Any]]:
-    """The first page of each map that has items. A report cannot ask for errors, so it has them."""
+    """The first page of each map that has items."""
     nodes = view.state.nodes
     maps = [name for name, rec in nodes.items() if rec.items.total and view.dag.nodes[name].each is not None]
-    pages = []
-    for name in sorted(maps, key=lambda name: (not nodes[name].items.failed, name))[:MOST_MAPS]:
-        items = view.items(name)
-        page = item_page(items, ItemsAsked())
-        for row in page["rows"]:
-            row["failure"] = whole_failure(items.at(row["position"]), LONGEST_ITEM_ERROR)
-        pages.append(page)
-    return pages
+    maps.sort(key=lambda name: (not nodes[name].items.failed, name))
+    return [saved_items(view.items(name), LONGEST_ITEM_ERROR) for name in maps[:MOST_MAPS]]
 
 
 class _Diffs:

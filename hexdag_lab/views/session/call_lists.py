@@ -7,7 +7,6 @@ from typing import Any
 
 from ...core.base.safe_text import safe
 from ...core.machine.model_calls.ledger import CallEntry
-from ...core.runs.items import ItemRow
 from ...core.runs.model_calls import CallReceipt, CallReservation
 from ...runtime.publish.call_list import CallList, ModelCall, caller_of
 from ...runtime.publish.node_output import ANSWER, Log
@@ -17,7 +16,7 @@ from ..model.call_data import CallPage, CallPages, CallsUnderWay, CallTextData, 
 from ..model.calls import MAX_NAME, CallsAsked, call_page, call_text, excerpt_of
 from ..model.messages import ShownParts
 
-RUN = "run"  #: the name of the list of all calls; the others are "node NAME" and "item NAME POSITION"
+RUN = "run"  #: the name of the list of all calls; the other is "node NAME"
 MAX_STREAMED = 3  #: answers that are shown while they come
 
 
@@ -59,29 +58,23 @@ class CallLists:
         if kind in CallPages.__annotations__:
             self._asked[kind] = str(name), CallsAsked.of(asked)
 
-    def parts(self, view: RunView, node: str, item: ItemRow | None, log: Log | None) -> ShownParts:
-        """Return the lists for a selected node and its opened item. A moment in the past has no `log`."""
+    def parts(self, view: RunView, node: str, log: Log | None) -> ShownParts:
+        """Return the lists for a selected node. A moment in the past has no `log`."""
         pages: CallPages = {}
         texts: dict[str, CallTextData] = {}
         if RUN in self._asked:
             pages["run"] = self._page(RUN, view.calls, texts)
         if node and (of_node := view.calls.where(lambda entry: entry.source.node == node)):
             pages["node"] = self._page(f"node {node}", of_node, texts)
-            if item is not None and (of_item := of_node.where(lambda entry: _is_of_item(entry, item))):
-                # Its last answer is the one that has led to its result or its error.
-                last = CallsAsked(len(of_item) - 1, of_item[-1].id)
-                pages["item"] = self._page(f"item {node} {item.position}", of_item, texts, last)
         self._excerpts.forget_unused()
         self._texts.forget_unused()
         return {"calls": pages, "call_texts": texts, "calls_under_way": self._under_way(view, node, log)}
 
-    def _page(
-        self, name: str, calls: CallList, texts: dict[str, CallTextData], at_first: CallsAsked | None = None
-    ) -> CallPage:
+    def _page(self, name: str, calls: CallList, texts: dict[str, CallTextData]) -> CallPage:
         """Return a page, and add the text of its opened call to `texts`."""
         asked_of, asked = self._asked.get(name.partition(" ")[0], ("", CallsAsked()))
         if asked_of != name:
-            asked = at_first or CallsAsked()
+            asked = CallsAsked()
         if asked.opened:
             for call in calls.where(lambda entry: entry.receipt.id == asked.opened):
                 texts[call.id] = self._texts(call)
@@ -119,14 +112,6 @@ def conversation_of(view: RunView, viewer: str, id_: str, sent: Any) -> Conversa
         asked = CallsAsked(len(before) - 1, before[-1].id)
     opened = calls.where(lambda entry: entry.receipt.id == asked.opened)
     return {"page": call_page(id_, calls, asked, excerpt_of), "texts": {call.id: call_text(call) for call in opened}}
-
-
-def _is_of_item(entry: CallEntry, item: ItemRow) -> bool:
-    """A row has its key as text, and a long one is cut."""
-    key = str(entry.source.item)
-    if item.key.endswith("…"):
-        return key.startswith(item.key[:-1])
-    return key == (item.key or str(item.position))
 
 
 def _is_withheld(view: RunView, call: CallReservation) -> bool:

@@ -15,20 +15,18 @@ from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import story
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal, ProposalState
-from ...core.runs.items import ItemRow
 from ...core.runs.run import NodeRecord, NodeState
 from ...lab import Run
-from ...runtime.publish.item_list import ItemReader
 from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.replay_notes import replay_notes
-from ...runtime.publish.run_view import RunView, items_in
+from ...runtime.publish.run_view import RunView
 from ..model import models, run_panel
 from ..model.calls import box_labels
 from ..model.changed_rows import add_row_texts
 from ..model.decision import calls_decision, decided, decision, expired
 from ..model.final_results import final_results
 from ..model.graph import Stream
-from ..model.items import ItemsAsked, item_page
+from ..model.item_data import ItemQuery
 from ..model.messages import LabelsMessage, ShownParts
 from ..model.node_panel import group_panel, node_panel
 from ..model.questions import asked
@@ -40,6 +38,7 @@ from ..model.tool_calls import grouped
 from ..render import versions
 from .call_lists import CallLists
 from .expired import Renewals
+from .item_pages import ItemPages
 
 MOST_DECIDED = 20  #: decided proposals beside the open ones
 MOST_SPANS = 2000  #: attempts in the timeline, the latest ones and all that run
@@ -70,8 +69,8 @@ class RunScreen:
         self.node, self.group, self.tab = "", list[str](), "Result"
         self.pane, self.search = PANES[0], ""
         self.compared = (0, 0)
-        self.items = ItemsAsked()
-        self._item_reader = ItemReader()
+        self.items = ItemQuery(node="")
+        self._item_pages = ItemPages()
         self.calls = CallLists()
 
     @property
@@ -138,7 +137,7 @@ class RunScreen:
             "decisions": self._decisions(moment), "final_results": final_results(view),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,
-            "pane": self._pane(moment, view, found), **self._calls(moment, view),
+            "pane": self._pane(moment, view, found), **self._calls(moment, view), **self.item_parts(view),
         }  # fmt: skip
 
     def wave_parts(self) -> ShownParts:
@@ -153,7 +152,12 @@ class RunScreen:
         if self.node not in moment.state.nodes:
             return {"node": None}
         panel = node_panel(view, self.node, self._metrics(view, moment.state), moment.lines_of(self.node))
-        return {"node": panel, "more": self._more(moment, view), **self._calls(moment, view)}
+        more = self._more(moment, view)
+        return {"node": panel, "more": more, **self._calls(moment, view), **self.item_parts(view)}
+
+    def item_parts(self, view: RunView) -> ShownParts:
+        """The table of the selected node's items."""
+        return self._item_pages.parts(view, self.node, self.items)
 
     def call_parts(self) -> ShownParts:
         """The lists of calls alone."""
@@ -162,15 +166,7 @@ class RunScreen:
     def _calls(self, moment: Moment, view: RunView) -> ShownParts:
         node = self.node if self.node in moment.state.nodes else ""
         view = view.in_state(moment.state).seen_by(self._viewer)
-        return self.calls.parts(view, node, self._opened_item(view), self.run.feed.log if moment.live else None)
-
-    def _opened_item(self, view: RunView) -> ItemRow | None:
-        if self.items.opened is None or self.items.node != self.node or not self._is_map(view):
-            return None
-        return items_in(view, self.node, self._item_reader).at(self.items.opened)
-
-    def _is_map(self, view: RunView) -> bool:
-        return self.node in view.dag and view.dag.nodes[self.node].each is not None
+        return self.calls.parts(view, node, self.run.feed.log if moment.live else None)
 
     def _seconds_left(self, moment: Moment) -> float | None:
         """The estimated remaining time. A slow estimate is reused for a while."""
@@ -236,9 +232,7 @@ class RunScreen:
         return card
 
     def _more(self, moment: Moment, view: RunView) -> dict[str, Any]:
-        """The items, the code or the story of the selected node, while its tab is open."""
-        if self.tab in ("Result", "Calls") and self._is_map(view):  # a node without calls shows its result instead
-            return {"items": item_page(items_in(view, self.node, self._item_reader), self.items)}
+        """The code or the story of the selected node, while its tab is open."""
         if not self.node or self.tab not in ("Code", "Story"):
             return {}
         if self.tab == "Story":

@@ -20,11 +20,11 @@ from ...core.votes.signed import LIFETIME
 from ...lab import Lab, Run
 from ...lab.run import reopener
 from ...lab.run_index import GOING_ON, RunRow
-from ..model.items import ItemsAsked
 from ..model.messages import DoMessage, GoMessage, HistoryRequest, ShownParts, ToPage, ToServer
 from ..model.shown_diff import without_known
 from .call_lists import conversation_of
 from .file_pages import FilePages
+from .item_pages import checked_query
 from .lab_pages import LabPages, is_of_file
 from .review_pages import ReviewPages
 from .run_screen import PANES, RunScreen
@@ -474,7 +474,7 @@ def _checked(key: str, value: Any) -> Any:
         old, new = value
         return int(old), int(new)
     if key == "items":
-        return ItemsAsked.of(value)
+        return checked_query(value)
     if key == "pane":
         return value if value in PANES else PANES[0]
     return str(value or "")

@@ -1,6 +1,7 @@
 // The style of all components, for whichever host draws them: the dashboard, a cell or a report.
 
 import FILE from "./file/file.css";
+import ITEM_TABLE from "./items/items.css";
 import ITEMS from "./node/items.css";
 import PAGES from "./pages/pages.css";
 import { REVIEW_STYLE } from "./review/styles.ts";
@@ -11,4 +12,6 @@ import MARKDOWN from "./text/markdown.css";
 import WAVES from "./waves/cell_waves.css";
 import WORKBENCH from "./workbench/workbench.css";
 
-export const STYLES = [WORKBENCH, RUN, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, MARKDOWN, ITEMS].join("\n");
+export const STYLES = [WORKBENCH, RUN, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, MARKDOWN, ITEMS, ITEM_TABLE].join(
+  "\n",
+);

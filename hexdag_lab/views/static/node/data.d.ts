@@ -69,22 +69,17 @@ export interface MapProgress {
   failed: number;
 }
 
-/** What views/model/items.py sends. Only an opened item has its whole `failure`. */
+/** What views/model/items.py puts into a report. */
 export interface ItemData {
-  position: number;
   key: string;
-  state: "waiting" | "asking" | "running" | "done" | "rescued" | "failed";
+  state: string;
   item: string;
   result: string;
-  error: string;
   failure: { error: string; trace: string } | null;
-  is_opened: boolean;
 }
 
 export interface ItemPage {
   node: string;
-  first: number;
-  size: number;
   total: number;
   rows: ItemData[];
   unreadable: string;
@@ -95,7 +90,6 @@ export interface NodeDetails {
   code?: string;
   error?: string;
   story?: string[];
-  items?: ItemPage;
 }
 
 export type GroupCell = [node: string, state: NodeState, metric: Metric | null, down: string, across: string];

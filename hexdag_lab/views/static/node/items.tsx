@@ -1,16 +1,10 @@
-// The items of a map, one page at a time. The server orders them, failed ones first.
+// The progress of a map, and its first items in a report, which has no server to ask for more.
 
-import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { StateSign } from "../items/states.tsx";
+import { type Column, Table } from "../table/table.tsx";
 import { Failure } from "../workbench/parts.js";
 import type { ItemData, ItemPage, MapProgress } from "./data.d.ts";
-import { count, Pager } from "./pager.tsx";
-import { useRevealed } from "./reveal.ts";
-
-/** Asks for the page that starts at `first`, with the item at position `opened`. */
-type Turn = (first: number, opened: number | null) => void;
-
-const SIGNS = { waiting: "○", asking: "◔", running: "▶", done: "✓", rescued: "↩", failed: "✕" };
+import { count } from "./pager.tsx";
 
 export function Progress({ of: { total, done, failed, summary } }: { of: MapProgress }) {
   if (total === null) return null;
@@ -26,58 +20,37 @@ export function Progress({ of: { total, done, failed, summary } }: { of: MapProg
   );
 }
 
-/** The `children` stand in the opened item, above its traceback. */
-export function Items({ page, turn, children }: { page: ItemPage; turn: Turn; children?: ComponentChildren }) {
+const COLUMNS: Column<ItemData>[] = [
+  { head: "#", cell: ({ state, key }) => [<StateSign state={state} />, key] },
+  { head: "item", cell: ({ item }) => item },
+  { head: "result", cell: (row) => <Outcome {...row} /> },
+];
+
+function Outcome({ result, failure }: ItemData) {
+  if (!failure) return <>{result}</>;
   return (
     <>
-      {page.unreadable && <p class="warn">{page.unreadable}</p>}
-      <Pager page={page} of="items" turn={(first) => turn(first, null)} />
-      <ol class="items" aria-label={`Items of ${page.node}`}>
-        {page.rows.map((row) => (
-          <Item key={row.position} row={row} toggle={() => turn(page.first, row.is_opened ? null : row.position)}>
-            {row.is_opened && children}
-          </Item>
-        ))}
-      </ol>
+      {result}
+      <details>
+        <summary class="bad">{failure.error.split("\n")[0]}</summary>
+        <Failure {...failure} />
+      </details>
     </>
   );
 }
 
-/** The first page in a report, which has no server to ask for more. */
-export function SavedItems({ page }: { page: ItemPage }) {
-  const [opened, open] = useState<number | null>(null);
-  const rows = page.rows.map((row) =>
-    row.position === opened ? { ...row, is_opened: true } : { ...row, failure: null },
-  );
-  const more = page.total - rows.length;
+export function SavedItems({ page: { node, total, rows, unreadable } }: { page: ItemPage }) {
+  const more = total - rows.length;
   return (
     <>
-      <h2>Items of {page.node}</h2>
-      <Items page={{ ...page, rows, total: rows.length }} turn={(_, position) => open(position)} />
+      <h2>Items of {node}</h2>
+      {unreadable && <p class="warn">{unreadable}</p>}
+      <Table label={`Items of ${node}`} columns={COLUMNS} rows={rows} look="stacks saved-items" />
       {more > 0 && (
         <p class="dim">
-          and {count(more)} more: see the dashboard, or run.items("{page.node}")
+          and {count(more)} more: see the dashboard, or run.items("{node}")
         </p>
       )}
     </>
-  );
-}
-
-function Item({ row, toggle, children }: { row: ItemData; toggle: () => void; children: ComponentChildren }) {
-  const revealed = useRevealed(Boolean(children));
-  return (
-    <li class={row.state} ref={revealed}>
-      <button type="button" aria-expanded={row.is_opened} onClick={toggle}>
-        <b>{row.key}</b>
-        <span class="item">{row.item}</span>
-        <span class="state">
-          <span aria-hidden="true">{SIGNS[row.state]}</span> {row.state}
-        </span>
-        {row.result && <span class="outcome dim">{row.result}</span>}
-        {row.error && (!row.failure || children) && <span class="outcome bad">{row.error}</span>}
-      </button>
-      {children}
-      {row.failure && <Failure {...row.failure} />}
-    </li>
   );
 }

@@ -1,5 +1,6 @@
 // The panel of a selected node, its result first.
 
+import { type ItemParts, Items } from "../items/items.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { Link } from "../review/controls.tsx";
 import { Pairs } from "../table/table.tsx";
@@ -9,10 +10,10 @@ import { Actions } from "./actions.tsx";
 import { type CallParts, Calls, UnderWay } from "./calls.tsx";
 import { Bars } from "./charts.tsx";
 import type { NodeData, NodeDetails } from "./data.d.ts";
-import { Items, Progress } from "./items.tsx";
+import { Progress } from "./items.tsx";
 import { Preview, Text } from "./preview.tsx";
 
-type TabProps = { node: NodeData; more: NodeDetails; parts: CallParts; go: Go };
+type TabProps = { node: NodeData; more: NodeDetails; parts: CallParts & ItemParts; go: Go };
 /** Without `acts`, the panel only shows. */
 type Props = TabProps & { tab: string; acts?: Acts };
 
@@ -49,23 +50,34 @@ function about({ began, seconds, worker, attempt, version, map }: NodeData): str
   return [each, where, attempt > 1 && `attempt ${attempt}`, `code of v${version}`].filter(Boolean).join(" · ");
 }
 
-function Result({ node: { node, state, result, peers, failure, map }, more, parts, go }: TabProps) {
-  const { node: calls, item: callsOfItem } = parts.calls ?? {};
-  const items = more.items?.node === node && more.items.total > 0 ? more.items : null;
-  const isEmpty = result.kind === "none" && !result.text && !failure && Object.keys(result.metrics ?? {}).length === 0;
+function Result({ node: { node, state, result, peers, failure, map }, parts, go }: TabProps) {
+  const calls = parts.calls?.node;
+  const isEmpty = result.kind === "none" && !result.text && Object.keys(result.metrics ?? {}).length === 0;
+  const preview = (
+    <Preview shown={result} peers={peers}>
+      {peers && <Bars peers={peers} chosen={node} pick={(name) => go({ node: name })} />}
+    </Preview>
+  );
+  if (parts.item_table?.query.node === node) {
+    return (
+      <>
+        {failure && !map?.failed && <Failure {...failure} />}
+        <Items parts={parts} go={go} />
+        {!isEmpty && (
+          <details open={parts.item_table.notes.length > 0}>
+            <summary class="dim">Preview of the node's result</summary>
+            {preview}
+          </details>
+        )}
+      </>
+    );
+  }
   return (
     <>
-      {failure && <Failure error={failure.error} trace={map?.failed ? "" : failure.trace} />}
+      {failure && <Failure {...failure} />}
       <UnderWay of={parts.calls_under_way} />
-      <Preview shown={result} peers={peers}>
-        {peers && <Bars peers={peers} chosen={node} pick={(name) => go({ node: name })} />}
-      </Preview>
-      {items && (
-        <Items page={items} turn={(first, opened) => go({ items: [node, first, opened] })}>
-          {callsOfItem && <Calls page={callsOfItem} label="Calls of this item" parts={parts} go={go} />}
-        </Items>
-      )}
-      {isEmpty && !items && (
+      {preview}
+      {isEmpty && !failure && (
         <Empty>{state === "SUCCEEDED" ? "Nothing of this result is shown." : "There is no result yet."}</Empty>
       )}
       {calls && <Calls page={calls} label={`Calls of ${node}`} parts={parts} go={go} />}
@@ -73,7 +85,6 @@ function Result({ node: { node, state, result, peers, failure, map }, more, part
   );
 }
 
-/** The calls alone. Below the items of a map, they are far down. */
 export function CallsOfNode({ node, parts, go }: { node: { node: string }; parts: CallParts; go: Go }) {
   const page = parts.calls?.node;
   return (

@@ -4,6 +4,7 @@ import { html } from "htm/preact";
 import { useEffect, useState } from "preact/hooks";
 import { FileHistory } from "../file/history.tsx";
 import { FileWaves } from "../file/page.tsx";
+import { Items as ItemTable } from "../items/items.tsx";
 import { Compare } from "../pages/compare.js";
 import { GraphPicture } from "../pages/versions.js";
 import { Questions } from "../review/question.tsx";
@@ -72,6 +73,20 @@ function Calls({ bench, parts }) {
 }
 
 /** @param {Props} props */
+function CellItems({ bench, parts }) {
+  return html`<${ItemTable} parts=${parts} go=${bench.go.bind(bench)} />`;
+}
+
+/** @param {Props} props */
+function Items({ bench, parts }) {
+  if (parts.notice && !parts.item_table) return null;
+  return html`<section>
+    <h3>Items of ${parts.place?.node}</h3>
+    ${parts.item_table ? html`<${CellItems} bench=${bench} parts=${parts} />` : html`<${Empty}>There are none to show.<//>`}
+  </section>`;
+}
+
+/** @param {Props} props */
 function VersionDiff({ bench, parts }) {
   if (!parts.compare) return null;
   return html`<${Compare} data=${parts.compare} run=${parts.run} nav=${{ runs: [] }} go=${bench.go.bind(bench)} />`;
@@ -120,6 +135,8 @@ export const VIEWS = {
   Waves,
   NodeResult,
   Calls,
+  Items,
+  CellItems,
   VersionDiff,
   StudyBoard,
   StudyCell,

@@ -1,0 +1,277 @@
+"""`ShownItems`: the whole values and figures of a map's items, as far as screens may show them.
+
+It follows a running map, and reads each stored value once. What it cannot read is replaced by the workers' previews.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ...core.base.errors import HexdagError, NotFinished, StoreUnavailable
+from ...core.machine.explain.work import version_at_end
+from ...core.runs.items import ItemRow
+from ...core.runs.run import NodeRecord, NodeState
+from ...core.runs.value import Kept
+from ...worker.maps.outcomes import ItemOutcome, decode_batch, key_text
+from ...worker.maps.source import ItemSource, source_of
+from .item_cells import ABSENT
+from .item_changes import ItemChanges
+from .item_list import FIRST, ItemList, ItemReader
+from .item_values import WITH_RESULT, MapValues, cost_of, read_source, state_in, upstream_of
+from .run_view import RunView, hides_result, items_in, reader_of, shows_results
+from .step_reader import StepReader
+
+MAX_BYTES = 200_000_000  #: of the items, or of the results, that a screen loads
+TOO_LARGE = f"they have over {MAX_BYTES // 10**6} MB"
+_RANKS = {state: rank for rank, state in enumerate(FIRST)}
+
+
+class ItemFigures(NamedTuple):
+    """The latest pass of an item. `actions` counts those that were done by name, and `tools` all other tools."""
+
+    calls: int
+    cost: float
+    actions: Counter[str]
+    tools: Counter[str]
+
+
+NO_FIGURES = ItemFigures(0, 0.0, Counter(), Counter())
+
+
+class ShownItems:
+    """Call `update` with each new view. All lists are in the order of the map's source.
+
+    Attributes:
+        items: `ABSENT` where nothing may or can be shown. So are `results`.
+        order: The positions, with those first that need attention.
+        notes: Why values are missing or cut.
+        revision: Rises whenever anything may have changed.
+    """
+
+    def __init__(self, view: RunView, node: str) -> None:
+        self.run, self.node = view.id, node
+        self.revision = 0
+        self._made_of: tuple[Any, ...] = ()
+        self._attempt: tuple[Any, ...] = ()
+        self._has_fault = False
+        self._rec = NodeRecord()
+        self.update(view)
+
+    def update(self, view: RunView) -> None:
+        state = view.state
+        rec = state.nodes[self.node]
+        up = upstream_of(state, self.node)
+        source = None if up is None else state.nodes[up]
+        made_of = (rec, source, state.dag, state.steps, state.ledger, state.proposals, state.questions)
+        if not self._has_fault and list(map(id, made_of)) == list(map(id, self._made_of)):
+            return
+        attempt = (rec.fence, rec.version, state.version, source and source.fence)
+        is_earlier = len(rec.items.rows) < len(self._rec.items.rows) or len(rec.items.saved) < len(
+            self._rec.items.saved
+        )
+        if attempt != self._attempt or is_earlier:
+            self._forget()
+        if rec is not self._rec:
+            self._changes.clear()
+        self._view, self._rec, self._made_of, self._attempt = view, rec, made_of, attempt
+        self.revision += 1
+        self.notes: list[str] = []
+        self._has_fault = False
+        self._steps: StepReader | None = None
+        self._listed: ItemList | None = None
+        self._read_results()
+        self._read_items(up)
+
+    def _forget(self) -> None:
+        self._reader = ItemReader()
+        self._values: dict[Kept, Any] = {}
+        self._source: ItemSource | None = None
+        self._outcomes: dict[str, ItemOutcome] = {}
+        self._batches_read = 0
+        self._figures: dict[int, ItemFigures] = {}  # of the items that have ended
+        self._earlier: dict[int, tuple[MapValues, bool]] = {}
+        self._changes: dict[int, ItemChanges] = {}
+        self._is_public = False
+
+    def _read(self, node: str, fence: int, kept: Kept) -> Any:
+        if kept.size > MAX_BYTES:
+            raise NotFinished(TOO_LARGE)
+        if not kept.sha256:  # a value in the pool has no name yet
+            return reader_of(self._view)(node, fence, kept)
+        if kept not in self._values:
+            self._values[kept] = reader_of(self._view)(node, fence, kept)
+        return self._values[kept]
+
+    def _read_own(self, kept: Kept) -> Any:
+        return self._read(self.node, self._rec.fence, kept)
+
+    def _note_fault(self, what: str, error: Exception) -> None:
+        self.notes.append(f"Only the beginnings of the {what} are shown: {error}")
+        self._has_fault |= isinstance(error, OSError | StoreUnavailable)  # the store may be back next time
+
+    # -- values
+
+    @property
+    def _list(self) -> ItemList:
+        """The workers' reports. A long map has thousands, so one that has succeeded does without them."""
+        if self._listed is None:
+            self._listed = items_in(self._view, self.node, self._reader)
+            if self._listed.unreadable:
+                self.notes.append(self._listed.unreadable)
+                self._has_fault = True
+        return self._listed
+
+    def _shows_values(self) -> bool:
+        """Under a `preview` option, a worker reports no previews. A spec from the journal lacks that option."""
+        rec = self._rec
+        if rec.items.total is None:
+            return not hides_result(self._view, self.node)
+        first = ItemReader()
+        first.update(rec._replace(items=rec.items._replace(rows=rec.items.rows[:3])), self._read_own)
+        return any(row.item or row.result for row in first.rows.values()) or any(row.result for row in self._list)
+
+    def _read_results(self) -> None:
+        rec = self._rec
+        self._is_public = self._is_public or self._shows_values()
+        self._whole: ItemSource | None = None
+        if self._is_public and rec.state is NodeState.SUCCEEDED and rec.result is not None and not rec.items.rescued:
+            with suppress(HexdagError, OSError):  # if it was pruned, the outcomes of its items are still there
+                self._whole = source_of(self._read_own(rec.result), self.node)
+        if self._whole is not None:
+            self.results = self._whole.values
+            self.states: list[str] = ["done"] * len(self.results)
+            self.errors = [""] * len(self.results)
+            self.order: Sequence[int] = range(len(self.results))
+            return
+        rows = list(map(self._list.at, range(len(self._list))))
+        self.states = [row.state for row in rows]
+        self.errors = [row.error for row in rows]
+        ranks = [_RANKS.get(state, len(_RANKS)) for state in self.states]
+        self.order = sorted(range(len(rows)), key=ranks.__getitem__)
+        if self._is_public:
+            self._read_outcomes()
+        elif self._reader.rows:
+            self.notes.append(f"Values are not shown, because {self.node} has a preview= option.")
+        self.results = list(map(self._result_of, rows))
+
+    def _read_outcomes(self) -> None:
+        saved = self._rec.items.saved
+        try:
+            if sum(batch.size for batch in saved) > MAX_BYTES:
+                raise NotFinished(TOO_LARGE)
+            if self._reader.rows and not self._reader.ids:
+                raise NotFinished("an earlier release has run this map")
+            for batch in saved[self._batches_read :]:
+                self._outcomes |= decode_batch(self._read_own(batch))
+                self._batches_read += 1
+        except (HexdagError, OSError) as error:
+            self._outcomes, self._batches_read = {}, 0  # a later batch may have replaced any of them
+            self._note_fault("results", error)
+
+    def _result_of(self, row: ItemRow) -> Any:
+        if row.state not in WITH_RESULT:
+            return ABSENT
+        ids = self._reader.ids.get(row.position)
+        if ids is not None and ids.content in self._outcomes:
+            return self._outcomes[ids.content].value
+        return row.result or ABSENT
+
+    def _read_items(self, up: str | None) -> None:
+        self.items = [ABSENT] * len(self)
+        if not self._is_public or not self.items:
+            return
+        state = self._view.state
+        if self._rec.stale:  # its result may be that of another list than the present one
+            state = state_in(state, self._rec.version)
+            up = upstream_of(state, self.node)
+        if up is not None and hides_result(self._view.in_state(state), up):
+            self.notes.append(f"The items are not shown, because {up} shows no preview of them.")
+            return
+        try:
+            self._source = self._source or read_source(state, self.node, self._read)
+            if len(self._source.values) != len(self):
+                self._source = None
+                raise NotFinished("the results were not made from the list that the run has")
+            self.items = self._source.values
+        except (HexdagError, OSError) as error:
+            self._note_fault("items", error)
+            self.items = [self._list.at(position).item or ABSENT for position in range(len(self))]
+
+    def __len__(self) -> int:
+        return len(self.states)
+
+    @property
+    def keys(self) -> Sequence[Any]:
+        """The key of each item in its dict, or else its position."""
+        if (shaped := self._whole or self._source) is not None:
+            return shaped.keys or range(len(self))
+        return list(map(self.key, range(len(self)))) if self._reader.has_keys else range(len(self))
+
+    def key(self, position: int) -> str:
+        if (shaped := self._whole or self._source) is not None:
+            return key_text(shaped.key(position))
+        return self._list.at(position).key or str(position)
+
+    def failure(self, position: int) -> ItemRow | None:
+        return self._list.at(position) if self.errors[position] else None
+
+    # -- figures
+
+    @property
+    def has_steps(self) -> bool:
+        state = self._view.state
+        if state.steps.of_node(self.node).scopes:
+            return True
+        return any(call.source.node == self.node for call in state.ledger.entries.values())
+
+    def figures(self, positions: Sequence[int]) -> list[ItemFigures]:
+        if not self.has_steps:
+            return [NO_FIGURES] * len(positions)
+        return [self._figures.get(position) or self._count_steps(position) for position in positions]
+
+    def _count_steps(self, position: int) -> ItemFigures:
+        if self._steps is None:
+            self._steps = StepReader(self._view.state, self._read_own, lambda _: "only its figures are read")
+        steps = list(self._steps.of_pass(self._steps.passes(self.node).entries(self.key(position))))
+        figures = ItemFigures(
+            calls=sum(step.kind == "model" for step in steps),
+            cost=cost_of(steps),
+            actions=Counter(step.name for step in steps if step.is_action and step.state == "done"),
+            tools=Counter(step.name for step in steps if step.kind == "tool" and not step.is_action),
+        )
+        if self.states[position] in (*WITH_RESULT, "failed"):
+            self._figures[position] = figures
+        return figures
+
+    # -- other versions
+
+    @property
+    def earlier_versions(self) -> list[int]:
+        """Those that have other outcomes of this map than the next, the latest first."""
+        found = []
+        later = self._rec
+        for version in reversed(self._view.state.versions[:-1]):
+            rec = version.nodes.get(self.node)
+            if rec is None or self.node not in version.dag or version.dag.nodes[self.node].each is None:
+                continue
+            has_outcomes = rec.result is not None or rec.items.done or rec.items.failed
+            is_other = rec.fence != later.fence or (rec.result is not None and rec.version != later.version)
+            if has_outcomes and is_other:
+                found.append(version.number)
+                later = rec
+        return found
+
+    def changes_since(self, number: int) -> ItemChanges:
+        state = self._view.state
+        if number not in self._earlier:
+            then = state_in(state, version_at_end(state, number, self.node))
+            was_public = shows_results(self._view.in_state(then), self.node)
+            self._earlier[number] = MapValues(then, self.node, self._read), was_public
+        if number not in self._changes:
+            before, was_public = self._earlier[number]
+            after = MapValues(state, self.node, self._read)
+            self._changes[number] = ItemChanges(before, after, shows_values=lambda: was_public and self._is_public)
+        return self._changes[number]

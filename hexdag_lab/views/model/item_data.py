@@ -1,0 +1,113 @@
+"""The types of what screens get about the items of a map. No text in them is markup."""
+
+from typing import Literal, NotRequired
+
+from typing_extensions import TypedDict
+
+
+class ItemQuery(TypedDict):
+    """What a user looks at in the table of a map."""
+
+    node: str
+    first: NotRequired[int]
+    opened: NotRequired[int | None]  # a position
+    search: NotRequired[str]
+    only: NotRequired[str]  # a state, or "changed"
+    since: NotRequired[int]  # a version; by default the latest with other outcomes
+    tool: NotRequired[str]  # a key of `ItemTablePage.tools`
+    sort: NotRequired[str]  # the id of a column
+    descending: NotRequired[bool]
+    columns: NotRequired[dict[str, bool]]  # those that the user has shown or hidden
+    csv: NotRequired[int]  # a new number asks for a file
+
+
+class ItemColumn(TypedDict):
+    """`id` is its name in `.to_pandas()`, such as "result.total"."""
+
+    id: str
+    head: str
+    part: Literal["item", "result", "steps"]
+    is_number: bool
+    is_shown: bool
+
+
+class ItemTableRow(TypedDict):
+    """`cells` has the beginnings of its values by column, and `before` what the changed ones were."""
+
+    position: int
+    key: str
+    state: str
+    error: str
+    cells: dict[str, str]
+    before: dict[str, str]
+
+
+class ChangedSince(TypedDict):
+    """A long map has no `count` until the user asks for its changes."""
+
+    version: int
+    versions: list[int]
+    count: int | None
+    summary: str
+
+
+class ItemTablePage(TypedDict):
+    """`total` counts the items that match the query. `states` and `tools` count all items."""
+
+    run: str
+    query: ItemQuery
+    first: int
+    size: int
+    total: int
+    columns: list[ItemColumn]
+    rows: list[ItemTableRow]
+    states: dict[str, int]
+    tools: dict[str, int]
+    changed: ChangedSince | None
+    notes: list[str]
+
+
+class ItemField(TypedDict):
+    """`name` is empty for a value without fields. `before` is null unless it has changed."""
+
+    name: str
+    text: str
+    before: str | None
+
+
+class ItemFailure(TypedDict):
+    error: str
+    trace: str
+
+
+class OpenedItem(TypedDict):
+    position: int
+    key: str
+    state: str
+    item: list[ItemField]
+    result: list[ItemField]
+    failure: ItemFailure | None
+    has_steps: bool
+
+
+class ItemsCsv(TypedDict):
+    """Answers `ItemQuery.csv`. Without a `text`, `remark` says why."""
+
+    number: int
+    text: str
+    remark: str
+
+
+class ChangedItemRow(TypedDict):
+    key: str
+    item: str
+    fields: list[ItemField]
+
+
+class ChangedItems(TypedDict):
+    """A map in a comparison. `more` counts the changed items that are not listed."""
+
+    node: str
+    summary: str
+    rows: list[ChangedItemRow]
+    more: int

@@ -1,0 +1,271 @@
+"""`ItemTable`: searches, sorts and pages the items of one map, for screens, the terminal and CSV files."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
+from math import isnan
+from typing import Any, Literal
+
+from ...core.base.errors import HexdagError
+from ...core.base.field_types import encodable
+from ...core.base.safe_text import safe_line
+from ...core.base.wording import dollars
+from ...runtime.publish.item_cells import (
+    ABSENT,
+    FieldPath,
+    cells_at,
+    is_number,
+    leaves,
+    searched_text,
+    sorted_by,
+    whole_text,
+)
+from ...runtime.publish.item_changes import ChangedItem, ItemError
+from ...runtime.publish.shown_items import ItemFigures, ShownItems
+from .item_data import ChangedSince, ItemColumn, ItemQuery, ItemTablePage, ItemTableRow, OpenedItem
+from .item_fields import MAX_FIELDS, MAX_OPENED, cell_text, changed_fields, excerpts, field_name, opened_fields
+from .items import whole_failure
+
+PAGE = 50  #: items
+MAX_COUNTED = 2000  #: items of a map whose tools and changes are counted before anybody asks
+FIGURES = ("actions", "tools", "calls", "cost")
+TIMES = "\N{MULTIPLICATION SIGN}"
+
+Part = Literal["item", "result"]
+MAX_SHOWN: dict[Part, int] = {"item": 3, "result": 6}  #: fields, until the user chooses others
+
+
+class ItemTable:
+    """The answer to one query."""
+
+    def __init__(self, items: ShownItems, query: ItemQuery) -> None:
+        self._items, self._query = items, query
+        self._all = range(len(items))
+        self._values: dict[Part, list[Any]] = {"item": items.items, "result": items.results}
+        self._changed: dict[int, ChangedItem] = {}
+        self._shows_before = False
+        self._since = self._compare()
+
+    def _compare(self) -> ChangedSince | None:
+        versions = self._items.earlier_versions
+        if not versions:
+            return None
+        asked = self._query.get("since", 0)
+        version = asked if asked in versions else versions[0]
+        since = ChangedSince(version=version, versions=versions, count=None, summary="")
+        if len(self._all) > MAX_COUNTED and self._query.get("only") != "changed":
+            return since
+        try:
+            changes = self._items.changes_since(version)
+            self._changed = {item.position: item for item in changes.changed}
+            self._shows_before = changes.shows_values()
+            since.update({"count": len(self._changed), "summary": safe_line(changes.summary)})
+        except (HexdagError, OSError) as error:
+            since["summary"] = safe_line(f"The items cannot be compared: {error}")
+        return since
+
+    # -- which items
+
+    def matching(self) -> Sequence[int]:
+        """Return the positions of the items that pass the filters, in their order."""
+        items, query = self._items, self._query
+        positions = items.order
+        if (only := query.get("only")) == "changed":
+            positions = [position for position in positions if position in self._changed]
+        elif only:
+            positions = [position for position in positions if items.states[position] == only]
+        if tool := query.get("tool"):
+            figures = zip(positions, items.figures(positions), strict=True)
+            positions = [position for position, own in figures if tool in _tool_filters(own)]
+        if search := query.get("search", "").strip().casefold():
+            positions = self._search(positions, search)
+        if (cells := self.sort_values(query.get("sort", ""))) is not None:
+            positions = sorted_by(cells, positions, descending=query.get("descending", False))
+        return positions
+
+    def _search(self, positions: Sequence[int], search: str) -> list[int]:
+        items = self._items
+        found = set[int]()
+        for values in (items.items, items.results, items.errors):
+            found.update(at for at in positions if search in searched_text(values[at]).casefold())
+        keys = items.keys
+        if not isinstance(keys, range):
+            found.update(at for at in positions if search in whole_text(keys[at]).casefold())
+        elif search.isdecimal():
+            found.update(at for at in positions if search == str(at))
+        if items.has_steps:
+            typed = search.replace(" x", f" {TIMES}")
+            figures = zip(positions, items.figures(positions), strict=True)
+            found.update(at for at, own in figures if typed in _tools_text(own.actions + own.tools).casefold())
+        return [position for position in positions if position in found]
+
+    def sort_values(self, column: str) -> Sequence[Any] | None:
+        """Return what a column is sorted by; None if there is no such column."""
+        if column == "key":
+            return self._items.keys
+        if column == "state":
+            return self._items.states
+        if column in FIGURES:
+            cells = (getattr(own, column) for own in self._items.figures(self._all))
+            return [cell.total() if isinstance(cell, Counter) else cell for cell in cells]
+        for part, values in self._values.items():
+            if column == part:
+                return values
+            if column.startswith(f"{part}."):
+                paths = (path for value in values for path, _ in leaves(value))
+                return next((cells_at(values, path) for path in paths if _column_id(part, path) == column), None)
+        return None
+
+    # -- a page
+
+    def page(self, matching: Sequence[int], size: int = PAGE) -> ItemTablePage:
+        first = max(0, min(self._query.get("first", 0), len(matching) - 1)) // size * size
+        positions = matching[first : first + size]
+        counted = self._items.figures(self._all if len(self._all) <= MAX_COUNTED else positions)
+        columns = [*self._field_columns("item", positions), *self._field_columns("result", positions)]
+        columns += _figure_columns(counted)
+        for column in columns:
+            is_wanted = column["is_shown"] or column["id"] == self._query.get("sort")
+            column["is_shown"] = self._query.get("columns", {}).get(column["id"], is_wanted)
+        shown = {column["id"] for column in columns if column["is_shown"]}
+        tools = Counter(name for own in counted for name in _tool_filters(own))
+        figures = zip(positions, self._items.figures(positions), strict=True)
+        return {
+            "run": self._items.run,
+            "query": self._query,
+            "first": first,
+            "size": size,
+            "total": len(matching),
+            "columns": columns,
+            "rows": [self._row(position, own, shown) for position, own in figures],
+            "states": dict(Counter(self._items.states)),
+            "tools": dict(sorted(tools.items())) if len(counted) == len(self._all) else {},
+            "changed": self._since,
+            "notes": list(map(safe_line, self._items.notes)),
+        }
+
+    def _field_columns(self, part: Part, positions: Sequence[int]) -> Iterator[ItemColumn]:
+        """The first values of the map count too, so that columns stay in place from page to page."""
+        values = self._values[part]
+        first = islice((value for value in values if value is not ABSENT), PAGE)
+        are_numbers: dict[FieldPath, bool] = {}
+        for value in (*first, *(values[position] for position in positions)):
+            for path, cell in islice(leaves(value), MAX_FIELDS):
+                are_numbers[path] = are_numbers.get(path, True) and (cell is None or is_number(cell))
+        changed = []
+        if part == "result":
+            changed = list(dict.fromkeys(path for position in positions for path in self._changes_of(position)))
+        paths = list(dict.fromkeys([*islice(are_numbers, MAX_FIELDS), *changed[:MAX_FIELDS]]))
+        if part == "result" and not paths:  # errors and states stand there
+            paths = [()]
+        shown = {(), *paths[: MAX_SHOWN[part]], *changed[: MAX_SHOWN[part]]}
+        for id_, path in {_column_id(part, path): path for path in paths}.items():
+            yield {
+                "id": id_,
+                "head": cell_text(field_name(path)) or part,
+                "part": part,
+                "is_number": are_numbers.get(path, False),
+                "is_shown": path in shown,
+            }
+
+    def _changes_of(self, position: int) -> dict[FieldPath, tuple[str, str]]:
+        change = self._changed.get(position)
+        if change is None or not self._shows_before:
+            return {}
+        return changed_fields(change.before, ABSENT if isinstance(change.after, ItemError) else change.after)
+
+    def _fields(self, position: int) -> Iterator[tuple[str, Any]]:
+        for part, values in self._values.items():
+            for path, cell in leaves(values[position]):
+                yield _column_id(part, path), cell
+
+    def _row(self, position: int, figures: ItemFigures, shown: set[str]) -> ItemTableRow:
+        cells = dict(self._fields(position)) | _figure_texts(figures)
+        texts = {id_: cell_text(cell) for id_, cell in cells.items() if id_ in shown}
+        before = {}
+        for path, pair in self._changes_of(position).items():
+            if (id_ := _column_id("result", path)) in shown:
+                before[id_], texts[id_] = excerpts(*pair)
+        return {
+            "position": position,
+            "key": cell_text(self._items.key(position)),
+            "state": self._items.states[position],
+            "error": cell_text(self._items.errors[position]),
+            "cells": texts,
+            "before": before,
+        }
+
+    def opened(self) -> OpenedItem | None:
+        items, position = self._items, self._query.get("opened")
+        if position is None or position not in self._all:
+            return None
+        failed = items.failure(position)
+        return {
+            "position": position,
+            "key": cell_text(items.key(position)),
+            "state": items.states[position],
+            "item": opened_fields(items.items[position], {}),
+            "result": opened_fields(items.results[position], self._changes_of(position)),
+            "failure": None if failed is None else whole_failure(failed, MAX_OPENED),
+            "has_steps": items.has_steps,
+        }
+
+    # -- a file
+
+    def csv_rows(self, matching: Sequence[int]) -> Iterator[list[Any]]:
+        """Yield the heads, and the whole values of each item. Unless they were sorted, they are in the map's order."""
+        items = self._items
+        positions = matching if self._query.get("sort") else sorted(matching)
+        records = [dict(self._fields(position)) for position in positions]
+        if self._query.get("only") == "changed" and self._shows_before:
+            for position, record in zip(positions, records, strict=True):
+                record.update((_column_id("before", at), cell) for at, cell in leaves(self._changed[position].before))
+        ids = list(dict.fromkeys(id_ for record in records for id_ in record))
+        ids.sort(key=lambda id_: ("item", "before", "result").index(id_.partition(".")[0]))
+        yield ["key", "state", *ids, "error", *FIGURES]
+        keys = items.keys
+        for position, record, own in zip(positions, records, items.figures(positions), strict=True):
+            cells = [keys[position], items.states[position], *map(record.get, ids), items.errors[position]]
+            cost = None if isnan(own.cost) else round(own.cost, 10)
+            yield list(map(_csv_cell, [*cells, _tools_text(own.actions), _tools_text(own.tools), own.calls, cost]))
+
+
+def _csv_cell(value: Any) -> Any:
+    if value is None or isinstance(value, float):
+        return value
+    return encodable(whole_text(value))
+
+
+def _column_id(part: str, path: FieldPath) -> str:
+    return f"{part}.{field_name(path)}" if path else part
+
+
+def _figure_columns(figures: Sequence[ItemFigures]) -> Iterator[ItemColumn]:
+    has_actions = any(own.actions for own in figures)
+    has_calls = any(own.calls for own in figures)
+    used = {"actions": has_actions, "tools": any(own.tools for own in figures), "calls": has_calls, "cost": has_calls}
+    for name in filter(used.get, FIGURES):
+        is_shown = name != "tools" or not has_actions
+        yield {"id": name, "head": name, "part": "steps", "is_number": name in ("calls", "cost"), "is_shown": is_shown}
+
+
+def _figure_texts(figures: ItemFigures) -> dict[str, str]:
+    texts = {"actions": _tools_text(figures.actions), "tools": _tools_text(figures.tools)}
+    if figures.calls:
+        texts["calls"] = f"{figures.calls:,}"
+        texts["cost"] = "unknown" if isnan(figures.cost) else dollars(figures.cost)
+    return texts
+
+
+def _tools_text(counts: Counter[str]) -> str:
+    """Repeated ones come first, since a cell may be cut."""
+    return ", ".join(name if count == 1 else f"{name} {TIMES}{count}" for name, count in counts.most_common())
+
+
+def _tool_filters(figures: ItemFigures) -> Iterable[str]:
+    for name, count in (*figures.actions.items(), *figures.tools.items()):
+        yield safe_line(name)
+        if count > 1:
+            yield safe_line(f"{name}, more than once")

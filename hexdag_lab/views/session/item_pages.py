@@ -1,0 +1,93 @@
+"""`ItemPages`: the table of items on one screen. It repeats no work while the map and the query stay the same."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Sequence
+from itertools import takewhile
+from typing import Any
+
+from ...core.base.spreadsheet import write_csv
+from ...core.base.wording import counted
+from ...runtime.publish.run_view import RunView
+from ...runtime.publish.shown_items import ShownItems
+from ..model.item_data import ItemQuery, ItemsCsv
+from ..model.item_table import ItemTable
+from ..model.messages import ShownParts
+
+MAX_CSV = 50_000_000  #: characters of a file that is sent to a page
+NO_TABLE: ShownParts = {"item_table": None, "opened_item": None, "items_csv": None}
+_FILTERS = ("search", "only", "since", "tool", "sort", "descending")
+
+
+def checked_query(sent: Any) -> ItemQuery:
+    """Return what a page has asked for, with the right types."""
+    opened = sent.get("opened")
+    return {
+        "node": str(sent["node"]),
+        "first": int(sent.get("first", 0)),
+        "opened": None if opened is None else int(opened),
+        "search": str(sent.get("search", "")),
+        "only": str(sent.get("only", "")),
+        "since": int(sent.get("since", 0)),
+        "tool": str(sent.get("tool", "")),
+        "sort": str(sent.get("sort", "")),
+        "descending": bool(sent.get("descending")),
+        "columns": {str(id_): bool(is_shown) for id_, is_shown in sent.get("columns", {}).items()},
+        "csv": int(sent.get("csv", 0)),
+    }
+
+
+class ItemPages:
+    def __init__(self) -> None:
+        self._forget()
+
+    def _forget(self) -> None:
+        self._items: ShownItems | None = None
+        self._query: ItemQuery | None = None
+        self._filters: tuple[object, ...] = ()
+        self._matching: Sequence[int] = ()
+        self._parts = NO_TABLE
+
+    def parts(self, view: RunView, node: str, query: ItemQuery) -> ShownParts:
+        """Return the table of a node, if that has items. A query for another node is ignored."""
+        if node not in view.dag or view.dag.nodes[node].each is None or view.state.nodes[node].set_by:
+            self._forget()
+            return NO_TABLE
+        if self._items is None or self._items.node != node:
+            self._forget()
+            self._items = ShownItems(view, node)
+        else:
+            self._items.update(view)
+        if not self._items:
+            return NO_TABLE
+        if query["node"] != node:
+            query = {"node": node}
+        filters = (self._items.revision, *map(query.get, _FILTERS))
+        if (filters, query) == (self._filters, self._query):
+            return self._parts
+        table = ItemTable(self._items, query)
+        if filters != self._filters:
+            self._matching = table.matching()
+        csv = self._csv(table, query.get("csv", 0), f"hexdag-lab items {view.id} {node} --export {node}.csv")
+        self._parts = {"item_table": table.page(self._matching), "opened_item": table.opened(), "items_csv": csv}
+        self._filters, self._query = filters, query
+        return self._parts
+
+    def _csv(self, table: ItemTable, number: int, command: str) -> ItemsCsv | None:
+        if not number:
+            return None
+        if (made := self._parts["items_csv"]) is not None and made["number"] == number:
+            return made
+        file = io.StringIO(newline="")
+        escaped = write_csv(file, takewhile(lambda _: file.tell() <= MAX_CSV, table.csv_rows(self._matching)))
+        if file.tell() > MAX_CSV:
+            return {"number": number, "text": "", "remark": f"The file is too large for this page. Run: {command}"}
+        return {"number": number, "text": file.getvalue(), "remark": export_remark(len(self._matching), escaped)}
+
+
+def export_remark(items: int, escaped: int) -> str:
+    remark = f"Exported {counted(items, 'item')}."
+    if escaped:
+        remark += f" An apostrophe keeps {counted(escaped, 'cell')} from being read as a formula."
+    return remark

@@ -1,0 +1,165 @@
+// One page of a map's items. TanStack Table keeps the columns and their order of sorting; the server sorts the rows.
+
+import { type Column, createTable, functionalUpdate, getCoreRowModel, type Table } from "@tanstack/table-core";
+import { useEffect, useRef } from "preact/hooks";
+import type { ItemColumn, ItemQuery, ItemTablePage, ItemTableRow } from "../messages.d.ts";
+import { Change } from "./fields.tsx";
+import { STATES, StateSign } from "./states.tsx";
+
+export type Ask = (change: Partial<ItemQuery>) => void;
+export type GridProps = { page: ItemTablePage; query: ItemQuery; ask: Ask; table: Table<ItemTableRow> };
+
+const MIN_CHARACTERS = 12; // of a long text that stay in sight, however many columns there are
+
+export function tableOf(page: ItemTablePage, query: ItemQuery, ask: Ask): Table<ItemTableRow> {
+  const sorting = query.sort ? [{ id: query.sort, desc: Boolean(query.descending) }] : [];
+  const sent = Object.fromEntries(page.columns.map(({ id, is_shown }) => [id, is_shown]));
+  const table = createTable<ItemTableRow>({
+    data: page.rows,
+    columns: [
+      { accessorKey: "key", enableHiding: false, sortDescFirst: false },
+      ...page.columns.map(({ id, part }) => ({
+        id,
+        accessorFn: (row: ItemTableRow) => row.cells[id],
+        sortDescFirst: part === "steps",
+      })),
+    ],
+    getCoreRowModel: getCoreRowModel(),
+    manualSorting: true,
+    onSortingChange(update) {
+      const [order] = functionalUpdate(update, sorting);
+      ask({ sort: order?.id ?? "", descending: order?.desc ?? false, first: 0 });
+    },
+    onColumnVisibilityChange: (update) => ask({ columns: functionalUpdate(update, query.columns ?? {}) }),
+    state: {},
+    onStateChange: () => undefined,
+    renderFallbackValue: "",
+  });
+  const state = { ...table.initialState, sorting, columnVisibility: { ...sent, ...query.columns } };
+  table.setOptions((options) => ({ ...options, state }));
+  return table;
+}
+
+export function Grid({ page, query, ask, table }: GridProps) {
+  const box = useRef<HTMLDivElement>(null);
+  const turnedBy = useRef(0); // the step of the arrow key that has turned the page
+  const columns = page.columns.filter(({ id }) => table.getColumn(id)?.getIsVisible());
+  const { search, only, tool, sort, descending } = page.query;
+  useEffect(() => {
+    box.current?.scrollTo({ top: 0 });
+    if (turnedBy.current) ask({ opened: page.rows.at(turnedBy.current > 0 ? 0 : -1)?.position ?? null });
+    turnedBy.current = 0;
+  }, [[page.first, search, only, tool, sort, descending ? "down" : ""].join("\n")]);
+  useEffect(() => revealOpened(box.current), [query.opened]);
+
+  const move = (event: KeyboardEvent) => {
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (!step) return;
+    event.preventDefault();
+    const at = page.rows.findIndex((row) => row.position === query.opened);
+    const next = page.rows[at < 0 ? 0 : at + step];
+    const first = page.first + step * page.size;
+    if (next) {
+      ask({ opened: next.position });
+    } else if (first >= 0 && first < page.total) {
+      turnedBy.current = step;
+      ask({ first });
+    }
+  };
+  const isAmbiguous = (head: string) => columns.filter((other) => other.head === head).length > 1;
+  return (
+    <div
+      class="hx-table selects item-grid"
+      ref={box}
+      tabIndex={0}
+      role="group"
+      aria-label="The arrow keys open an item"
+      onKeyDown={move}
+    >
+      <table aria-label={`Items of ${query.node}`}>
+        <thead>
+          <tr>
+            <Head column={table.getColumn("key")} text="#" kind="key" />
+            {columns.map(({ id, head, is_number }) => (
+              <Head
+                column={table.getColumn(id)}
+                text={isAmbiguous(head) ? id : head}
+                kind={is_number ? "number" : ""}
+              />
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {page.rows.map((row) => (
+            <tr
+              key={row.position}
+              aria-current={row.position === query.opened || undefined}
+              onClick={() => ask({ opened: row.position })}
+            >
+              <Cells row={row} columns={columns} />
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {page.total === 0 && <p class="empty">No item matches.</p>}
+    </div>
+  );
+}
+
+/** Not `scrollIntoView`, which would move the user's notebook too. */
+function revealOpened(box: HTMLElement | null) {
+  const row = box?.querySelector<HTMLElement>("[aria-current]");
+  if (!box || !row) return;
+  const highest = row.offsetTop - (box.querySelector("thead")?.offsetHeight ?? 0);
+  const lowest = row.offsetTop + row.offsetHeight - box.clientHeight;
+  box.scrollTop = Math.min(highest, Math.max(box.scrollTop, lowest));
+}
+
+function Head({ column, text, kind }: { column: Column<ItemTableRow> | undefined; text: string; kind: string }) {
+  const way = column?.getIsSorted();
+  return (
+    <th scope="col" class={kind} aria-sort={way ? (`${way}ending` as const) : "none"}>
+      <button type="button" title={`Sort by ${column?.id}`} onClick={() => column?.toggleSorting()}>
+        {text}
+      </button>
+    </th>
+  );
+}
+
+function Cells({ row, columns }: { row: ItemTableRow; columns: ItemColumn[] }) {
+  const of = (part: ItemColumn["part"]) => columns.filter((column) => column.part === part);
+  const cell = ({ id, is_number }: ItemColumn) => (
+    <td class={is_number ? "number" : ""}>
+      <Clipped text={row.cells[id] ?? ""} before={row.before[id]} isWhole={is_number} />
+    </td>
+  );
+  const results = of("result");
+  const hasResult = row.state === "done" || row.state === "rescued";
+  return (
+    <>
+      <th scope="row" class="key" title={row.key}>
+        <StateSign state={row.state} /> {row.key}
+      </th>
+      {of("item").map(cell)}
+      {hasResult || results.length === 0 ? (
+        results.map(cell)
+      ) : (
+        <td colSpan={results.length} class={row.error ? "bad" : "dim"}>
+          <Clipped text={row.error || (STATES[row.state]?.word.toLowerCase() ?? "")} />
+        </td>
+      )}
+      {of("steps").map(cell)}
+    </>
+  );
+}
+
+function Clipped({ text, before, isWhole }: { text: string; before?: string | undefined; isWhole?: boolean }) {
+  if (isWhole && before === undefined) return <>{text}</>;
+  const width = (part = "") => part.length && Math.min(part.length + 1, MIN_CHARACTERS);
+  const title = before === undefined ? text : `${before} → ${text}`;
+  return (
+    <div class="clipped" title={title} style={{ minWidth: `${width(text) + width(before)}ch` }}>
+      <Change text={text} before={before} />
+    </div>
+  );
+}

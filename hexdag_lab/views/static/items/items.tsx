@@ -1,0 +1,82 @@
+// The table of a map's items, with the opened one beside it. The server's side is views/session/item_pages.py.
+
+import { useRef, useState } from "preact/hooks";
+import type { ItemQuery, ItemTablePage, OpenedItem, ShownParts } from "../messages.d.ts";
+import { count, Pager } from "../node/pager.tsx";
+import type { Go } from "../pages/actions.d.ts";
+import { Failure } from "../workbench/parts.js";
+import { Fields } from "./fields.tsx";
+import { type Ask, Grid, tableOf } from "./grid.tsx";
+import { STATES, StateSign } from "./states.tsx";
+import { Toolbar } from "./toolbar.tsx";
+
+export type ItemParts = Pick<ShownParts, "item_table" | "opened_item" | "items_csv">;
+
+export function Items({ parts, go }: { parts: ItemParts; go: Go }) {
+  const page = parts.item_table;
+  return page ? <ItemsOfMap key={`${page.run} ${page.query.node}`} page={page} parts={parts} go={go} /> : null;
+}
+
+function ItemsOfMap({ page, parts, go }: { page: ItemTablePage; parts: ItemParts; go: Go }) {
+  const box = useRef<HTMLDivElement>(null);
+  const [query, setQuery] = useState<ItemQuery>({ ...page.query, csv: 0 });
+  const latest = useRef(query); // a delayed search must not undo a click
+  const ask: Ask = (change) => {
+    latest.current = { ...latest.current, ...change };
+    setQuery(latest.current);
+    go({ items: latest.current });
+  };
+  const props = { page, query, ask, table: tableOf(page, query, ask) };
+  const isOpened = typeof query.opened === "number";
+  const close = () => {
+    ask({ opened: null });
+    box.current?.querySelector<HTMLElement>(".item-grid")?.focus({ preventScroll: true });
+  };
+  const closeOnEscape = (event: KeyboardEvent) => {
+    const target = event.target as HTMLElement;
+    if (event.key !== "Escape") return;
+    const menu = target.closest(".item-toolbar details[open]");
+    if (menu) menu.removeAttribute("open");
+    else if (isOpened && !target.matches("input, textarea, select")) close();
+  };
+  const isSearched = [page.query.search, page.query.tool].some(Boolean);
+  return (
+    <div class="item-table" ref={box} onKeyDown={closeOnEscape}>
+      <Toolbar {...props} csv={parts.items_csv} />
+      {page.notes.map((note) => (
+        <p class="warn">{note}</p>
+      ))}
+      {query.only === "changed" && <p class="dim">{page.changed?.summary}</p>}
+      <div class={isOpened ? "item-halves opened" : "item-halves"}>
+        <div class="item-rows">
+          <Grid {...props} />
+          <Pager page={page} of="items" turn={(first) => ask({ first })} />
+          {isSearched && page.total > 0 && page.total <= page.size && <p class="dim">{count(page.total)} found</p>}
+        </div>
+        {isOpened && parts.opened_item && (
+          <Opened key={parts.opened_item.position} of={parts.opened_item} page={page} close={close} />
+        )}
+      </div>
+    </div>
+  );
+}
+
+function Opened({ of, page, close }: { of: OpenedItem; page: ItemTablePage; close: () => void }) {
+  const hasChanged = of.result.some(({ before }) => before !== null);
+  return (
+    <section class="opened-item" aria-label={`Item ${of.key}`} tabIndex={0}>
+      <div class="item-title">
+        <b>Item {of.key}</b>
+        <StateSign state={of.state} />
+        <span class="dim">{STATES[of.state]?.word}</span>
+        <button type="button" class="link" onClick={close}>
+          Close
+        </button>
+      </div>
+      <Fields of={of.item} />
+      {of.failure && <Failure {...of.failure} />}
+      {of.result.length > 0 && <h4>{hasChanged ? `Result, changed since v${page.changed?.version}` : "Result"}</h4>}
+      <Fields of={of.result} />
+    </section>
+  );
+}

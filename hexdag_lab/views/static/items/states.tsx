@@ -1,0 +1,19 @@
+// The states of an item, each with a sign and a word.
+
+export const STATES: Record<string, { sign: string; word: string }> = {
+  asking: { sign: "◔", word: "Waits for a decision" },
+  failed: { sign: "✕", word: "Failed" },
+  rescued: { sign: "↩", word: "Rescued" },
+  running: { sign: "▶", word: "Running" },
+  waiting: { sign: "○", word: "Not started" },
+  done: { sign: "✓", word: "Done" },
+};
+
+export function StateSign({ state }: { state: string }) {
+  const { sign, word } = STATES[state] ?? { sign: "?", word: state };
+  return (
+    <span class={`item-state ${state}`} role="img" aria-label={word} title={word}>
+      {sign}
+    </span>
+  );
+}
