@@ -72,7 +72,7 @@ def test_the_items_that_were_tried_are_not_paid_again(notebook, run, before):
     buttons = buttons_of(run)
     assert labels(buttons, run) == ["Try 5", "Run all"]
     buttons.try_few.click()
-    until(lambda: labels(buttons, run) and "item 6: None -&gt; draft" in buttons.said.value)
+    until(lambda: labels(buttons, run) and "item 6: draft" in buttons.said.value)
     assert sent(run) == 7
     buttons.run_all.click()
     until(lambda: run.resting)

@@ -125,10 +125,10 @@ def _print_call(call: ModelCall) -> None:
     sections.append(("error", call.error or ""))
     for title, text in sections:
         if text:
-            print(f"\n{safe_line(title)}\n{quoted(_wrap(text))}")
+            print(f"\n{safe_line(title)}\n{quoted(wrapped(text))}")
 
 
-def _wrap(text: str) -> str:
+def wrapped(text: str) -> str:
     """Break long lines at spaces, because a terminal would break them in a word, and without their margin."""
     console = screen()
     if not console.is_terminal:

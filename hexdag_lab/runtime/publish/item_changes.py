@@ -9,10 +9,12 @@ from typing import Any, NamedTuple
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, dots_more, first_few, shortened
+from ...core.runs.run import NodeRecord
 from ...worker.maps.identity import ContentIds
 from ...worker.maps.outcomes import key_text
 from ...worker.results.value_text import value_text
 from .item_frames import fields_of, frame_of
+from .item_list import ItemList
 from .item_values import MapValues
 
 MAX_LISTED = 10  #: items in a text
@@ -41,13 +43,37 @@ class ItemChanges:
     Args:
         shows_values: Tells whether its text may have results, and not only keys.
         is_trial: Whether the later side has only some items. One that has no earlier outcome then counts as changed.
+        listed: Returns the later side's items as screens may show them.
     """
 
     def __init__(
-        self, before: MapValues, after: MapValues, *, shows_values: Callable[[], bool], is_trial: bool = False
+        self,
+        before: MapValues,
+        after: MapValues,
+        *,
+        shows_values: Callable[[], bool],
+        is_trial: bool = False,
+        listed: Callable[[], ItemList] | None = None,
     ) -> None:
-        self._is_trial = is_trial
+        self._is_trial, self._listed = is_trial, listed
         self._before, self._after, self.shows_values = before, after, shows_values
+
+    @property
+    def records(self) -> tuple[NodeRecord, NodeRecord]:
+        return self._before.record, self._after.record
+
+    @property
+    def may_differ(self) -> bool:
+        """It reads no value."""
+        is_same_result = self._before.digest and self._before.digest == self._after.digest
+        return not is_same_result and self._before.record is not self._after.record
+
+    def labels(self, changed: list[ChangedItem]) -> list[str]:
+        """Return the beginnings of some items, where screens may show them."""
+        if self._listed is None:
+            return [""] * len(changed)
+        listed = self._listed()
+        return [listed.at(item.position).item for item in changed]
 
     @cached_property
     def _earlier(self) -> dict[int, int]:
@@ -61,6 +87,12 @@ class ItemChanges:
         before = {now: old[then] for now, then in self._earlier.items() if then in old}
         ended = (now for now in sorted(new) if now in before or self._is_trial)
         return [ChangedItem(now, self._after.keys[now], before.get(now), new[now]) for now in ended]
+
+    @cached_property
+    def _untried(self) -> set[int]:
+        """The positions of a trial's items that had no outcome before."""
+        old = _outcomes(self._before)
+        return {item.position for item in self._compared if self._earlier.get(item.position) not in old}
 
     @cached_property
     def changed(self) -> list[ChangedItem]:
@@ -94,6 +126,8 @@ class ItemChanges:
     @property
     def summary(self) -> str:
         """The counts in words: "2 of 200 items changed, 1 added (200)"."""
+        if self._is_trial and len(self._untried) == len(self._compared):
+            return f"{counted(len(self._compared), 'item')} tried, with no earlier result to compare"
         if not (self._before.has_started and self._after.has_started):
             return "its items are not compared, because one side has not started"
         parts = [f"{len(self.changed):,} of {counted(len(self._compared), 'item')} changed"]
@@ -106,7 +140,7 @@ class ItemChanges:
 
     def lines(self, node: str, *, with_texts: bool) -> Iterator[str]:
         """Yield the counts, and a line for each of the first changed items."""
-        if self._before.digest and self._before.digest == self._after.digest:
+        if not self.may_differ:
             return
         try:
             yield safe_line(f"{node}: {self.summary}")
@@ -116,7 +150,9 @@ class ItemChanges:
         with_texts = with_texts and self.shows_values()
         for item in self.changed[:MAX_LISTED]:
             line = f"  item {key_text(item.key)}"
-            if with_texts:
+            if with_texts and item.position in self._untried:
+                line += f": {value_text(item.after, 2 * MAX_VALUE)}"
+            elif with_texts:
                 line += f": {_difference(item.before, item.after)}"
             yield safe_line(line)
         if len(self.changed) > MAX_LISTED:

@@ -24,7 +24,8 @@ from .item_frames import import_pandas
 
 FIRST = ("failed", "rescued", "asking", "running")  #: items in these states lead the list, in this order
 MAX_PRINTED = 10  #: items in a repr
-MAX_LINE = 120  #: characters of an item in a repr
+MAX_LINE = 80  #: characters of an item in a repr
+MIN_SHOWN = 20  #: characters of its key and of its value that stay, however long its result is
 MAX_ITEMS = 2**31  #: a larger total is a faulty report, and might not fit `len`
 
 ReadBatch = Callable[[Kept], Any]
@@ -132,13 +133,18 @@ class ItemList(Sequence[ItemRow]):
         if len(self) > MAX_PRINTED:
             lines.append(f"  {dots_more(len(self) - MAX_PRINTED)}")
         if self.unreadable:
-            lines.append(self.unreadable)
-        return "\n".join(shortened(safe_line(line), MAX_LINE) for line in lines)
+            lines.append(safe_line(self.unreadable))
+        return "\n".join(lines)
 
 
 def _line(row: ItemRow) -> str:
-    outcome = row.result if row.state == "done" else row.error
-    return f"  {row.key or row.position} {row.state:7} {' -> '.join(filter(None, (row.item, outcome)))}".rstrip()
+    start = f"  {shortened(safe_line(row.key), MIN_SHOWN) or row.position} {row.state:7} "
+    outcome = safe_line(row.result if row.state == "done" else row.error)
+    room = MAX_LINE - len(f"{start} -> {outcome}")
+    item = shortened(safe_line(row.item), max(MIN_SHOWN, room))
+    # An error may take a second line, because its end often says the most.
+    most = 2 * MAX_LINE if row.error else MAX_LINE
+    return shortened(start + " -> ".join(filter(None, (item, outcome))), most).rstrip()
 
 
 def _total(rec: NodeRecord) -> int:

@@ -12,7 +12,7 @@ from ...core.base.errors import HexdagError, NotFinished
 from ...core.base.safe_text import safe
 from ...core.machine.state import RunState
 from ...core.runs.items import ItemChoice, ItemRow
-from ...core.runs.run import NodeState
+from ...core.runs.run import NodeRecord, NodeState
 from ...core.runs.value import Kept
 from ...worker.maps.identity import UNSTABLE, ContentIds
 from ...worker.maps.outcomes import ItemOutcome, decode_batch
@@ -72,6 +72,10 @@ class MapValues:
         self._rec = state.nodes[node]
         self._read_batch = partial(read, node, self._rec.fence)
         self._why_no_items = ""
+
+    @property
+    def record(self) -> NodeRecord:
+        return self._rec
 
     @property
     def has_started(self) -> bool:

@@ -170,6 +170,8 @@ class Comparison(NamedTuple):
         lines = [f"{self.names[0]} -> {self.names[1]}"]
         lines += [f"  {change.node}.{change.name}: {_text(change)}" for change in (*self.metrics, *self.settings)]
         told = {change.node for change in self.metrics}
+        if with_texts:  # the changed items say more than the first few
+            told |= {node for node, changes in self.item_changes.items() if changes.shows_values()}
         lines += [f"  {n}: {a.text} -> {b.text}" for n, (a, b) in self.previews.items() if n not in told]
         for node, changes in self.item_changes.items():
             lines += [f"  {line}" for line in changes.lines(node, with_texts=with_texts)]
@@ -253,7 +255,8 @@ def _changes_of_map(old: RunView, new: RunView, name: str) -> ItemChanges:
     def shows_values() -> bool:
         return shows_results(old, name) and shows_results(new, name)
 
-    return ItemChanges(values_in(old, name), values_in(new, name), shows_values=shows_values)
+    before, after = values_in(old, name), values_in(new, name)
+    return ItemChanges(before, after, shows_values=shows_values, listed=lambda: new.items(name))
 
 
 def nodes_compared(view: RunView, one: str, two: str) -> Comparison:

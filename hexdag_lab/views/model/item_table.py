@@ -81,7 +81,7 @@ class ItemTable:
             positions = [position for position, own in figures if tool in _tool_filters(own)]
         if search := query.get("search", "").strip().casefold():
             positions = self._search(positions, search)
-        if (cells := self.sort_values(query.get("sort", ""))) is not None:
+        if (cells := self._sort_values(query.get("sort", ""))) is not None:
             positions = sorted_by(cells, positions, descending=query.get("descending", False))
         return positions
 
@@ -101,7 +101,7 @@ class ItemTable:
             found.update(at for at, own in figures if typed in _tools_text(own.actions + own.tools).casefold())
         return [position for position in positions if position in found]
 
-    def sort_values(self, column: str) -> Sequence[Any] | None:
+    def _sort_values(self, column: str) -> Sequence[Any] | None:
         """Return what a column is sorted by; None if there is no such column."""
         if column == "key":
             return self._items.keys
@@ -117,6 +117,11 @@ class ItemTable:
                 paths = (path for value in values for path, _ in leaves(value))
                 return next((cells_at(values, path) for path in paths if _column_id(part, path) == column), None)
         return None
+
+    def column_ids(self) -> list[str]:
+        """Return the columns of all items, and not only those of a page."""
+        fields = dict.fromkeys(id_ for position in self._all for id_, _ in self._fields(position))
+        return [*fields, *FIGURES, "key", "state"]
 
     # -- a page
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from itertools import takewhile
 from typing import Any
 
+from ...core.base.safe_text import safe_line
 from ...core.base.spreadsheet import write_csv
 from ...core.base.wording import counted
 from ...runtime.publish.run_view import RunView
@@ -69,12 +70,12 @@ class ItemPages:
         table = ItemTable(self._items, query)
         if filters != self._filters:
             self._matching = table.matching()
-        csv = self._csv(table, query.get("csv", 0), f"hexdag-lab items {view.id} {node} --export {node}.csv")
+        csv = self._csv(self._items, table, query.get("csv", 0))
         self._parts = {"item_table": table.page(self._matching), "opened_item": table.opened(), "items_csv": csv}
         self._filters, self._query = filters, query
         return self._parts
 
-    def _csv(self, table: ItemTable, number: int, command: str) -> ItemsCsv | None:
+    def _csv(self, items: ShownItems, table: ItemTable, number: int) -> ItemsCsv | None:
         if not number:
             return None
         if (made := self._parts["items_csv"]) is not None and made["number"] == number:
@@ -82,8 +83,10 @@ class ItemPages:
         file = io.StringIO(newline="")
         escaped = write_csv(file, takewhile(lambda _: file.tell() <= MAX_CSV, table.csv_rows(self._matching)))
         if file.tell() > MAX_CSV:
+            command = f"hexdag-lab items {items.run} {items.node} --export items.csv"
             return {"number": number, "text": "", "remark": f"The file is too large for this page. Run: {command}"}
-        return {"number": number, "text": file.getvalue(), "remark": export_remark(len(self._matching), escaped)}
+        remark = " ".join([export_remark(len(self._matching), escaped), *map(safe_line, items.notes)])
+        return {"number": number, "text": file.getvalue(), "remark": remark}
 
 
 def export_remark(items: int, escaped: int) -> str:

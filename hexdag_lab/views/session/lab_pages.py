@@ -16,6 +16,7 @@ from ...core.votes.agent import Role
 from ...lab import Lab, Run, SharedDraft
 from ...lab.run_index import GOING_ON, RunRow
 from ..model import drafts, tables, tally
+from ..model.changed_items import ChangedItemLists
 from ..model.decision import calls_decision, decided, decision, expired
 from ..model.evidence import evidence_data
 from ..model.node_panel import shown_as_data
@@ -55,6 +56,7 @@ class LabPages:
         self._user, self._lab = user, user.lab
         self._standings: dict[str, Any] = {}
         self._overruled: dict[str, str] = {}  # by proposal; each may need an old run to be read
+        self._changed_items = ChangedItemLists()
         self._looked = -TRUST_INTERVAL
         self._renewals, self._runs = Renewals(), RunList(user.lab, user.viewer)
 
@@ -120,6 +122,7 @@ class LabPages:
             "one": one, "two": two, "error": "", "names": list(found.names),
             "params": [change.as_data() for change in found.settings],
             "metrics": [change.as_data() for change in found.metrics],
+            "items": self._changed_items.of(found.item_changes),
             "previews": [{"node": name, "shown": [shown_as_data(each) for each in pair]}
                          for name, pair in list(found.previews.items())[:MOST_COMPARED]],
             "graph": found.as_data()["graph"][:MOST_COMPARED * 5] if found.graph else [],

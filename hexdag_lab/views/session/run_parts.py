@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from abc import ABC, abstractmethod
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, cast
 
 from ...core.base.errors import HexdagError
@@ -164,11 +164,15 @@ class CallsPart(RunPart):
 class DiffPart(RunPart):
     """The differences between two versions. They may be versions that the run does not have yet."""
 
+    @cached_property
+    def _pages(self) -> LabPages:
+        return LabPages(UserSession(self._lab, None))
+
     def _parts(self, screen: RunScreen) -> ShownParts:
         old, new = (side if re.fullmatch(r"v\d+", side) else "" for side in self._asked.get("sides", ("", "")))
         return {
             **screen.parts(whole=False),
-            "compare": LabPages(UserSession(self._lab, None)).compare(screen.run, old, new),
+            "compare": self._pages.compare(screen.run, old, new),
         }
 
 

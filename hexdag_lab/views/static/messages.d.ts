@@ -64,11 +64,7 @@ export interface GoMessage {
   node?: string;
   group?: string[];
   tab?: string;
-  /**
-   * @minItems 3
-   * @maxItems 3
-   */
-  items?: [string, number, number | null];
+  items?: ItemQuery;
   /**
    * @minItems 4
    * @maxItems 4
@@ -97,6 +93,24 @@ export interface GoMessage {
   result_id?: string;
   proposal?: string;
   study?: string;
+}
+/**
+ * What a user looks at in the table of a map.
+ */
+export interface ItemQuery {
+  node: string;
+  first?: number;
+  opened?: number | null;
+  search?: string;
+  only?: string;
+  since?: number;
+  tool?: string;
+  sort?: string;
+  descending?: boolean;
+  columns?: {
+    [k: string]: boolean;
+  };
+  csv?: number;
 }
 /**
  * A board is new or has missed a message, and needs its whole study. In a workbench it names the study.
@@ -528,6 +542,9 @@ export interface ShownParts {
   final_results?: {
     [k: string]: unknown;
   }[];
+  item_table?: ItemTablePage | null;
+  opened_item?: OpenedItem | null;
+  items_csv?: ItemsCsv | null;
   calls?: CallPages;
   call_texts?: {
     [k: string]: CallTextData;
@@ -563,12 +580,94 @@ export interface ShownParts {
   file_page?: FilePageData;
 }
 /**
- * The lists on a screen: those of the whole run, of the selected node, and of its opened item.
+ * `total` counts the items that match the query. `states` and `tools` count all items.
+ */
+export interface ItemTablePage {
+  run: string;
+  query: ItemQuery;
+  first: number;
+  size: number;
+  total: number;
+  columns: ItemColumn[];
+  rows: ItemTableRow[];
+  states: {
+    [k: string]: number;
+  };
+  tools: {
+    [k: string]: number;
+  };
+  changed: ChangedSince | null;
+  notes: string[];
+}
+/**
+ * `id` is its name in `.to_pandas()`, such as "result.total".
+ */
+export interface ItemColumn {
+  id: string;
+  head: string;
+  part: "item" | "result" | "steps";
+  is_number: boolean;
+  is_shown: boolean;
+}
+/**
+ * `cells` has the beginnings of its values by column, and `before` what the changed ones were.
+ */
+export interface ItemTableRow {
+  position: number;
+  key: string;
+  state: string;
+  error: string;
+  cells: {
+    [k: string]: string;
+  };
+  before: {
+    [k: string]: string;
+  };
+}
+/**
+ * A long map has no `count` until the user asks for its changes.
+ */
+export interface ChangedSince {
+  version: number;
+  versions: number[];
+  count: number | null;
+  summary: string;
+}
+export interface OpenedItem {
+  position: number;
+  key: string;
+  state: string;
+  item: ItemField[];
+  result: ItemField[];
+  failure: ItemFailure | null;
+  has_steps: boolean;
+}
+/**
+ * `name` is empty for a value without fields. `before` is null unless it has changed.
+ */
+export interface ItemField {
+  name: string;
+  text: string;
+  before: string | null;
+}
+export interface ItemFailure {
+  error: string;
+  trace: string;
+}
+/**
+ * Answers `ItemQuery.csv`. Without a `text`, `remark` says why.
+ */
+export interface ItemsCsv {
+  number: number;
+  text: string;
+  remark: string;
+}
+/**
+ * The lists on a screen: those of the whole run and of the selected node.
  */
 export interface CallPages {
   run?: CallPage;
   node?: CallPage;
-  item?: CallPage;
 }
 /**
  * A page of a list of calls. `advice` sets an unknown price, and `opened` is the id of a call, or empty.

@@ -2,6 +2,7 @@
 
 import { html } from "htm/preact";
 import { Internals } from "../file/internals.tsx";
+import { ChangedItemList } from "../items/changed.tsx";
 import { Evidence } from "../review/evidence.tsx";
 import { Changes } from "../review/facts.tsx";
 import { Preview } from "../node/preview.tsx";
@@ -22,6 +23,7 @@ import { PassCost, SideBySide } from "./versions.js";
  * @property {Change[]} metrics
  * @property {Change[]} params
  * @property {{ node: string, shown: Result[] }[]} previews
+ * @property {import("../items/changed.tsx").ChangedItems[]} items
  * @property {string[]} graph
  * @property {string} cost
  * @property {EvidenceData | null} [evidence]
@@ -80,16 +82,18 @@ function Results({ node, shown, names }) {
 
 /** @param {{ data: ComparePage }} props */
 function Found({ data }) {
-  const { one, two, names, metrics, params, previews, graph, picture, diff, cost, evidence, is_of_file } = data;
+  const { one, two, names, metrics, params, items, previews, graph, picture, diff, cost, evidence, is_of_file } = data;
   const hasDiff = Boolean(diff?.source?.length || diff?.unseen.length);
-  if (!hasDiff && !cost && [metrics, params, graph, previews].every((found) => found.length === 0)) {
+  if (!hasDiff && !cost && [metrics, params, graph, previews, items].every((found) => found.length === 0)) {
     return html`<${Empty}>${one === two ? "Choose two versions or runs." : "They do not differ."}<//>`;
   }
-  const results = previews.filter((each) => each.shown.some(isVisible));
+  const listed = items.filter(({ rows }) => rows.some((row) => row.fields.length)).map(({ node }) => node);
+  const results = previews.filter((each) => each.shown.some(isVisible) && !listed.includes(each.node));
   const values = [
     evidence && html`<div class="hx-part"><${Evidence} of=${evidence} /></div>`,
     !evidence?.card.passes?.cost && html`<${PassCost} text=${cost} />`,
     html`<${Values} title="Metrics" head="metric" names=${names} changes=${metrics} />`,
+    items.map((each) => html`<${ChangedItemList} key=${each.node} of=${each} names=${names} />`),
     html`<${Values} title="Parameters" head="parameter" names=${names} changes=${params} />`,
   ];
   const code =

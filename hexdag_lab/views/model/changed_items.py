@@ -1,0 +1,60 @@
+"""The changed items of maps, as a comparison's screen lists them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from itertools import islice
+
+from ...core.base.errors import HexdagError
+from ...core.base.safe_text import safe_line
+from ...runtime.publish.item_changes import ChangedItem, ItemChanges
+from ...worker.maps.outcomes import key_text
+from .item_data import ChangedItemRow, ChangedItems, ItemField
+from .item_fields import cell_text, changed_fields, excerpts, field_name
+
+MAX_LISTED = 200  #: items of a map
+MAX_FIELDS = 8  #: of an item
+
+
+class ChangedItemLists:
+    """A page is refreshed every few seconds, so a map is only compared again if it has moved on."""
+
+    def __init__(self) -> None:
+        self._made: dict[str, tuple[object, ChangedItems]] = {}
+
+    def of(self, maps: Mapping[str, ItemChanges]) -> list[ChangedItems]:
+        made, self._made = self._made, {}
+        faults: list[ChangedItems] = []
+        for node, changes in maps.items():
+            if node in made and made[node][0] == changes.records:
+                self._made[node] = made[node]
+            elif changes.may_differ:
+                try:
+                    self._made[node] = changes.records, changed_items(node, changes)
+                except (HexdagError, OSError) as error:
+                    summary = safe_line(f"its items cannot be compared: {error}")
+                    faults.append({"node": node, "summary": summary, "rows": [], "more": 0})
+        return [listed for _, listed in self._made.values()] + faults
+
+
+def changed_items(node: str, changes: ItemChanges) -> ChangedItems:
+    """Raises `HexdagError` or `OSError` if the results cannot be read."""
+    listed = changes.changed[:MAX_LISTED]
+    shows_values = changes.shows_values()
+    labels = changes.labels(listed)
+    rows: list[ChangedItemRow] = []
+    for item, label in zip(listed, labels, strict=True):
+        fields = _fields(item) if shows_values else []
+        rows.append({"key": cell_text(key_text(item.key)), "item": cell_text(label), "fields": fields})
+    return {"node": node, "summary": safe_line(changes.summary), "rows": rows, "more": len(changes.changed) - len(rows)}
+
+
+def _fields(item: ChangedItem) -> list[ItemField]:
+    changed = changed_fields(item.before, item.after)
+    fields: list[ItemField] = []
+    for path, texts in islice(changed.items(), MAX_FIELDS):
+        before, text = excerpts(*texts)
+        fields.append({"name": field_name(path), "text": text, "before": before})
+    if len(changed) > MAX_FIELDS:
+        fields.append({"name": "", "text": f"and {len(changed) - MAX_FIELDS:,} more fields", "before": None})
+    return fields

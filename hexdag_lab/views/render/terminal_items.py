@@ -1,0 +1,58 @@
+"""A page of a map's items in a terminal, with one line for each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from rich.cells import cell_len, set_cell_size
+
+from ..model.item_data import ItemColumn, ItemTablePage, ItemTableRow
+
+MIN_WIDTH = 11  #: of a column with long texts; if that does not fit, fields are left out
+GAP = "  "
+
+
+def item_lines(page: ItemTablePage, width: int) -> Iterator[str]:
+    """Yield the heads and the rows, and then name the columns that did not fit."""
+    rows = page["rows"]
+    columns = [column for column in page["columns"] if column["is_shown"]]
+    texts = {"key": ["#", *(row["key"] for row in rows)]}
+    if any(row["state"] != "done" for row in rows):
+        texts["state"] = ["state", *(row["state"] for row in rows)]
+    texts |= {column["id"]: [column["head"], *(_cell(row, column["id"]) for row in rows)] for column in columns}
+    widths = {id_: max(map(cell_len, cells)) for id_, cells in texts.items()}
+    for id_ in _least_needed(columns, page):
+        if sum(min(own, MIN_WIDTH) + len(GAP) for own in widths.values()) > width:
+            del widths[id_]
+    while sum(widths.values()) + len(GAP) * (len(widths) - 1) > width and max(widths.values()) > 1:
+        widths[max(widths, key=widths.__getitem__)] -= 1
+    numbers = {column["id"] for column in columns if column["is_number"]}
+    for number, error in enumerate(["", *(row["error"] for row in rows)]):
+        cells = (_fitted(texts[id_][number], own, is_number=id_ in numbers) for id_, own in widths.items())
+        yield GAP.join(cells).rstrip()
+        if error:
+            yield _fitted(f"{' ' * widths['key']}{GAP}{error}", width).rstrip()
+    if others := [column["id"] for column in page["columns"] if column["id"] not in widths]:
+        yield _fitted(f"--columns can also show {', '.join(others)}", width).rstrip()
+
+
+def _cell(row: ItemTableRow, column: str) -> str:
+    text = row["cells"].get(column, "")
+    return f"{row['before'][column]} -> {text}" if column in row["before"] else text
+
+
+def _least_needed(columns: list[ItemColumn], page: ItemTablePage) -> list[str]:
+    """The last fields go first, but none that was asked for or has changed."""
+    query = page["query"]
+    kept = {query.get("sort"), *query.get("columns", ()), *(id_ for row in page["rows"] for id_ in row["before"])}
+    ranked = []
+    for part in ("item", "result"):
+        ids = [column["id"] for column in columns if column["part"] == part]
+        ranked += list(enumerate(ids))[1:]
+    return [id_ for _, id_ in sorted(ranked, reverse=True) if id_ not in kept]
+
+
+def _fitted(text: str, width: int, *, is_number: bool = False) -> str:
+    if cell_len(text) > width:
+        return f"{set_cell_size(text, width - 1)}…"
+    return text.rjust(width) if is_number else set_cell_size(text, width)
