@@ -1,4 +1,4 @@
-"""`AttemptCalls`: has the lab grant and journal the steps of one attempt. `waits` has the part for tools.
+"""`AttemptCalls`: the one reporter of an attempt, for its steps and its items. `waits` has the part for tools.
 
 A call is sent only when the lab has journaled its reservation, and its caller gets the answer only when the lab has
 journaled that. So a kill loses no call, and repeats only those in flight. One report is under way at a time, on a
@@ -22,7 +22,7 @@ from functools import partial
 from hashlib import sha256
 from itertools import count
 from queue import Empty, SimpleQueue
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from ..core.base.errors import HexdagError
 from ..core.base.field_types import encodable
@@ -35,9 +35,10 @@ from ..core.runs.model_calls import (
     CallSettings,
     CallText,
     Grants,
+    MapReport,
     ModelRoute,
 )
-from ..core.runs.steps import StepPlace
+from ..core.runs.steps import NO_STEPS, StepPlace
 from ..core.runs.value import Kept
 from .receipts import intent_for, name_for_journal, receipt_for
 from .recorder import CallEnd, MadeResponse, RetriesStopped, detached, done_future
@@ -56,6 +57,7 @@ MAX_SHOWN = 1000  #: characters of it
 MAX_REFUSALS = 6  #: of one request; a loop that gives up after fewer tries ends by itself
 OUT_OF_MONEY = 402
 ABANDONED = "a call that waited for money was abandoned"
+_NO_NEWS = CallReport()
 _log = logging.getLogger(__name__)
 
 
@@ -63,7 +65,7 @@ class LabLink(NamedTuple):
     """How an attempt reaches its lab.
 
     Attributes:
-        report: Returns a grant for each intent. Raises `HexdagError` if the lab does not answer.
+        report: Returns the reply, or None if the lab is closed. Raises `HexdagError` if it does not answer.
         store: Writes a batch of texts.
         fetch: Reads one.
         complain: Adds a line to the node's log.
@@ -72,13 +74,26 @@ class LabLink(NamedTuple):
         wait_in_place: Blocks until a call that waits for money is decided.
     """
 
-    report: Callable[[CallReport], Grants]
+    report: Callable[[CallReport], Grants | None]
     store: Callable[[bytes], Kept]
     fetch: Callable[[Kept], bytes]
     complain: Callable[[str], None]
     show: Callable[[str, str], None]
     warn_of_price: Callable[[str], None]
     wait_in_place: Callable[[Future[Any]], None]
+
+
+class MapReports(Protocol):
+    """What a map adds to the reports of its attempt. It is called on the reporting thread."""
+
+    def take_report(self) -> MapReport | None:
+        """Return the news of its items, if it has any. Then `follow` or `fail` comes next."""
+
+    def follow(self, allowed: int) -> None:
+        """The lab has journaled them, and lets this many items start."""
+
+    def fail(self, error: Exception) -> None:
+        """The lab has not answered."""
 
 
 class CallScope(Activity):
@@ -178,8 +193,8 @@ class _AgentIntent(NamedTuple):
     grant: Future[CallGrant]
 
 
-_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | StepNews | Future[None]
-"""A future is set after the next report."""
+_News = AttemptTicket | _Ended | _Replayed | _AgentIntent | StepNews | Future[None] | None
+"""A future is set after the next report. None only asks for a look at the map and the waits."""
 
 
 class AttemptCalls:
@@ -192,6 +207,7 @@ class AttemptCalls:
 
     Attributes:
         scope: That of the node itself.
+        of_map: None unless the attempt runs the items of a map.
         may_have_acted: Whether it waits for money in place, because to start it again could repeat an effect.
         has_unrecorded_calls: Whether it has made a call that a further attempt would have to send again.
     """
@@ -209,6 +225,7 @@ class AttemptCalls:
         self.passes = count()
         self.scope = CallScope(self, scope="")
         self.waits = AttemptWaits(self.scope)
+        self.of_map: MapReports | None = None
         self.may_wait, self.may_have_acted = may_wait, False
         self.has_unrecorded_calls = False
         self.pid = os.getpid()
@@ -220,6 +237,7 @@ class AttemptCalls:
         self._last_batch: tuple[Kept | None, Any] = None, None
         self._lock = threading.RLock()  # the garbage collector may end a stream while it is held
         self._is_reporting = False
+        self._has_steps = False  # until it has a tool, a question or a wait, `waits` has nothing to do
 
     def put(self, news: _News) -> None:
         with self._lock:
@@ -229,6 +247,10 @@ class AttemptCalls:
             self._is_reporting = True
         with detached():
             threading.Thread(target=self._keep_reporting, name="hexdag-calls", daemon=True).start()
+
+    def wake(self) -> None:
+        """Have the news of the map reported."""
+        self.put(None)
 
     def look_at_waits(self) -> None:
         """Call this when something has ended that kept the attempt from being idle."""
@@ -275,22 +297,22 @@ class AttemptCalls:
             except Exception as error:
                 _log.debug("calls of a model could not be reported", exc_info=True)
                 self._give_up(news, error)
-            self.waits.look()
-            if self.waits.has_news:
-                self._news.put(None)
+            if self._has_steps:
+                self.waits.look()
+                if self.waits.has_news:
+                    self._news.put(None)
 
     def _take_news(self) -> list[_News] | None:
         """Return all that has come up; None if this thread is to end."""
         news: list[_News] = []
+        is_urgent = bool(self._waiting) or (self._has_steps and self.waits.is_urgent)
         with suppress(Empty):
-            news.append(
-                self._news.get(timeout=POLL_INTERVAL if self._waiting or self.waits.is_urgent else IDLE_SECONDS)
-            )
+            news.append(self._news.get(timeout=POLL_INTERVAL if is_urgent else IDLE_SECONDS))
             while True:
                 news.append(self._news.get_nowait())
         news[:0], self._waiting = self._waiting, []
         with self._lock:
-            self._is_reporting = bool(news or self.waits.parked) or self.waits.is_urgent or not self._news.empty()
+            self._is_reporting = bool(news or self.waits.parked) or is_urgent or not self._news.empty()
             return news if self._is_reporting else None
 
     def _report(self, news: list[_News]) -> None:
@@ -299,9 +321,10 @@ class AttemptCalls:
         of_agents = [each for each in news if isinstance(each, _AgentIntent)]
         receipts = [*self._receipts_for(ended), *(each.receipt for each in replayed)]
         given_up = {each.ticket for each in ended if each.end is None}
-        for each in ended:
-            self.waits.unpark(each.ticket)
-        asking = [*self.waits.hear(news), *news]
+        for ticket in given_up:
+            self.waits.unpark(ticket)
+        self._has_steps = self._has_steps or any(isinstance(each, StepNews) for each in news)
+        asking = [*self.waits.hear(news), *news] if self._has_steps else news
         tickets = [each for each in asking if isinstance(each, AttemptTicket) and each not in given_up]
         tickets = [ticket for ticket in tickets if not self._refuse_after_refusal(ticket)]
         report = CallReport(
@@ -309,17 +332,35 @@ class AttemptCalls:
             receipts=tuple(receipts),
             unsent=tuple(ticket.id for ticket in given_up),
             routes=tuple(filter(None, (self._new_route(ticket.request) for ticket in tickets))),
-            steps=self.waits.report(news),
+            steps=self.waits.report(news) if self._has_steps else NO_STEPS,
         )
-        grants = Grants()
-        if report != CallReport() or self.waits.has_news:
-            grants = self.link.report(replace(report, steps=self.waits.with_idle(report.steps)))
-        self.waits.follow(grants.steps, news)
+        grants = self._send(report)
+        if self._has_steps:
+            self.waits.follow(grants.steps, news)
         for ticket, grant in zip(tickets, grants.calls, strict=False):
             self._follow(ticket, grant)
         for asked, grant in zip(of_agents, grants.calls[len(tickets) :], strict=True):
             asked.grant.set_result(grant)
         _release_callers(news)
+
+    def _send(self, report: CallReport) -> Grants:
+        """Add the news of the map and of the waits to a report, and return the lab's reply."""
+        of_map = self.of_map
+        items = None if of_map is None else of_map.take_report()
+        if items is None and report == _NO_NEWS and not (self._has_steps and self.waits.has_news):
+            return Grants()
+        steps = self.waits.with_idle(report.steps) if self._has_steps else NO_STEPS
+        try:
+            grants = self.link.report(replace(report, steps=steps, of_map=items))
+        except Exception as error:
+            if of_map is not None and items is not None:
+                of_map.fail(error)
+            raise
+        if of_map is not None and items is not None:
+            of_map.follow(0 if grants is None else grants.items)
+        if grants is None:
+            raise HexdagError("the lab is closed")
+        return grants
 
     def _intent_of(self, ticket: AttemptTicket) -> CallIntent:
         if ticket.intent is not None:
@@ -349,9 +390,11 @@ class AttemptCalls:
     def _follow(self, ticket: AttemptTicket, grant: CallGrant) -> None:
         if grant.kind == "refuse" and self.may_wait and self.may_have_acted:
             ticket.decision.delay()
+            self._has_steps = True
             self.waits.park(ticket, "money")
             return
-        self.waits.unpark(ticket)
+        if ticket.waits_for:
+            self.waits.unpark(ticket)
         if grant.kind == "send":
             ticket.sent_at = time.monotonic()
             ticket.decision.set_result(None)
@@ -458,7 +501,8 @@ class AttemptCalls:
     def _give_up(self, news: list[_News], error: Exception) -> None:
         """Let the calls go on without the lab, unless that could pass a budget."""
         why = str(error) if isinstance(error, HexdagError) else type(error).__name__
-        self._complain(f"calls of a model could not be recorded: {why}")
+        if any(news):
+            self._complain(f"calls of a model could not be recorded: {why}")
         is_blocked = self.settings.has_budget and isinstance(error, HexdagError)
         self._waiting.clear()
         self.waits.fail(why, news)

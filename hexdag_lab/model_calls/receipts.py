@@ -46,7 +46,7 @@ def intent_for(id_: str, request: ModelRequest, models: Models) -> CallIntent:
 def receipt_for(id_: str, request: ModelRequest, end: CallEnd, models: Models, seconds: float) -> CallReceipt:
     """Return the figures of a call that was sent."""
     answer = ModelAnswer() if end.response is None else end.response.answer
-    error = describe_error(end)
+    error = "" if end.is_plain_answer else describe_error(end)
     usage = answer.usage if answer.is_complete or not error else None  # a broken stream has counted only a part
     price: Fraction | None = FREE
     if may_be_billed(end):
@@ -68,7 +68,7 @@ def receipt_for(id_: str, request: ModelRequest, end: CallEnd, models: Models, s
         seconds=seconds,
         error=error,
         is_cut=answer.is_cut,
-        is_transient=has_provider_failed(end),
+        is_transient=bool(error) and has_provider_failed(end),
         rates=rates_shown(models, request.address, request.model, answer),
         cached_tokens=0 if usage is None else usage.cache_read_tokens,
         reasoning_tokens=answer.reasoning_tokens,

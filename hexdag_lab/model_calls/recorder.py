@@ -39,6 +39,14 @@ class CallEnd(NamedTuple):
     fault: Fault = ""
     cause: str = ""
 
+    @property
+    def is_plain_answer(self) -> bool:
+        """Whether a whole answer has come, so that there is no failure to explain."""
+        response = self.response
+        if response is None or self.fault or response.has_error:
+            return False
+        return response.is_readable and (response.answer.is_complete or not response.is_stream)
+
 
 class MadeResponse(NamedTuple):
     """A response that does not come from the client's own connection.

@@ -33,8 +33,8 @@ class Abandoned(NamedTuple):
     ticket: StepTicket
 
 
-StepNews = StepTicket | ToolEnded | Abandoned | StepPlace | Wake | None
-"""A place is that of a pass that has ended. None only asks for a look at the waits."""
+StepNews = StepTicket | ToolEnded | Abandoned | StepPlace | Wake
+"""A place is that of a pass that has ended."""
 
 
 class MapWaits(Protocol):

@@ -26,6 +26,7 @@ from ..core.machine import effects as ef
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
 from ..core.runs.attempt import Input, Task
+from ..core.runs.model_calls import CallReport, Grants, MapReport
 from ..core.runs.question import Ask
 from ..core.runs.run import Claim, Failure
 from ..core.runs.value import Kept
@@ -163,9 +164,9 @@ class SimPool:
             return
         if (said.worker, said.number) != (attempt.worker, attempt.passed + 1):
             return
-        if attempt.map is not None:
+        if isinstance(grants := said.content, Grants):
             attempt.passed, run = said.number, attempt.run
-            self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._run_items(attempt, run, said.go_on))
+            self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._run_items(attempt, run, grants.items))
         elif said.go_on:
             attempt.passed, run = said.number, attempt.run
             self.home.later(self.home.rng.uniform(0.1, 2), lambda: self._walk(attempt, run))
@@ -289,8 +290,11 @@ class SimPool:
         """Report a safe point repeatedly, until there is an answer or the controller has crashed."""
         if attempt.state == "running" and attempt.run == run and attempt.passed < number:
             task, now = attempt.task, self.home.now
-            items = None if attempt.map is None else attempt.map.report
-            self.home.post(ms.Checkpointed(now, task.node, task.fence, number, saved, attempt.worker, items=items))
+            if attempt.map is None:
+                self.home.post(ms.Checkpointed(now, task.node, task.fence, number, saved, attempt.worker))
+            else:
+                report = CallReport(of_map=MapReport(number, attempt.map.report))
+                self.home.post(ms.CallsReported(now, task.node, task.fence, number, report, attempt.worker))
             if not self.closed:
                 self.home.later(2.0, lambda: self._ask(attempt, run, number, saved))
 

@@ -116,7 +116,8 @@ def substitute(message: Any, error: Exception) -> ms.Message | None:
             failure = failure_of(SchemaError(f"the report of this attempt ({type(message).__name__}) {why}"))
             return ms.Failed(now, message.node, message.fence, 0.0, failure)
         case ms.CallsReported():
-            failure = failure_of(SchemaError(f"a call of a model {why}"))
+            what = "a call of a model" if message.report.of_map is None else "the report of this map"
+            failure = failure_of(SchemaError(f"{what} {why}"))
             return ms.Failed(now, message.node, message.fence, 0.0, failure)
         case ms.CastBallot(via="rule"):
             return ms.VoterAbsent(now, message.proposal, message.by, f"its ballot {why}")

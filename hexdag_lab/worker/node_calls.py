@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from hashlib import sha256
 from itertools import count
 
-from ..core.base.errors import HexdagError
 from ..core.base.safe_text import safe
 from ..core.machine.messages import CallsReported
 from ..core.runs.attempt import Task
@@ -32,7 +31,7 @@ class _Link:
         self._task, self._say, self._world = task, say, world
         self._numbers = count()
 
-    def report(self, report: CallReport) -> Grants:
+    def report(self, report: CallReport) -> Grants | None:
         task = self._task
         answers = self._world.answers
         number = next(self._numbers)
@@ -43,9 +42,7 @@ class _Link:
             self._say(CallsReported(time.time(), task.node, task.fence, number, report, self._world.worker, fit))
 
         grants = answers.ask(task.id, number, say, Grants)
-        if not isinstance(grants, Grants):
-            raise HexdagError("the lab is closed")
-        return grants
+        return grants if isinstance(grants, Grants) else None
 
     def store(self, data: bytes) -> Kept:
         if self._world.keep is not None:

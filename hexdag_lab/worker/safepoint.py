@@ -18,7 +18,6 @@ from typing import Any, Protocol
 from ..core.base.errors import HexdagError
 from ..core.machine.messages import Checkpointed
 from ..core.runs.attempt import AttemptId, Task
-from ..core.runs.items import ItemReport
 from ..core.runs.model_calls import Grants
 from ..core.runs.run import Bookmark
 from ..core.runs.steps import Wake
@@ -28,7 +27,7 @@ RETRY_INTERVAL = 0.5  #: seconds without an answer after which a safe point is r
 TIMEOUT = 300.0  #: seconds without an answer after which the attempt fails; long, because the store may be unreachable
 
 
-LeaderAnswer = int | Grants | Wake
+LeaderAnswer = bool | Grants | Wake
 """The content of an answer: see `Answer`."""
 
 
@@ -51,14 +50,14 @@ class Answers:
             if (listener := self.listeners.get(attempt)) is not None:
                 listener(content)
             return
-        kind = Grants if isinstance(content, Grants) else int
+        kind = Grants if isinstance(content, Grants) else bool
         with self._changed:
             answer = self._waiting.get((attempt, kind, number))
             if answer is not None:
                 answer.append(content)
                 self._changed.notify_all()
 
-    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None], kind: type = int) -> LeaderAnswer:
+    def ask(self, attempt: AttemptId, number: int, say: Callable[[], None], kind: type = bool) -> LeaderAnswer:
         """Report repeatedly until there is an answer of this kind, and return that; False if there will be none."""
         key, deadline = (attempt, kind, number), time.monotonic() + TIMEOUT
         with self._changed:
@@ -72,7 +71,7 @@ class Answers:
         finally:
             with self._changed:
                 del self._waiting[key]
-        what = "its calls" if kind is Grants else f"safe point {number}"
+        what = "its report" if kind is Grants else f"safe point {number}"
         text = f"{attempt[1]}: the lab has not journaled {what} within {TIMEOUT:g} s"
         raise HexdagError(f"{text}; check that it is still running")
 
@@ -95,25 +94,18 @@ class SafePoints:
         """Save a state at the next safe point and wait for the answer; None: no new state. Raises `Displaced` and
         `HexdagError`."""
         self.saved = saved or self.saved
-        if not self._ask(saved=saved, bookmark=bookmark):
-            raise Displaced
-
-    def report(self, items: ItemReport) -> int:
-        """Report the items of a map, and return how many may start. Raises `HexdagError`."""
-        return self._ask(items=items)
-
-    def _ask(self, **news: Any) -> int:
-        self._number += 1
-        if self._answers is None:
-            return True
-        task, number = self._task, self._number
+        task, number = self._task, self.take_number()
 
         def say() -> None:
-            self._say(Checkpointed(time.time(), task.node, task.fence, number, worker=self._worker, **news))
+            self._say(Checkpointed(time.time(), task.node, task.fence, number, saved, self._worker, bookmark))
 
-        go_on = self._answers.ask(task.id, number, say)
-        assert isinstance(go_on, int)
-        return go_on
+        if self._answers is not None and not self._answers.ask(task.id, number, say):
+            raise Displaced
+
+    def take_number(self) -> int:
+        """Return the number of the next safe point."""
+        self._number += 1
+        return self._number
 
 
 def _generates(fn: Callable[..., Any]) -> bool:

@@ -83,6 +83,7 @@ _MERGED = {
     "views.web.logins": "views.web.sign_in",
     "views.web.pane": "views.web.dashboard",
     "widgets.panels": "widgets.board",
+    "worker.maps.reporter": "worker.maps.progress",
     "worker.dask.preferred_hosts": "worker.dask.internals",
     "worker.dask.start_log": "worker.dask.board",
     "worker.earlier_calls": "worker.context",

@@ -18,7 +18,7 @@ from . import effects as ef
 from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
-from .execution import attempt_failures, attempts, changed_files, locks, lost_results, maps, run_control
+from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control
 from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
 from .proposals.kinds import land
@@ -66,7 +66,7 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         trials.report(step, message)
     else:
         _HANDLERS[type(message)](step, message)
-    if step.state.ledger.open and _may_lose_calls(step, message):
+    if step.state.ledger.open and grants.may_lose_calls(step, message):
         grants.charge_lost(step, message)
     waits.follow_up(step, state, message)
     if state.resting:
@@ -75,13 +75,6 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         holding.begin_holds(step)
         holding.end_holds(step)
     return step
-
-
-def _may_lose_calls(step: Step, message: ms.Message) -> bool:
-    """Whether an attempt may have ended. A busy map sends many messages that end none."""
-    if isinstance(message, ms.Attach | ms.WorkerSeen):
-        return True
-    return not all(isinstance(event, waits.ROUTINE) for event in step.events)
 
 
 def _wake_if_needed(step: Step) -> None:
@@ -318,7 +311,7 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Unbegun: run_control.unbegun,
     ms.SlotKept: waits.note_slot_kept,
     ms.Suspended: _suspended,
-    ms.Checkpointed: maps.at_safe_point,
+    ms.Checkpointed: run_control.checkpointed,
     ms.ResultKept: attempts.result_kept,
     ms.PreviewMade: attempts.preview_made,
     ms.LookedUp: reuse.looked_up,

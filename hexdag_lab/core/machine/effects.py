@@ -35,25 +35,25 @@ class Hold(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """Answer an attempt that waits at the safe point of that number. If it may not continue, its node runs
-    elsewhere. For a map, `go_on` is the number of items that it may start. Its steps get a `reply` instead."""
+    """Answer the report or the safe point of that number, or wake an attempt's steps.
+
+    A safe point learns whether the attempt may continue. If not, its node runs elsewhere."""
 
     worker: str
     node: str
     fence: int
     number: int
-    go_on: int
-    reply: Grants | Wake | None = None
+    content: bool | Grants | Wake
 
     @property
-    def content(self) -> int | Grants | Wake:
-        """What the attempt gets."""
-        return self.go_on if self.reply is None else self.reply
+    def go_on(self) -> bool:
+        """False if the attempt is about to end without a result."""
+        return bool(self.content.items if isinstance(self.content, Grants) else self.content)
 
     @property
     def grants(self) -> tuple[CallGrant, ...]:
         """Those for calls of models."""
-        return self.reply.calls if isinstance(self.reply, Grants) else ()
+        return self.content.calls if isinstance(self.content, Grants) else ()
 
 
 class Forget(NamedTuple):

@@ -22,7 +22,6 @@ from ..runs.change_summary import ChangeSummary
 from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
 from ..runs.files import Files, Stamp
-from ..runs.items import ItemReport
 from ..runs.model_calls import DEFAULT_MODELS, CallIntent, CallReport, Models
 from ..runs.planners import Planners
 from ..runs.question import Ask
@@ -574,7 +573,7 @@ class Suspended(_OfAttempt):
 
 @record
 class CallsReported(_OfAttempt):
-    """A running attempt announces steps, reports those that have ended, and waits for the answer.
+    """A running attempt announces steps and items, reports those that have ended, and waits for the answer.
 
     number  counts these reports
     fit     in a study, the name of the fresh fit that the attempt belongs to
@@ -613,14 +612,12 @@ class Checkpointed(_OfAttempt):
     number  counts its safe points: 0 before its function is called, to say that it will have some
     saved   what it wants back if it resumes elsewhere; None: nothing new
     bookmark  the answers and proposals that `saved` accounts for; None if the node has none
-    items   what a map has done, in place of `saved`
     """
 
     number: int
     saved: Kept | None = None
     worker: str = ""
     bookmark: Bookmark | None = None
-    items: ItemReport | None = None
 
 
 @record

@@ -18,6 +18,7 @@ from ..base.frozen import FrozenDict
 from ..base.wording import counted
 from ..base.wording import dollars as dollars
 from ..dag.options import exact
+from .items import ItemReport
 from .steps import NO_STEPS, StepGrant, StepPlace, StepReport
 from .value import Kept
 
@@ -229,8 +230,16 @@ class CallReceipt:
 
 
 @record
+class MapReport:
+    """The part of a report that is about a map's items. It is the safe point of that `number`."""
+
+    number: int
+    items: ItemReport
+
+
+@record
 class CallReport:
-    """What an attempt has to say about its calls.
+    """What an attempt has to say about its calls and its items.
 
     Attributes:
         unsent: The ids of announced calls that were given up before they were sent.
@@ -243,6 +252,7 @@ class CallReport:
     unsent: tuple[str, ...] = ()
     routes: tuple[ModelRoute, ...] = ()
     steps: StepReport = NO_STEPS
+    of_map: MapReport | None = None
 
 
 GrantKind = Literal["send", "replay", "wait", "refuse"]
@@ -262,10 +272,13 @@ class CallGrant(NamedTuple):
 
 
 class Grants(NamedTuple):
-    """The reply to a report: a grant for each of its intents, in their order."""
+    """The reply to a report: a grant for each of its intents, in their order.
+
+    `items` is how many of a map may start. With 0 it has to stop."""
 
     calls: tuple[CallGrant, ...] = ()
     steps: tuple[StepGrant, ...] = ()
+    items: int = 1
 
 
 @record
@@ -324,7 +337,7 @@ class CallReservation:
     step: str = ""
 
 
-check_nested(AgentLimits, CallIntent, CallReceipt, CallReport, CallText, ModelRoute)
+check_nested(AgentLimits, CallIntent, CallReceipt, CallReport, CallText, MapReport, ModelRoute)
 
 
 class CallTotals(NamedTuple):

@@ -21,9 +21,8 @@ from ...core.machine import messages as ms
 from ...core.machine.proposals.signatures import Signable
 from ...core.machine.state import RunState
 from ...core.proposals.steer import Move
-from ...core.runs.items import ItemReport
+from ...core.runs.model_calls import CallReport
 from ...core.runs.steps import StepEnd
-from ...core.runs.value import Kept
 from ...worker.context import CodeBlob
 from ...worker.failures import with_sources
 from ..artifacts.shipping import Shipping
@@ -53,17 +52,21 @@ def admit(message: ms.Message, item: Item, state: RunState, shipping: Shipping, 
             return replace(message, failure=replace(message.failure, trace=with_sources(message.failure.trace)))
         case ms.Suspended() | ms.Checkpointed() if message.saved is not None:
             return replace(message, saved=shipping.seal(message.saved))
-        case ms.Checkpointed(items=ItemReport(outcomes=Kept() as outcomes) as report):
-            return replace(message, items=replace(report, outcomes=shipping.seal(outcomes)))
-        case ms.CallsReported() if message.report.steps.ends:
-            steps = message.report.steps
-            ends = tuple(_sealed(end, shipping) for end in steps.ends)
-            return replace(message, report=replace(message.report, steps=replace(steps, ends=ends)))
+        case ms.CallsReported() if message.report.steps.ends or message.report.of_map is not None:
+            return replace(message, report=_sealed_report(message.report, shipping))
         case ms.Propose() if item.reply is None and not item.command:  # from one of the lab's own workers
             return _signed(replace(message, changeset=shipping.sign(message.changeset)), state, item, keys)
         case ms.Propose() | ms.CastBallot() | ms.AnswerQuestion() | ms.TryOut() | ms.SubmitExperiment():
             return _signed(message, state, item, keys)
     return message
+
+
+def _sealed_report(report: CallReport, shipping: Shipping) -> CallReport:
+    if report.of_map is not None and (outcomes := report.of_map.items.outcomes) is not None:
+        items = replace(report.of_map.items, outcomes=shipping.seal(outcomes))
+        report = replace(report, of_map=replace(report.of_map, items=items))
+    ends = tuple(_sealed(end, shipping) for end in report.steps.ends)
+    return replace(report, steps=replace(report.steps, ends=ends))
 
 
 def _sealed(end: StepEnd, shipping: Shipping) -> StepEnd:

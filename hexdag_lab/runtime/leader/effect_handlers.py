@@ -91,8 +91,11 @@ class EffectHandlers:
                     await self._pool.withdraw(run, effect.attempts)
                 case ef.Hold():
                     await self._pool.hold(run, effect.attempts)
+                case ef.Answer(content=Grants() as grants) if grants.steps:
+                    checked = grants._replace(steps=tuple(map(self._checked_grant, grants.steps)))
+                    await self._pool.answer(run, effect._replace(content=checked))
                 case ef.Answer():
-                    await self._pool.answer(run, self._checked(effect))
+                    await self._pool.answer(run, effect)
                 case ef.Forget():
                     await self._pool.forget(run, effect.attempts)
                 case ef.Discard():
@@ -102,13 +105,8 @@ class EffectHandlers:
         except Exception:  # a pool is the edge of the world
             _log.exception("run %s: %s could not be done", run, type(effect).__name__)
 
-    def _checked(self, answer: ef.Answer) -> ef.Answer:
-        """A worker unpickles the result of a tool, so that has to carry the lab's key."""
-        if not isinstance(answer.reply, Grants) or not answer.reply.steps:
-            return answer
-        return answer._replace(reply=answer.reply._replace(steps=tuple(map(self._checked_grant, answer.reply.steps))))
-
     def _checked_grant(self, grant: StepGrant) -> StepGrant:
+        """A worker unpickles the result of a tool, so that has to carry the lab's key."""
         if grant.outcome is not None and grant.outcome.value is not None:
             try:
                 self._shipping.key.check_value(grant.outcome.value, "the recorded result of a tool")

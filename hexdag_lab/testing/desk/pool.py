@@ -34,9 +34,10 @@ class DeskPool(SimPool):
         self._desk = desk
 
     def answer(self, said: ef.Answer) -> None:
-        if said.reply is None:
+        reporter = self._desk.reporters.get((said.worker, said.node, said.fence))
+        if reporter is None or isinstance(said.content, bool):
             super().answer(said)
-        elif (reporter := self._desk.reporters.get((said.worker, said.node, said.fence))) is not None:
+        else:
             reporter.hear(said)
 
     def _start(self, attempt: Attempt, worker: str) -> None:

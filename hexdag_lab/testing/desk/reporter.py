@@ -173,12 +173,12 @@ class SimReporter:
     def hear(self, answer: ef.Answer) -> None:
         if not self._is_alive() or self._home.rng.random() < LOSS:
             return
-        if isinstance(answer.reply, Wake):
+        if isinstance(answer.content, Wake):
             self._is_known_as_idle = False
-            self._wake(answer.reply)
-        elif answer.reply is not None and answer.number == self._number:
+            self._wake(answer.content)
+        elif isinstance(answer.content, Grants) and answer.number == self._number:
             self._number = None
-            self._follow(answer.reply)
+            self._follow(answer.content)
         self._report()
 
     def _follow(self, grants: Grants) -> None:

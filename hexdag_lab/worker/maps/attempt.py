@@ -8,14 +8,16 @@ import time
 from collections import deque
 from collections.abc import Coroutine, Mapping
 from contextlib import suppress
-from functools import partial
+from contextvars import copy_context
 from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.field_types import builtin
 from ...core.runs.items import Each, ItemReport
+from ...core.runs.model_calls import MapReport
 from ...core.runs.run import is_final, retry_delay
 from ...core.runs.value import Kept
+from ...model_calls.recorder import detached
 from ...pickling.ship import Loaded
 from ..calls import named_arguments
 from ..context import RunContext
@@ -29,7 +31,7 @@ from .calling import ItemCaller, item_parameter, runs_on_loop
 from .identity import ContentIds
 from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
 from .places import ItemPlaces
-from .reporter import ItemReporter, Pending
+from .progress import ItemProgress, Pending
 from .source import source_of
 from .threads import Threads
 
@@ -151,23 +153,25 @@ class MapAttempt:
         todo = [item for item in self._items if item.position not in self._ended]
         calls = self._steps.calls
         look_at_waits = (lambda: None) if calls is None else calls.look_at_waits
-        self._reporter = ItemReporter(self._send, len(todo), is_costly=self._each.is_costly, on_saved=look_at_waits)
+        wake_reporter = None if calls is None else calls.wake
+        self._progress = ItemProgress(len(todo), is_costly=self._each.is_costly, wake_reporter=wake_reporter)
+        with detached():
+            self._context = copy_context()  # results are pickled with the classes of the node's code
         self._places = ItemPlaces(self._at_once, on_change=look_at_waits, on_asking=self._resume)
         self._has_changed = asyncio.Event()
-        if calls is None:
-            self._reporter.allow_all()
-        else:
-            calls.waits.of_map = self
+        if calls is not None:
+            calls.of_map = calls.waits.of_map = self
         try:
-            await _together(self._reporter.run(), self._run_all(deque(todo)))
+            await _together(self._progress.wait_until_saved(), self._run_all(deque(todo)))
+            self._ended |= self._progress.saved
         finally:
             self._threads.close()
             if calls is not None:
-                calls.waits.of_map = None
+                calls.of_map = calls.waits.of_map = None
 
     async def _run_all(self, todo: deque[MapItem]) -> None:
         async with asyncio.TaskGroup() as running:
-            while (may_start := bool(todo) and not self._reporter.is_stopping) or self._places.has_items:
+            while (may_start := bool(todo) and not self._progress.is_stopping) or self._places.has_items:
                 if may_start:
                     item = todo.popleft()
                     await self._places.take(item.position)
@@ -177,7 +181,7 @@ class MapAttempt:
                     await self._has_changed.wait()
         if self._steps.signal is not None:  # the lab must not take the end of the attempt for a pause
             raise self._steps.signal
-        self._reporter.close()
+        self._progress.close()
 
     async def _run_item(self, item: MapItem, todo: deque[MapItem]) -> None:
         if not await self._run_with_retries(item):
@@ -187,31 +191,31 @@ class MapAttempt:
 
     async def _run_with_retries(self, item: MapItem) -> bool:
         """Return whether an item has ended. It has a place, and gives it up while it waits for a retry."""
-        each, reporter, places = self._each, self._reporter, self._places
+        each, progress, places = self._each, self._progress, self._places
         failures = 0
-        while await reporter.may_start(item.position):
+        while await progress.may_start(item.position):
             began = time.perf_counter()
             outcome = await self._caller.call(item, failures)
             failure = None if outcome is None else outcome.failure
             if failure is not None and failures < each.retries and not is_final(failure, each.retry_on):
                 failures += 1
                 places.release(item.position)
-                await reporter.back_off(retry_delay(failure, each.backoff, failures))
+                await progress.back_off(retry_delay(failure, each.backoff, failures))
                 await places.take(item.position)
                 continue
             if failure is not None:
                 outcome = await self._caller.rescue(item, failures, failure)
             if outcome is None:
-                reporter.stop()
+                progress.stop()
                 return False
-            reporter.end(item.position, outcome, time.perf_counter() - began)
+            progress.end(item.position, outcome, time.perf_counter() - began)
             return True
         return False
 
     # -- waits
 
     def is_idle(self) -> bool:
-        return self._places.is_idle() and not self._reporter.has_unsaved_items
+        return self._places.is_idle() and not self._progress.has_unsaved_items
 
     def note_resumed(self) -> None:
         if self._places.has_waits:
@@ -219,20 +223,27 @@ class MapAttempt:
 
     def _resume(self) -> None:
         if self._steps.signal is None:
-            self._reporter.resume()
+            self._progress.resume()
             self._has_changed.set()
 
-    # -- reports
+    # -- on the reporting thread
 
-    async def _send(self, pending: Pending) -> int:
-        allowed = 1
-        if self._is_heard:
-            allowed = await self._threads.call(partial(self._report, pending))
-        self._ended |= pending.ended
-        return allowed
+    def take_report(self) -> MapReport | None:
+        if (pending := self._progress.take()) is None:
+            return None
+        try:
+            return MapReport(self._points.take_number(), self._context.run(self._report_of, pending))
+        except BaseException as error:  # pickling runs the user's code
+            self._progress.fail(error)
+            return None
 
-    def _report(self, pending: Pending) -> int:
-        """Have the lab journal a report, and return its answer. This blocks."""
+    def follow(self, allowed: int) -> None:
+        self._progress.follow(allowed)
+
+    def fail(self, error: Exception) -> None:
+        self._progress.fail(error)
+
+    def _report_of(self, pending: Pending) -> ItemReport:
         batch = encode_batch(self._items, pending.ended) if pending.ended else None
         kept, self._unreported = self._unreported, None
         ended = {**(kept or {}), **pending.ended}
@@ -240,7 +251,7 @@ class MapAttempt:
         items = (self._items[at] for at in shown)
         rows = [[*row_of(item, shown[item.position], shows_values=self._shows_values), *item.ids] for item in items]
         failures = {at: outcome.failure for at, outcome in ended.items() if outcome.state == "failed"}
-        report = ItemReport(
+        return ItemReport(
             total=None if kept is None else len(self._items),
             scope="" if kept is None else self._scope,
             done=len(ended) - len(failures),
@@ -252,7 +263,6 @@ class MapAttempt:
             unstarted=pending.unstarted,
             stops=pending.stops,
         )
-        return self._points.report(report)
 
     def _stored(self, kept: Kept) -> Kept:
         if kept.size > values.INLINE and self._keep is not None:

@@ -9,6 +9,7 @@ from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.proposals.steer import Move
 from hexdag_lab.core.runs.budget import Budget
 from hexdag_lab.core.runs.items import ItemReport
+from hexdag_lab.core.runs.model_calls import CallReport, MapReport
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.core.votes.policies.people import OwnerDecides
 from tests.core.machine.diary import Diary, spec
@@ -28,8 +29,9 @@ class Reading(Diary):
 
     def reports(self, number, fence=1, **report):
         """Return the answer to a report."""
-        self.send(ms.Checkpointed(self.now, "read", fence, number, worker="w1", items=ItemReport(**report)))
-        return [effect for effect in self.effects if isinstance(effect, ef.Answer)][-1].go_on
+        news = CallReport(of_map=MapReport(number, ItemReport(**report)))
+        self.send(ms.CallsReported(self.now, "read", fence, number, news, "w1"))
+        return [effect for effect in self.effects if isinstance(effect, ef.Answer)][-1].content.items
 
     def task(self):
         return [effect for effect in self.effects if isinstance(effect, ef.Submit)][-1].tasks[-1]

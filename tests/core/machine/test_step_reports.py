@@ -13,7 +13,7 @@ from tests.core.machine.tool_diary import ToolDiary
 def report(diary: ToolDiary, news: CallReport) -> Grants:
     rec = diary.state.nodes["solve"]
     diary.send(ms.CallsReported(diary.now, "solve", rec.fence, 1, news, rec.worker))
-    return [effect.reply for effect in diary.effects if isinstance(effect, ef.Answer)][-1]
+    return [effect.content for effect in diary.effects if isinstance(effect, ef.Answer)][-1]
 
 
 def pay(diary: ToolDiary, pass_: int) -> str:

@@ -53,5 +53,5 @@ def test_in_a_journal_of_0_6_an_edit_still_begins_a_new_sample(notebook, model):
     notebook.cells(CELLS[2] + ".strip()", "run.wait(60)")
     events = list(notebook.get("run.events()"))
     earlier = [replace(e, refreshed=()) if isinstance(e, ev.VersionCommitted) else e for e in events]
-    assert replayed(events).ledger.account("summary").sample == 0
-    assert replayed(earlier).ledger.account("summary").sample == 1
+    assert replayed(events).steps.of_node("summary").stamp.sample == 0
+    assert replayed(earlier).steps.of_node("summary").stamp.sample == 1

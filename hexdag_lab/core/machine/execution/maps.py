@@ -7,8 +7,8 @@ like any other, and the next attempt goes on with the remaining items.
 from __future__ import annotations
 
 from ...runs.items import ItemReport
+from ...runs.model_calls import MapReport
 from ...runs.run import NodeRecord, RunStatus
-from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import purse
@@ -17,27 +17,23 @@ from ..step import Step
 from . import run_control
 
 
-def at_safe_point(step: Step, m: ms.Checkpointed) -> None:
-    """Decide the safe point of a map, or of any other node."""
-    if m.items is None:
-        run_control.checkpointed(step, m)
-        return
+def decide_items(step: Step, m: ms.CallsReported, of_map: MapReport) -> int:
+    """Journal the items of a report, and return how many may start."""
     rec = step.current(m)
-    is_new = rec is not None and (not rec.movable or m.number > rec.checkpoints)  # it is repeated until it is answered
-    if is_new:
-        _record(step, m, m.items)
-    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=_answer(step, m, m.items)))
+    if rec is not None and (not rec.movable or of_map.number > rec.checkpoints):  # it is repeated until it is answered
+        _record(step, m, of_map.number, of_map.items)
+    return _answer(step, m, of_map.items)
 
 
-def _record(step: Step, m: ms.Checkpointed, report: ItemReport) -> None:
+def _record(step: Step, m: ms.CallsReported, number: int, report: ItemReport) -> None:
     allowed = _allowed(step.state, m.node, report.starts)
-    about = {"node": m.node, "version": step.state.version, "fence": m.fence, "number": m.number}
+    about = {"node": m.node, "version": step.state.version, "fence": m.fence, "number": number}
     step.emit(ev.ItemsReported, **about, report=report, allowed=allowed)
     if report.stops:
         _stop(step, m.node, step.state.nodes[m.node])
 
 
-def _answer(step: Step, m: ms.Checkpointed, report: ItemReport) -> int:
+def _answer(step: Step, m: ms.CallsReported, report: ItemReport) -> int:
     """Return how many items may start. A report that asks for none gets 1 if the map may go on."""
     rec = step.current(m)
     if rec is None:

@@ -104,7 +104,7 @@ def checkpointed(step: Step, m: ms.Checkpointed) -> None:
     rec = step.current(m)
     if rec is None:
         again = is_made_again(step, m)
-        return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=again))
+        return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, again))
     if rec.unmet:  # the state may depend on a result that will never be reported; the attempt asks again soon
         return None
     if not rec.movable or (m.saved is not None and m.number > rec.checkpoints):
@@ -113,10 +113,10 @@ def checkpointed(step: Step, m: ms.Checkpointed) -> None:
     moving = None if m.saved is None else step.state.moves.get(m.node)  # work is handed over, not thrown away
     if moving is not None:
         move_now(step, m.node, moving.to, f"at its safe point {m.number}")
-    return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=moving is None))
+    return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, moving is None))
 
 
-def is_made_again(step: Step, m: ms.Checkpointed) -> bool:
+def is_made_again(step: Step, m: ms.Checkpointed | ms.CallsReported) -> bool:
     """Whether the pool makes a result again that it has lost: nothing new comes of it, but something needs it there."""
     rec = step.record(m.node)
     has_result = rec is not None and (rec.state is NodeState.SUCCEEDED or m.node in step.state.held)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from fractions import Fraction
 
 from ...runs.model_calls import FREE, MILLION, CallIntent, CallReceipt, CallReservation, CallSource, CallTotals
@@ -12,8 +11,7 @@ from .ledger import CallLedger
 
 def learn_rates(ledger: CallLedger, receipt: CallReceipt) -> CallLedger:
     """Note what a name stands for. A router answers with several models, so the highest rates count."""
-    if receipt.rates is None:
-        return ledger
+    assert receipt.rates is not None
     known = ledger.rates.get(_name_of(receipt), receipt.rates)
     highest = max(known[0], receipt.rates[0]), max(known[1], receipt.rates[1])
     return ledger._replace(rates=ledger.rates.updated({_name_of(receipt): highest}))
@@ -34,13 +32,6 @@ def unreserved_beside(ledger: CallLedger, call: CallReservation, now: float) -> 
         return FREE
     unpriced = (each for each in ledger.open.values() if each.amount is None and now < each.due)
     return call.amount * sum(_name_of(each) == _name_of(call) for each in unpriced)
-
-
-def with_reserved_price(receipt: CallReceipt, reservation: CallReservation) -> CallReceipt:
-    """A lost answer names no model, so only the ledger may know its price."""
-    if receipt.price is not None or not reservation.amount:
-        return receipt
-    return replace(receipt, price=reservation.amount, is_estimate=True)
 
 
 def rest_for(state: RunState, intent: CallIntent, source: CallSource, limit: Fraction) -> Fraction | None:

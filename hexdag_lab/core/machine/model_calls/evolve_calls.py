@@ -12,7 +12,8 @@ from ...runs.agent_calls import CallOutcome
 from ...runs.model_calls import FREE, NO_CALLS, CallReceipt, CallReservation, CallSource
 from .. import events as ev
 from ..state import RunState
-from ..steps.evolve_steps import note_model_call
+from ..steps.passes import ScopePass
+from ..steps.unmarked_tools import note_unmarked
 from ..trials.evolve_record import note_call_in_trial
 from .amounts import learn_rates
 from .cost_guard import COST_GUARD, guard_new_passes
@@ -77,7 +78,7 @@ def _forget(state: RunState, id_: str) -> RunState:
 
 def _book(state: RunState, entry: CallEntry) -> RunState:
     state = _count(_forget(state, entry.receipt.id), entry, 1)
-    ledger = learn_rates(state.ledger, entry.receipt)
+    ledger = state.ledger if entry.receipt.rates is None else learn_rates(state.ledger, entry.receipt)
     return state._replace(ledger=ledger._replace(entries=ledger.entries.set(entry.receipt.id, entry)))
 
 
@@ -116,8 +117,32 @@ def _record_answer(state: RunState, reservation: CallReservation, e: ev.ModelCal
     if reservation.key and e.call.is_replayable:
         answer = RecordedAnswer(e.call.id, reservation.code, reservation.failures, origin)
         state = state._replace(ledger=state.ledger._replace(answers=answers.set(reservation.key, answer)))
-    state = note_call_in_trial(state, reservation)
-    return note_model_call(state, reservation, e.call, origin, e.at)
+    if reservation.source.fence < 0:
+        return note_call_in_trial(state, reservation)
+    return _note_step(state, reservation, e.call, origin, e.at)
+
+
+def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, origin: str, at: float) -> RunState:
+    """Return the state with a model call that has ended among the steps of its pass."""
+    source = call.source
+    rec = state.nodes.get(source.node)
+    if call.place is None or rec is None or (rec.fence, rec.worker) != (source.fence, source.worker):
+        return state
+    current = ScopePass.at(state, source.node, call.place, at)
+    if current.is_outdated:
+        return state
+    progress = current.scope.progress
+    progress = progress._replace(steps=(*progress.steps, receipt.id))
+    if not receipt.error:
+        progress = progress._replace(
+            seen=progress.seen.set(call.step, origin),
+            recent=(*progress.recent, (call.step, origin)),
+            asked_by=origin if len(receipt.tools) > 1 else "",
+            asked_tools=receipt.tools,
+        )
+    state = current.stored(current.scope._replace(progress=progress))
+    asked = current.scope.progress.asked_tools
+    return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state
 
 
 def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> RunState:
@@ -214,9 +239,8 @@ def _node_started(before: RunState, state: RunState, e: ev.NodeStarted) -> RunSt
         return state
     spec = state.dag.entries[e.node].spec
     account = state.ledger.account(e.node)
-    if (spec.effects and not e.replays) or account.was_refused:
-        sample = account.sample + (not account.was_refused)
-        state = _with_account(state, e.node, account._replace(sample=sample, was_refused=False))
+    if account.was_refused:
+        state = _with_account(state, e.node, account._replace(was_refused=False))
     return state if spec.each is not None else _begin_pass(state, e.node)
 
 

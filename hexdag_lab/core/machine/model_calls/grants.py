@@ -38,7 +38,7 @@ from ..step import Step
 from ..steps.passes import ScopePass, code_of, short_digest
 from ..steps.replay_rules import RULES, RestartCounts, restart_between
 from ..trials.rewind import RewoundPass
-from .amounts import amount_of, rest_for, unreserved_beside, with_reserved_price
+from .amounts import amount_of, rest_for, unreserved_beside
 from .cost_guard import question_for, why_held
 from .evolve_calls import reservation_of, reserve
 from .ledger import RecordedAnswer
@@ -46,6 +46,8 @@ from .ledger import RecordedAnswer
 MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
 AGENT_GRACE = 30.0  #: seconds for an agent's report to arrive
 LOST = "its answer was lost"
+#: a busy map has many of these, and none of them ends an attempt or a wait
+ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded)
 
 
 class CallLimit(NamedTuple):
@@ -91,6 +93,8 @@ def decide_report(step: Step, m: ms.CallsReported) -> list[CallGrant]:
 def _held_back(step: Step, m: ms.CallsReported, source: CallSource) -> dict[str, CallGrant]:
     """Return the refusals of the calls that need a person's yes, and ask for that."""
     state = step.state
+    if not (state.ledger.holds or state.ledger.guarded):
+        return {}
     if step.current(m) is None or (hold := state.ledger.holds.get(m.node) or question_for(state, m.node)) is None:
         return {}
     new = (intent for intent in m.report.intents if not intent.agent and intent.id not in state.ledger.open)
@@ -116,8 +120,10 @@ def set_models(step: Step, m: ms.SetModels) -> None:
     step.reply(True)
 
 
-def answer(step: Step, m: ms.CallsReported, grants: list[CallGrant], of_steps: Sequence[StepGrant] = ()) -> None:
-    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=1, reply=Grants(tuple(grants), tuple(of_steps))))
+def answer(
+    step: Step, m: ms.CallsReported, grants: list[CallGrant], of_steps: Sequence[StepGrant] = (), items: int = 1
+) -> None:
+    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, Grants(tuple(grants), tuple(of_steps), items)))
 
 
 def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:
@@ -133,9 +139,16 @@ def record_ends(step: Step, report: CallReport) -> None:
     """Journal the calls that have ended. A report is repeated until it is answered, so known ones are skipped."""
     for receipt in report.receipts:
         if (reservation := reservation_of(step.state, receipt.id)) is not None:
-            _record(step, reservation, with_reserved_price(receipt, reservation))
+            _record(step, reservation, _with_reserved_price(receipt, reservation))
     if released := tuple(id_ for id_ in report.unsent if reservation_of(step.state, id_) is not None):
         step.emit(ev.CallsReserved, released=released)
+
+
+def _with_reserved_price(receipt: CallReceipt, reservation: CallReservation) -> CallReceipt:
+    """A lost answer names no model, so only the ledger may know its price."""
+    if receipt.price is not None or not reservation.amount:
+        return receipt
+    return replace(receipt, price=reservation.amount, is_estimate=True)
 
 
 def _record(step: Step, reservation: CallReservation, receipt: CallReceipt, *, is_lost: bool = False) -> None:
@@ -233,14 +246,14 @@ def _grant_for(state: RunState, reservation: CallReservation) -> CallGrant:
 def _reservation_for(state: RunState, intent: CallIntent, source: CallSource, now: float) -> CallReservation:
     source = replace(source, item=intent.item, agent=intent.agent)
     seconds = intent.seconds + AGENT_GRACE if intent.agent else MAX_CALL_SECONDS
-    amount = amount_of(state.ledger, intent)
+    amount = amount_of(state.ledger, intent) if state.ledger.rates else intent.amount
     reservation = CallReservation(
         intent.id, source, intent.model, intent.host, amount, now + seconds, place=intent.place, step=intent.step
     )
     if not intent.digest:
         return replace(reservation, tokens=intent.tokens)
     reservation = _with_key(state, reservation, intent)
-    if (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
+    if source.fence < 0 and (rewound := RewoundPass.of(state, source.node, source.fence, intent.id)) is not None:
         return rewound.reservation_for(reservation)
     recorded = state.ledger.answers.get(reservation.key)
     if recorded is None or intent.is_fresh or not state.ledger.models.replay:
@@ -266,14 +279,14 @@ def _with_key(state: RunState, reservation: CallReservation, intent: CallIntent)
         # Each key is answered once, so that changed code cannot ask until it likes the answer that others will get.
         fit = source.fit.removesuffix(AGAIN)
         return replace(reservation, key=short_digest(source.node, fit, intent.item_failures, intent.digest))
-    account = state.ledger.account(source.node)
+    steps = state.steps.of_node(source.node)
     code = ""
     if source.node in state.dag:
         code = code_of(state, source.node)
-    key = short_digest(source.node, account.sample, intent.digest)
-    if intent.place is not None and (own := state.steps.of_node(source.node).item_reruns.get(intent.place.root)):
-        key = short_digest(key, own.reruns)
-    return replace(reservation, key=key, code=code, failures=(account.failures, intent.item_failures))
+    key = short_digest(source.node, steps.stamp.sample, intent.digest)
+    if steps.item_reruns and intent.place is not None and (own := steps.item_reruns.get(intent.place.root)):
+        key = short_digest(key, own.sample)
+    return replace(reservation, key=key, code=code, failures=(steps.stamp.failures[0], intent.item_failures))
 
 
 def _new_routes(state: RunState, used: tuple[ModelRoute, ...]) -> tuple[ModelRoute, ...]:
@@ -287,6 +300,13 @@ def _new_routes(state: RunState, used: tuple[ModelRoute, ...]) -> tuple[ModelRou
 
 
 # -- lost answers
+
+
+def may_lose_calls(step: Step, m: ms.Message) -> bool:
+    """Whether an attempt may have ended."""
+    if isinstance(m, ms.Attach | ms.WorkerSeen):
+        return True
+    return not all(isinstance(event, ROUTINE) for event in step.events)
 
 
 def charge_lost(step: Step, m: ms.Message) -> None:

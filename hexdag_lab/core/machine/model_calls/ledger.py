@@ -58,8 +58,6 @@ class CallAccount(NamedTuple):
     Attributes:
         reserved: The money that is set aside for calls under way.
         declared: What the node was charged for its `cost=`.
-        sample: Answers are replayed only within one sample.
-        failures: How often the node has failed, or has been retried.
         was_refused: Whether its last attempt has ended for lack of money.
         outside_pass: The part of `totals` that is from earlier passes and from trials.
     """
@@ -67,8 +65,6 @@ class CallAccount(NamedTuple):
     totals: CallTotals = NO_CALLS
     reserved: Fraction = FREE
     declared: Fraction = FREE
-    sample: int = 0
-    failures: int = 0
     was_refused: bool = False
     outside_pass: CallTotals = NO_CALLS
 

@@ -21,30 +21,36 @@ from .replay_rules import RestartCounts
 CountName = Literal["edits", "retries", "reruns", "action_reruns", "cleanups"]
 
 
+def _has_record(state: RunState, node: str) -> bool:
+    """The calls of release 0.6 are only in the ledger. Their keys have its counts, so these must begin as they did."""
+    steps = state.steps.of_node(node)
+    return bool(steps.scopes or steps.item_reruns or (state.ledger.totals.calls and node in state.ledger.accounts))
+
+
 def _count(state: RunState, nodes: Iterable[str], count: CountName) -> RunState:
     steps = state.steps
     for node in nodes:
-        if node in steps.nodes:
-            stamp = steps.nodes[node].stamp
+        if _has_record(state, node):
+            stamp = steps.of_node(node).stamp
             steps = steps.with_node(node, stamp=replace(stamp, **{count: getattr(stamp, count) + 1}))
     return state._replace(steps=steps)
 
 
 def _count_failure(state: RunState, node: str) -> RunState:
-    if node in state.steps.nodes:
-        stamp = state.steps.nodes[node].stamp
-        stamp = replace(stamp, failures=(stamp.failures[0] + 1, 0))
-        state = state._replace(steps=state.steps.with_node(node, stamp=stamp))
-    return _count_in_ledger(state, node, failures=1)
-
-
-def _count_in_ledger(state: RunState, node: str, *, failures: int = 0, samples: int = 0) -> RunState:
-    """The answers that earlier releases have recorded are found by the ledger's own counts."""
-    account = state.ledger.accounts.get(node)
-    if account is None:
+    if node not in state.steps.nodes and node not in state.ledger.accounts:
         return state
-    account = account._replace(failures=account.failures + failures, sample=account.sample + samples)
-    return state._replace(ledger=state.ledger._replace(accounts=state.ledger.accounts.set(node, account)))
+    stamp = state.steps.of_node(node).stamp
+    stamp = replace(stamp, failures=(stamp.failures[0] + 1, 0))
+    return state._replace(steps=state.steps.with_node(node, stamp=stamp))
+
+
+def _node_started(before: RunState, state: RunState, e: ev.NodeStarted) -> RunState:
+    """Under release 0.6, each start of a node with effects was a rerun, unless it had waited for money."""
+    if e.replays or not state.ledger.totals.calls or not state.dag.entries[e.node].spec.effects:
+        return state
+    account = state.ledger.account(e.node)
+    state = state._replace(ledger=state.ledger._replace(accounts=state.ledger.accounts.set(e.node, account)))
+    return state if before.ledger.account(e.node).was_refused else _count(state, [e.node], "reruns")
 
 
 def _node_retrying(before: RunState, state: RunState, e: ev.NodeRetrying) -> RunState:
@@ -76,9 +82,6 @@ def _version_committed(before: RunState, state: RunState, e: ev.VersionCommitted
         if before.nodes[name].items.rescued:
             state = _count_failure(state, name)
     fresh = sorted(state.dag.below(*reruns, *in_part).union(reruns))
-    if state.ledger.totals.calls:
-        for name in fresh:
-            state = _count_in_ledger(state, name, samples=1)
     state = _count(state, fresh, "reruns")
     state = _count(state, retries, "retries")
     unchanged = retries | {name for name in in_part if not before.nodes[name].why_stale}
@@ -119,6 +122,7 @@ def _node_checkpointed(before: RunState, state: RunState, e: ev.NodeCheckpointed
 
 
 RESTARTS: dict[type, Callable[[RunState, RunState, Any], RunState]] = {
+    ev.NodeStarted: _node_started,
     ev.NodeRetrying: _node_retrying,
     ev.NodeFailed: _node_failed,
     ev.NodeSucceeded: _node_succeeded,

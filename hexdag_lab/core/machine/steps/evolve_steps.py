@@ -6,14 +6,13 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any
 
-from ...runs.model_calls import CallReceipt, CallReservation
 from ...runs.run import SETTLED, NodeState
 from .. import events as ev
 from ..execution.readiness import recounted, with_downs
 from ..state import RunState
 from .passes import ScopePass
 from .record import MAX_EARLIER_ACTIONS, PassProgress, ScopeRecord, StepEntry, StepRecord
-from .unmarked_tools import after_announcement, note_marked, note_unmarked
+from .unmarked_tools import after_announcement, note_marked
 
 
 def _step_reached(state: RunState, e: ev.StepReached) -> RunState:
@@ -159,29 +158,6 @@ def _drop(state: RunState, ids: Iterable[str]) -> RunState:
 def _actions_released(state: RunState, e: ev.ActionsReleased) -> RunState:
     released = state.steps.of_node(e.node).released.union(e.released)
     return state._replace(steps=state.steps.with_node(e.node, released=released))
-
-
-def note_model_call(state: RunState, call: CallReservation, receipt: CallReceipt, origin: str, at: float) -> RunState:
-    """Return the state with a model call that has ended among the steps of its pass."""
-    source = call.source
-    rec = state.nodes.get(source.node)
-    if call.place is None or rec is None or (rec.fence, rec.worker) != (source.fence, source.worker):
-        return state
-    current = ScopePass.at(state, source.node, call.place, at)
-    if current.is_outdated:
-        return state
-    progress = current.scope.progress
-    progress = progress._replace(steps=(*progress.steps, receipt.id))
-    if not receipt.error:
-        progress = progress._replace(
-            seen=progress.seen.set(call.step, origin),
-            recent=(*progress.recent, (call.step, origin)),
-            asked_by=origin if len(receipt.tools) > 1 else "",
-            asked_tools=receipt.tools,
-        )
-    state = current.stored(current.scope._replace(progress=progress))
-    asked = current.scope.progress.asked_tools
-    return state._replace(steps=note_unmarked(state.steps, source.node, asked, state.seq + 1)) if asked else state
 
 
 # -- waiting in place

@@ -30,7 +30,7 @@ def pass_id_of(state: RunState, node: str, place: StepPlace) -> PassId:
 def stamp_of(state: RunState, node: str, place: StepPlace) -> RestartCounts:
     steps = state.steps.of_node(node)
     stamp = replace(steps.stamp, code=code_of(state, node), failures=(steps.stamp.failures[0], place.failures))
-    if (own := steps.item_reruns.get(place.root)) is None:
+    if not steps.item_reruns or (own := steps.item_reruns.get(place.root)) is None:
         return stamp
     return replace(stamp, reruns=stamp.reruns + own.reruns, action_reruns=stamp.action_reruns + own.action_reruns)
 

@@ -28,6 +28,12 @@ class RestartCounts:
     action_reruns: int = 0
     cleanups: int = 0
 
+    @property
+    def sample(self) -> int:
+        """How many restarts have kept no result. It is a part of the key under which a model's answer is found."""
+        counts = {Restart.RETRY: self.retries, Restart.EDIT: self.edits, Restart.RERUN: self.reruns}
+        return sum(count for restart, count in counts.items() if RULES[restart].results == "none")
+
 
 class Restart(Enum):
     """Why a scope starts again."""

@@ -1,10 +1,11 @@
-"""Answers an attempt's report of its steps. Outcomes always count; only the current attempt may start anything."""
+"""Answers an attempt's report. Outcomes always count; only the current attempt may start anything."""
 
 from __future__ import annotations
 
 from ...runs.run import NodeState
 from ...runs.steps import NO_STEPS, StepGrant, StepIntent, StepReport
 from .. import messages as ms
+from ..execution import maps
 from ..model_calls import grants
 from ..step import Step
 from . import waits
@@ -19,7 +20,8 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     _record_ends(step, m)
     of_models = grants.decide_report(step, m)
     of_steps = [_decide(step, m, intent) for intent in report.intents]
-    grants.answer(step, m, of_models, of_steps)
+    items = 1 if m.report.of_map is None else maps.decide_items(step, m, m.report.of_map)
+    grants.answer(step, m, of_models, of_steps, items)
     if (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m):
         _end_passes(step, m.node, report)
         waits.wake_decided(step, report.waiting)
@@ -33,6 +35,8 @@ def _record_ends(step: Step, m: ms.CallsReported) -> None:
         entry = step.state.steps.entries.get(end.id)
         if entry is not None and entry.state in ("running", "unknown") and entry.outcome != end.outcome:
             waits.end_step(step, entry, end.outcome)
+    if not report.dropped:
+        return
     entries = filter(None, map(step.state.steps.entries.get, report.dropped))
     unused = [entry for entry in entries if entry.state in ("waiting", "running", "unknown")]
     if unused and not _is_running(step, m):  # its requests stay open for the next attempt

@@ -14,14 +14,13 @@ from .. import events as ev
 from .. import messages as ms
 from ..execution.attempt_failures import of_current_attempt
 from ..execution.run_control import move_now
+from ..model_calls.grants import ROUTINE
 from ..state import RunState
 from ..step import Step
 from .announced import drop, is_decided
 from .evolve_steps import has_ended
 from .record import StepEntry
 
-#: a busy map has many of these, and none of them ends an attempt or a wait
-ROUTINE = (ev.CallsReserved, ev.ModelCalled, ev.ItemsReported, ev.StepReached, ev.StepEnded)
 _DECISIONS = (ev.ProposalApplied, ev.ProposalRejected, ev.ProposalExpired, ev.ProposalWithdrawn)
 
 
@@ -72,7 +71,7 @@ def _wake(step: Step, node: str, wake: Wake) -> None:
         step.emit(ev.NodeUnparked, node=node, version=step.state.version)
     rec = step.record(node)
     if rec is not None and rec.is_under_way:
-        step.act(ef.Answer(rec.worker, node, rec.fence, number=0, go_on=1, reply=wake))
+        step.act(ef.Answer(rec.worker, node, rec.fence, number=0, content=wake))
 
 
 def note_idle(step: Step, node: str, *, is_idle: bool) -> None:

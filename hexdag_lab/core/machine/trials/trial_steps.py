@@ -26,7 +26,21 @@ def on_report(step: Step, m: ms.CallsReported) -> None:
     if (id_ := _running_trial(step, m)) is not None:
         _record_ends(step, id_, m)
     of_steps = [_decide(step, m, intent) for intent in m.report.steps.intents]
-    grants.answer(step, m, _decide_calls(step, m), of_steps)
+    grants.answer(step, m, _decide_calls(step, m), of_steps, _decide_items(step, m))
+
+
+def _decide_items(step: Step, m: ms.CallsReported) -> int:
+    if m.report.of_map is None:
+        return 1
+    if (id_ := _running_trial(step, m)) is None:
+        return 0
+    number, items = m.report.of_map.number, m.report.of_map.items
+    record = step.state.trial_records[id_]
+    if record.reports.get(m.node) != number or items.total is not None:
+        step.emit(ev.TrialProgressed, trial=id_, node=m.node, version=record.version, items=items, number=number)
+    if items.stops:
+        fail(step, id_, m.node, "OverBudget", "the run's budget has no room for its calls; run.raise_budget(…) first")
+    return items.full_answer
 
 
 def _running_trial(step: Step, m: ms.CallsReported) -> str | None:

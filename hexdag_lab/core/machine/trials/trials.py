@@ -239,15 +239,6 @@ def fail(step: Step, id_: str, name: str, kind: str, why: str) -> None:
     _go_on(step, id_)
 
 
-def _note_items(step: Step, id_: str, m: ms.Checkpointed) -> None:
-    record = step.state.trial_records[id_]
-    if m.items is None or (record.reports.get(m.node) == m.number and m.items.total is None):
-        return
-    step.emit(ev.TrialProgressed, trial=id_, node=m.node, version=record.version, items=m.items, number=m.number)
-    if m.items.stops:
-        fail(step, id_, m.node, "OverBudget", "the run's budget has no room for its calls; run.raise_budget(…) first")
-
-
 def _note(step: Step, id_: str, name: str, tried: Tried) -> None:
     step.emit(ev.NodeTried, proposal=id_, node=name, version=step.state.version, tried=tried)
 
@@ -261,10 +252,7 @@ def report(step: Step, m: Any) -> None:
         if tried.fence == m.fence and tried.state is NodeState.RUNNING
     ]
     if isinstance(m, ms.Checkpointed):
-        if found:
-            _note_items(step, found[0][0], m)
-        go_on = 1 if m.items is None else m.items.full_answer
-        return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, go_on=go_on if found else 0))
+        return step.act(ef.Answer(m.worker, m.node, m.fence, m.number, bool(found)))
     if not found or step.state.resting:
         return None
     id_, name, tried = found[0]

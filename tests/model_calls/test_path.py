@@ -1,0 +1,47 @@
+"""The way of a plain call stays short."""
+
+import sys
+import threading
+from pathlib import Path
+
+import httpx
+
+import hexdag_lab as hx
+from tests.model_calls.billing import MODELS, ask
+
+PACKAGE = Path(hx.__file__).parent
+FILES_OF_0_6 = 27
+
+
+@hx.node
+def maybe_ask(url: str, asks: bool):
+    httpx.Client(verify=False).close()  # the lab notes the files that any client reads
+    return ask(url, "plan") if asks else "0"
+
+
+def functions_of_a_run(**inputs):
+    seen = set()
+
+    def note(frame, event, _):
+        seen.add(frame.f_code)
+
+    threading.setprofile(note)
+    sys.setprofile(note)
+    try:
+        with hx.Lab(pool="inline", store="memory://", models=MODELS) as lab:
+            lab.start(hx.Dag.of(maybe_ask), inputs=inputs).wait(60)
+    finally:
+        sys.setprofile(None)
+        threading.setprofile(None)
+    return seen
+
+
+def test_a_call_adds_functions_of_few_files_to_a_plain_node(model):
+    # Several runs, to leave out what is done once in a process, or by a timer.
+    with_call = set.intersection(*(functions_of_a_run(url=model.url, asks=True) for _ in range(3)))
+    without = set.union(*(functions_of_a_run(url=model.url, asks=False) for _ in range(2)))
+    paths = {Path(code.co_filename) for code in with_call - without}
+    files = {path.relative_to(PACKAGE).as_posix() for path in paths if path.is_relative_to(PACKAGE)}
+    files = sorted(file for file in files if not file.startswith(("core/base", "core/dag", "testing")))
+    assert "model_calls/attempt_calls.py" in files
+    assert len(files) < FILES_OF_0_6, "\n".join(files)
