@@ -45,7 +45,7 @@ from .recorder import CallEnd, MadeResponse, RetriesStopped, detached, done_futu
 from .request import ModelRequest, schema_order
 from .response import ResponseReader
 from .routes import options_of, route_of
-from .texts import CallTexts, encode_batch, texts_at
+from .texts import CallTexts, TextReader, TextWriter
 from .tickets import Activity, Decision, Ticket
 from .waits import AttemptWaits, StepNews
 
@@ -234,7 +234,8 @@ class AttemptCalls:
         self._waiting: list[AttemptTicket] = []
         self._known_routes: set[tuple[str, ...]] = set()
         self._complaints: set[str] = set()
-        self._last_batch: tuple[Kept | None, Any] = None, None
+        self._writer = TextWriter(link.store)
+        self._reader = TextReader(lambda batch: json.loads(link.fetch(batch)))
         self._lock = threading.RLock()  # the garbage collector may end a stream while it is held
         self._is_reporting = False
         self._has_steps = False  # until it has a tool, a question or a wait, `waits` has nothing to do
@@ -434,7 +435,7 @@ class AttemptCalls:
         assert ticket.intent is not None
         assert recorded.text is not None
         try:
-            texts = self._read(recorded.text)
+            texts = self._reader.read(recorded.text)
         except (HexdagError, OSError, ValueError) as error:
             self._complain(f"a recorded answer cannot be read, so its call is sent again: {error}")
             ticket.intent = replace(ticket.intent, is_fresh=True)
@@ -451,11 +452,6 @@ class AttemptCalls:
         receipt = replace(recorded, id=ticket.id, replayed=True, seconds=0.0, is_private=self.is_private)
         response = MadeResponse.of(texts.status, texts.content_type, texts.response.encode())
         self._news.put(_Replayed(ticket, receipt, response))
-
-    def _read(self, text: CallText) -> CallTexts:
-        if self._last_batch[0] != text.batch:
-            self._last_batch = text.batch, json.loads(self.link.fetch(text.batch))
-        return texts_at(self._last_batch[1], text.position)
 
     def _receipts_for(self, ended: list[_Ended]) -> list[CallReceipt]:
         receipts = list[CallReceipt]()
@@ -493,7 +489,7 @@ class AttemptCalls:
         if not texts or not self.settings.models.text:
             return None
         try:
-            return self.link.store(encode_batch(texts))
+            return self._writer.write(texts)
         except (HexdagError, OSError) as error:
             self._complain(f"the text of a call could not be stored, so only its figures are kept: {error}")
             return None
@@ -505,6 +501,7 @@ class AttemptCalls:
             self._complain(f"calls of a model could not be recorded: {why}")
         is_blocked = self.settings.has_budget and isinstance(error, HexdagError)
         self._waiting.clear()
+        self._writer.stop_sharing()
         self.waits.fail(why, news)
         for each in news:
             if isinstance(each, AttemptTicket) and not each.decision.done():

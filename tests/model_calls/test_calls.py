@@ -165,6 +165,24 @@ def test_the_text_is_in_a_blob_that_gc_keeps_and_an_export_has(model, tmp_path):
         assert lab.open_run(run.id).calls[0].messages[0]["content"] == "Plan x"
 
 
+def test_a_conversation_is_stored_once_and_stays_whole_through_gc_and_an_export(model, tmp_path):
+    lines = [f"This is turn {turn}, and {str(turn) * 300}." for turn in range(8)]
+
+    @hx.node
+    def converse(url: str):
+        return [ask(url, "\n".join(lines[: turn + 1])) for turn in range(len(lines))]
+
+    store, other = (f"sqlite:///{tmp_path}/{name}/lab.db" for name in ("one", "other"))
+    with hx.Lab(pool="inline", store=store, models=MODELS) as lab:
+        run = finish(lab, model, converse)
+    assert everything_in(tmp_path / "one").count(f"n{lines[2]}".encode()) == 1
+    assert main(["gc", "--store", store, "--older-than", "0"]) == 0
+    assert main(["export", run.id, str(tmp_path / "run.zip"), "--store", store]) == 0
+    assert main(["import", str(tmp_path / "run.zip"), "--store", other]) == 0
+    with hx.Lab(pool="inline", store=other) as lab:
+        assert lab.open_run(run.id).calls[-1].messages[0]["content"] == "\n".join(lines)
+
+
 def test_without_text_only_figures_are_kept(model, tmp_path):
     models = hx.Models(prices=MODELS.prices, text=False)
     with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/lab.db", models=models) as lab:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import cached_property, lru_cache
+from functools import cached_property
 from importlib import import_module
 from typing import Any, NamedTuple, overload
 
@@ -13,20 +13,20 @@ from ...core.base.safe_text import safe_line
 from ...core.base.screens import bundle
 from ...core.base.wording import dots_more, shortened
 from ...core.machine.model_calls.ledger import CallEntry
-from ...core.runs.model_calls import NO_CALLS, CallSource, CallTotals, advise_price, dollars
+from ...core.runs.model_calls import NO_CALLS, CallSource, CallText, CallTotals, advise_price, dollars
 from ...model_calls.formats.format import ChatMessage, ModelAnswer
-from ...model_calls.texts import CallTexts, texts_at
+from ...model_calls.texts import CallTexts, TextReader
 from .item_list import ReadBatch
 
 MAX_PRINTED = 10  #: calls in a repr
 MAX_LINE = 120  #: characters of a call in a repr
 MAX_SERVER_MESSAGE = 2000  #: characters
-MAX_BATCHES = 8  #: of texts that a list keeps in memory
 FIGURES = (
     "node", "item", "agent", "experiment", "version", "model", "input_tokens", "output_tokens", "cost", "is_estimate",
     "seconds", "replayed", "is_cut",
 )  # fmt: skip
 
+ReadTexts = Callable[[CallText], CallTexts]
 WhyHidden = Callable[[CallEntry], str]
 """Returns why the reader may not see the text of a call; empty if they may."""
 
@@ -57,7 +57,7 @@ class ModelCall:
         is_cut: Whether the answer has hit its token limit.
     """
 
-    def __init__(self, entry: CallEntry, read: ReadBatch, why_hidden: WhyHidden) -> None:
+    def __init__(self, entry: CallEntry, read: ReadTexts, why_hidden: WhyHidden) -> None:
         source, receipt = entry.source, entry.receipt
         self.id, self.at, self.version = receipt.id, entry.at, entry.version
         self.node = source.node or None
@@ -79,7 +79,7 @@ class ModelCall:
         if why or stored is None:
             return _ShownText([], ModelAnswer(), why)
         try:
-            texts = texts_at(self._read(stored.batch), stored.position)
+            texts = self._read(stored)
         except (HexdagError, OSError) as error:
             return _ShownText([], ModelAnswer(), f"its text cannot be read: {error}")
         return _ShownText(texts.messages(), texts.answer(), stored=texts)
@@ -207,8 +207,8 @@ class CallList(Sequence[ModelCall]):
         return sorted(self._find(), key=lambda entry: entry.seq)
 
     @cached_property
-    def _read(self) -> ReadBatch:
-        return lru_cache(MAX_BATCHES)(self._read_batch)
+    def _read(self) -> ReadTexts:
+        return TextReader(self._read_batch).read
 
     def __len__(self) -> int:
         return len(self._entries)
