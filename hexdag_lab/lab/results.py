@@ -19,6 +19,7 @@ from ..core.base.wording import counted, first_few
 from ..core.machine import messages as ms
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.execution.pruning import is_pruned
+from ..core.machine.explain.outdated import why_outdated
 from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from ..core.runs.value import Kept
@@ -193,7 +194,9 @@ def _loaded_class(name: str) -> tuple[type[Exception], ...]:
 def warn_of_outdated(view: RunView, names: Iterable[str]) -> None:
     """Warn once, with the causes and the fix, if any of these nodes has an outdated result."""
     asked = list(names)
-    outdated = view.outdated if len(asked) > 1 else [name for name in asked if view.node(name).outdated]
+    outdated = (
+        view.outdated if len(asked) > 1 else [name for name in asked if why_outdated(view.state, name, view.behind)]
+    )
     old = sorted(name for name in asked if name in outdated and view.state.nodes[name].state is NodeState.SUCCEEDED)
     if not old:
         return

@@ -4,8 +4,6 @@ import sys
 import threading
 from pathlib import Path
 
-import httpx
-
 import hexdag_lab as hx
 from tests.model_calls.billing import MODELS, ask
 
@@ -15,7 +13,6 @@ FILES_OF_0_6 = 27
 
 @hx.node
 def maybe_ask(url: str, asks: bool):
-    httpx.Client(verify=False).close()  # the lab notes the files that any client reads
     return ask(url, "plan") if asks else "0"
 
 

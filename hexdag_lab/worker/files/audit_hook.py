@@ -36,7 +36,8 @@ _LOADERS = (
     "linecache", "pkgutil", "pkg_resources",
 )  # fmt: skip
 _WORKERS = ("hexdag_lab", "distributed")  #: packages whose background threads read nothing for a node
-_SHARED_THREADS = ("hexdag-node", "hexdag-loop")  #: an async attempt may start them, but they work for others
+#: an attempt may start them, but they work for others, or for the lab
+_SHARED_THREADS = ("hexdag-node", "hexdag-loop", "hexdag-calls")
 LARGEST = 2**20  #: bytes; a larger pickle holds data, and reading it would slow the node down
 
 

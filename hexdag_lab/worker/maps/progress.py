@@ -93,7 +93,8 @@ class ItemProgress:
                 return True
             if not self._asking:
                 self._loop.call_soon(self._wake_reporter)  # after the others that ask in this turn
-            answer = self._asking[position] = self._loop.create_future()
+            answer: asyncio.Future[bool] = self._loop.create_future()
+            self._asking[position] = answer
             self._has_news = True
         return await answer
 
