@@ -57,6 +57,8 @@ from ..core.studies.terms import DEFAULT_COST
 from ..core.votes.agent import Seat
 from ..pickling.pickler import made_of
 from ..runtime.publish.call_list import CallList
+from ..runtime.publish.conversations.conversation import Conversation
+from ..runtime.publish.conversations.reader import ConversationReader
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.item_list import ItemList
 from ..runtime.publish.item_values import state_in
@@ -248,6 +250,22 @@ class Run:
             ...     print(step.kind, step.name, step.arguments, step.result)
         """
         return self.view.steps(node_name(node), item=item)
+
+    def conversation(self, node: NodeRef, item: Any = None) -> Conversation:
+        """Return the `steps` of a node or an item as one conversation, in which each message stands once.
+
+        Args:
+            node: The node's name or function.
+            item: In a map, the item's position, or its key in a dict.
+
+        Raises:
+            UnknownNode: If no version has such a node.
+            SchemaError: If the node has no such item, or is a map and no item is given.
+
+        Example:
+            >>> print(run.conversation("solve", item=3))
+        """
+        return ConversationReader(node_name(node)).read(self.view, item)
 
     @property
     def actions(self) -> list[RecordedStep]:
@@ -1502,6 +1520,19 @@ def run_following(graph: LiveGraph) -> Run:
 def run_holding(proposal: ProposalHandle) -> Run:
     """Return the run that a proposal was made to."""
     return Run(proposal._connection, proposal._run_id)
+
+
+def run_of_trial(trial: TrialHandle) -> Run:
+    """Return the run in which a trial was started."""
+    return Run(trial._connection, trial._run)
+
+
+def rewind_as(run: Run, node: str, item: str | None, from_step: int, result: Any, *, by: str, via: str) -> TrialHandle:
+    """Rewind the run's own code as `Run.try_out` does, in the name of the person at a screen."""
+    view = run.view
+    plan = plan_for_code(view, Changeset.on(view.dag), [run._known(node)], None if item is None else [item])
+    rewind = rewind_of(view, plan, from_step, result, run._connection.shipping.keep)
+    return start_trial(run._connection, run.id, replace(plan, rewind=rewind), by=by, via=via)
 
 
 def reopener(run: Run) -> Callable[[], Run]:

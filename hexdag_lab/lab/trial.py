@@ -8,11 +8,15 @@ from typing import Any
 
 from ..core.base.errors import RunFailed, SchemaError
 from ..core.base.safe_text import safe_line
+from ..core.base.screens import bundle
 from ..core.dag.node import NodeRef, name_of
 from ..core.machine import messages as ms
 from ..core.machine.state import RunState
 from ..core.machine.trials.record import TrialPlan
 from ..core.runs.run import NodeState, Trial, Tried
+from ..runtime.publish.conversations.conversation import Conversation
+from ..runtime.publish.conversations.reader import ConversationReader
+from ..runtime.publish.conversations.rewinds import rewound_in
 from ..runtime.publish.run_view import RunView, preview
 from ..runtime.publish.step_list import RecordedStep
 from ..runtime.publish.trial_reader import TrialReader
@@ -114,14 +118,47 @@ class TrialHandle(Mapping[str, Any]):
         self._wait()
         return self.reader.steps(_one_of(list(self.nodes), node, "node"), item)
 
+    def conversation(self, node: NodeRef | None = None, item: Any = None) -> Conversation:
+        """Wait, and return the `steps` as one conversation, as `Run.conversation` does.
+
+        Args:
+            node: The node, if the trial has several.
+            item: In a map, the item's position or key. A rewind needs none.
+
+        Raises:
+            SchemaError: If the trial has no such node or item.
+        """
+        self._wait()
+        name = _one_of(list(self.nodes), node, "node")
+        if item is None and self.rewound is not None:
+            item = self.rewound[1]
+        elif item is not None:
+            self.reader.steps(name, item, previews=True)  # it says which items were tried
+        return ConversationReader(name, trial=self.id).read(self._view, item)
+
+    @property
+    def id(self) -> str:
+        """That of its proposal, or one such as "run-1/t2"."""
+        return self._proposal
+
+    @property
+    def rewound(self) -> tuple[str, str | None] | None:
+        """The node that it rewinds, with the key of its item.
+
+        :meta private:"""
+        return rewound_in(self._connection.feed(self._run).state.trial_records[self.id].plan)
+
+    @property
+    def _view(self) -> RunView:
+        read = self._connection.client.reader(self._run)
+        return RunView(self._connection.feed(self._run).state, read, self._connection.owner.id)
+
     @property
     def reader(self) -> TrialReader:
         """Reads its items and steps so far.
 
         :meta private:"""
-        read = self._connection.client.reader(self._run)
-        view = RunView(self._connection.feed(self._run).state, read, self._connection.owner.id)
-        return TrialReader(view, self._proposal, read)
+        return TrialReader(self._view, self._proposal, self._connection.client.reader(self._run))
 
     def _wait(self, timeout: float | None = None) -> None:
         def over(state: RunState) -> bool:
@@ -154,6 +191,9 @@ class TrialHandle(Mapping[str, Any]):
     def __bool__(self) -> bool:
         return True
 
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        return bundle(self, repr(self))
+
     def __repr__(self) -> str:
         states = ", ".join(f"{name} {tried.state.value}" for name, tried in self.nodes.items())
         return f"<Trial of {self._proposal} by {safe_line(self.by)}: {states}>"
@@ -169,11 +209,13 @@ def _one_of(names: list[str], node: NodeRef | None, kind: str) -> str:
     raise SchemaError(f"name a {kind} of this trial: {', '.join(names)}")
 
 
-def start_trial(connection: Connection, run: str, plan: TrialPlan) -> TrialHandle:
-    """Start a trial without a proposal, in the name of the lab's owner."""
+def start_trial(
+    connection: Connection, run: str, plan: TrialPlan, *, by: str = "", via: str = "notebook"
+) -> TrialHandle:
+    """Start a trial without a proposal, by default in the name of the lab's owner."""
     feed = connection.feed(run)
     id_ = f"{run}/t{len(feed.state.trials) + 1}"
     connection.surroundings.update(run)
-    connection.command(run, ms.TryOut(time.time(), id_, connection.owner.id, "notebook", sample=False, plan=plan))
+    connection.command(run, ms.TryOut(time.time(), id_, by or connection.owner.id, via, sample=False, plan=plan))
     feed.wait(lambda state: id_ in state.trials, 30)
     return TrialHandle(connection, run, id_)

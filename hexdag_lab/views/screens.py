@@ -18,7 +18,8 @@ from ..lab.inbox import InboxList
 from ..lab.kernel import in_kernel
 from ..lab.lab import lab_of
 from ..lab.notebook.live_graph import LiveGraph
-from ..lab.run import run_holding
+from ..lab.run import run_holding, run_of_trial
+from ..lab.trial import TrialHandle
 from ..plain_files.cell_search import Search
 from ..plain_files.reporting.report import Report
 from ..runtime.publish.call_list import CallList
@@ -53,7 +54,7 @@ def render(value: object, screen: Screen) -> Any:
         case "output", CallList() as calls:
             return {HTML: calls_html(calls)}
         case "output", _:
-            return pictures_of(value)
+            return _trial_widget(value) if isinstance(value, TrialHandle) else pictures_of(value)
         case "dashboard", Lab() as lab:
             from .notebook.widget import WorkbenchWidget
             from .session.user_session import Identity
@@ -107,6 +108,14 @@ def _run_widget(run: Run) -> dict[str, Any]:
 
     lab = lab_of(run)
     return _bundle_of(RunWidget(run, UserSession(lab, Identity(lab.owner.id, "notebook"))))
+
+
+def _trial_widget(trial: TrialHandle) -> dict[str, Any]:
+    if not in_kernel() or trial.rewound is None:
+        return {}
+    from .notebook.widget import RewindWidget
+
+    return _bundle_of(RewindWidget(run_of_trial(trial), trial.id, *trial.rewound))
 
 
 def _board_widget(study: Study) -> dict[str, Any]:

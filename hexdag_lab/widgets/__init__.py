@@ -6,6 +6,7 @@ Example:
 """
 
 from .board import StudyBoard
+from .conversation import Conversation
 from .deciding import Approvals, RunPanel
 from .files import CellWaves, History
 from .showing import Calls, Items, NodeResult, VersionDiff, Waves
@@ -14,6 +15,7 @@ __all__ = [
     "Approvals",
     "Calls",
     "CellWaves",
+    "Conversation",
     "History",
     "Items",
     "NodeResult",

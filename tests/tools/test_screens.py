@@ -150,15 +150,11 @@ def test_a_row_leads_to_the_conversation_of_its_item_which_is_asking(lab, screen
     _, b = calls_of(lab, 2)
     suspended(run)
     screen = screen_of(run=run.id, node="work")
-    screen.go(conversation=[b.id, None])
-    (text,) = until(lambda: screen.parts.get("conversation"))["texts"].values()
-    assert [message["text"] for message in text["messages"]] == ["about B"]
+    assert screen.conversation(call=b.id).texts("user") == ["about B"]
+    until(lambda: "calls" in screen.parts)
     assert [row["state"] for row in screen.parts["item_table"]["rows"]] == ["asking", "asking"]
     assert screen.parts["calls"]["node"]["total"] == 2
-    stranger = screen_of(None)
-    stranger.go(conversation=[b.id, None])
-    until(lambda: "conversation" in stranger.parts)
-    assert stranger.parts["conversation"] is None
+    assert "not signed in" in screen_of(None).conversation(call=b.id).error
 
 
 def booking(seat):

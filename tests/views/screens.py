@@ -10,6 +10,28 @@ from hexdag_lab.views.session.workbench import PageAddress, Workbench
 from tests.runtime.kit import until
 
 
+class OpenConversation:
+    """What a page has of one conversation."""
+
+    def __init__(self) -> None:
+        self.shown: Any = None
+        self.error = ""
+        self.by_id: dict[str, Any] = {}
+        self.messages: list[dict[str, Any]] = []
+
+    def take(self, message: dict[str, Any]) -> None:
+        self.by_id |= message["turns"]
+        self.shown, self.error = message["shown"], message["error"]
+        self.messages.append(message)
+
+    def turns(self, thread: Any = None) -> list[Any]:
+        thread = thread or self.shown["thread"]
+        return [self.by_id[id_] for id_ in thread["first"] + thread["last"]]
+
+    def texts(self, role: str) -> list[str]:
+        return [turn["text"] for turn in self.turns() if turn["role"] == role]
+
+
 class Screen:
     """A browser's side: it keeps what it is sent."""
 
@@ -17,6 +39,7 @@ class Screen:
         self.parts: dict[str, Any] = {}
         self.graph: list[dict[str, Any]] = []
         self.answers: dict[int, Any] = {}
+        self._conversations: dict[str, OpenConversation] = {}
         identity = Identity(agent, "token") if agent else None
         self.bench = Workbench(lab, identity, self._take, PageAddress(**place), only=only)
         self.bench.receive({"t": "hello"})
@@ -25,6 +48,8 @@ class Screen:
     def _take(self, message: dict[str, Any]) -> None:
         if message["t"] == "show":
             self.parts |= message["parts"]
+        elif message["t"] == "conversation":
+            self._conversations[message["key"]].take(message)
         elif message["t"] == "done":
             self.answers[message["n"]] = message.get("answer", message["text"])
         else:
@@ -46,6 +71,13 @@ class Screen:
         self.bench.receive({"t": "history", "n": n, "ask": ask, "file": file, "version": number, **more})
         until(lambda: n in self.answers)
         return self.answers[n]
+
+    def conversation(self, **asked: Any) -> OpenConversation:
+        key = str(len(self._conversations))
+        opened = self._conversations[key] = OpenConversation()
+        self.bench.receive({"t": "conversation", "key": key, "asked": asked})
+        until(lambda: opened.messages)
+        return opened
 
     def cards(self) -> dict[str, Any]:
         return {card["id"]: card for card in self.parts.get("decisions", ())}

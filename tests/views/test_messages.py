@@ -28,7 +28,6 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
         screen = Screen(lab, run=run.id, page="Run")
         try:
             until(lambda: screen.graph and run.nodes["held"].state == "RUNNING")
-            screen.go(conversation=["", None])
             for pane in PANES:
                 screen.go(pane=pane, node="fit", tab="Code", group=["fit", "held"])
                 until(lambda pane=pane: screen.parts.get("pane", {}).get("name") == pane)
@@ -41,7 +40,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
         finally:
             screen.bench.stop()
             gates.reset()
-    of_widgets = {"study_cell", "waves", "result_id", "change_svg"}
+    of_widgets = {"study_cell", "waves", "result_id", "change_svg", "conversation"}
     of_files = {"file_page", "file_history", "file_waves"}  # see test_file_screens.py
     assert set(screen.parts) == set(get_type_hints(ShownParts)) - of_widgets - of_files
 

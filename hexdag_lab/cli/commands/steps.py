@@ -1,4 +1,4 @@
-"""The command `steps`: lists the model calls, tool calls and questions of a run, a node or an item."""
+"""The commands `steps` and `conversation`: the model calls, tool calls and questions of a node or an item."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FIGURES = ("node", "item", "kind", "state", "replayed", "recorded", "is_action",
 
 
 def add(commands: Commands) -> None:
-    """Add it to the parser."""
+    """Add them to the parser."""
     steps = commands.add("steps", _steps, "list the model calls, tool calls and questions of a node or an item")
     steps.add_argument("run", help="the id of a run, such as run-1")
     steps.add_argument("node", nargs="?", help="only the steps of this node")
@@ -26,6 +26,24 @@ def add(commands: Commands) -> None:
     steps.add_argument("--item", help="only those of this item of a map: its position, or its key")
     steps.add_argument("--actions", action="store_true", help="list the actions that have really run, in all passes")
     steps.add_argument("--json", action="store_true", help="print the figures as JSON, without any text")
+    talk = commands.add("conversation", _conversation, "print what a node or an item has said and done")
+    talk.add_argument("run", help="the id of a run, such as run-1")
+    talk.add_argument("node", help="the name of a node")
+    talk.add_argument("--item", help="in a map, the position of an item, or its key")
+    talk.add_argument("--full", action="store_true", help="print all of the system prompts, thinking and long texts")
+
+
+def _conversation(options: argparse.Namespace) -> None:
+    with watched(options.store) as lab:
+        run = lab.open_run(options.run)
+        spec = run.view.dag.nodes.get(options.node)
+        if options.item is None and spec is not None and spec.each is not None:
+            raise ValueError(f"each item of {options.node} has its own conversation; choose one, as in --item 0")
+        conversation = run.conversation(options.node, options.item)
+    text = conversation.to_text(full=options.full)
+    print(text)
+    if not options.full and text != conversation.to_text(full=True):
+        print("Some texts are shortened. --full prints all.")
 
 
 def _steps(options: argparse.Namespace) -> None:

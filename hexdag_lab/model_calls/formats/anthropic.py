@@ -11,12 +11,14 @@ from .format import (
     ChatMessage,
     Json,
     ModelAnswer,
+    PromptPart,
     TokenUsage,
     ToolResult,
     as_object,
     as_text,
     chat_message,
     first_count,
+    image_url,
     objects_in,
     placeholder,
     stated_cost_in,
@@ -48,6 +50,11 @@ class AnthropicMessages(ApiFormat):
         system = [chat_message("system", _text_of(body["system"]))] if body.get("system") else []
         turns = objects_in(body.get("messages"))
         return [*system, *(chat_message(turn.get("role"), _text_of(turn.get("content"))) for turn in turns)]
+
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        yield PromptPart("system", _text_of(body.get("system")))
+        for turn in objects_in(body.get("messages")):
+            yield from _parts_of(turn.get("role"), turn.get("content"))
 
     def tool_results(self, body: Json) -> list[ToolResult]:
         blocks = (block for turn in objects_in(body.get("messages")) for block in objects_in(turn.get("content")))
@@ -94,6 +101,25 @@ class AnthropicOnVertex(AnthropicMessages):
 
     def is_call(self, path: str, body: Json) -> bool:
         return "anthropic_version" in body and self.model(path, body) != "count-tokens"
+
+
+def _parts_of(role: object, content: object) -> Iterable[PromptPart]:
+    said, calls = [], []
+    for block in objects_in(content):
+        if block.get("type") == "tool_result":
+            images = _images_in(block.get("content"))
+            yield PromptPart.of_result(_text_of_block(block), "", block.get("tool_use_id"), images)
+        elif block.get("type") == "tool_use":
+            calls.append(tool_use(block.get("name"), block.get("input"), block.get("id")))
+        elif role != "assistant" or block.get("type") == "text":
+            said.append(block)
+    yield PromptPart.of_message(role, as_text(content) or _text_of(said), _images_in(said))
+    yield from map(PromptPart.of_call, calls)
+
+
+def _images_in(content: object) -> list[str]:
+    sources = (as_object(block.get("source")) for block in objects_in(content) if block.get("type") == "image")
+    return [as_text(each.get("url")) or image_url(each.get("media_type"), each.get("data")) for each in sources]
 
 
 def _text_of(content: object) -> str:
@@ -150,7 +176,7 @@ def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:
     elif block.get("type") == "thinking":
         answer.think(block.get("thinking"))
     elif block.get("type") == "tool_use":
-        answer.tools[index] = tool_use(block.get("name"), block.get("input"))
+        answer.tools[index] = tool_use(block.get("name"), block.get("input"), block.get("id"))
 
 
 def _add_arguments(index: int, piece: str, answer: ModelAnswer) -> None:

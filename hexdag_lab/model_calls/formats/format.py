@@ -17,6 +17,7 @@ ChatMessage = dict[str, str]
 DEFAULT_TOKEN_LIMIT = 4096  #: reserved for a request that sets no limit
 MAX_TOKENS = 10**9  #: a larger count is a server's mistake
 MAX_DOLLARS = 10**4  #: and so is a higher cost of one call
+_ROLES = {"system": "system", "developer": "system", "assistant": "assistant", "model": "assistant"}
 
 
 class TokenUsage(NamedTuple):
@@ -39,6 +40,7 @@ class ToolUse:
 
     name: str = ""
     arguments: str = ""
+    id: str = field(default="", compare=False)
 
     def __str__(self) -> str:
         return f"{self.name}({self.arguments})"
@@ -49,6 +51,35 @@ class ToolResult(NamedTuple):
 
     id: str
     text: str
+
+
+class PromptPart(NamedTuple):
+    """A message of a prompt, a tool call in it, or a tool's result. Thinking that is sent back is no part.
+
+    Attributes:
+        role: "system", "user", "assistant", "tool_call" or "tool_result".
+        text: Of a tool call, its arguments.
+        name: That of the tool. `id` is the provider's for its call. A result may lack either.
+        images: Their addresses, which are `data:` URLs if the request holds them.
+    """
+
+    role: str
+    text: str
+    name: str = ""
+    id: str = ""
+    images: tuple[str, ...] = ()
+
+    @classmethod
+    def of_message(cls, role: object, text: str, images: Iterable[str] = ()) -> PromptPart:
+        return cls(_ROLES.get(as_text(role), "user"), text, images=tuple(filter(None, images)))
+
+    @classmethod
+    def of_call(cls, tool: ToolUse) -> PromptPart:
+        return cls("tool_call", tool.arguments, tool.name, tool.id)
+
+    @classmethod
+    def of_result(cls, text: str, name: object, id_: object, images: Iterable[str] = ()) -> PromptPart:
+        return cls("tool_result", text, as_text(name), as_text(id_), tuple(filter(None, images)))
 
 
 @dataclass(slots=True)
@@ -115,9 +146,9 @@ class ModelAnswer:
         if isinstance(text, str) and text:
             self.pieces.append(text)
 
-    def add_tool(self, name: object, arguments: object) -> None:
+    def add_tool(self, name: object, arguments: object, id_: object = "") -> None:
         """Add a tool call that has come whole."""
-        self.tools[len(self.tools)] = tool_use(name, arguments)
+        self.tools[len(self.tools)] = tool_use(name, arguments, id_)
 
 
 class ApiFormat(ABC):
@@ -162,6 +193,14 @@ class ApiFormat(ABC):
     @abstractmethod
     def read(self, event: Json, answer: ModelAnswer) -> None:
         """Add a whole response, or an event of a stream."""
+
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        """Return the prompt with its tool calls and their results apart. Only readers of a conversation need this."""
+        return [PromptPart.of_message(each["role"], each["content"]) for each in self.messages(body)]
+
+    def has_stored_history(self, body: Json) -> bool:
+        """Whether the provider keeps the earlier messages, so that a request has only the new ones."""
+        return False
 
     def tool_results(self, body: Json) -> list[ToolResult]:
         """Return the results of tools in the prompt."""
@@ -238,8 +277,8 @@ def as_json(value: object) -> str:
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
 
 
-def tool_use(name: object, arguments: object) -> ToolUse:
-    return ToolUse(well_formed(as_text(name)), "" if arguments is None else as_json(arguments))
+def tool_use(name: object, arguments: object, id_: object = "") -> ToolUse:
+    return ToolUse(well_formed(as_text(name)), "" if arguments is None else as_json(arguments), as_text(id_))
 
 
 def chat_message(role: object, *parts: str) -> ChatMessage:
@@ -256,3 +295,10 @@ def plain_inputs(value: object) -> list[ChatMessage]:
 def placeholder(part: Json) -> str:
     """Return "[image]" for a part of the type "image_url" or "input_image"."""
     return f"[{as_text(part.get('type')).removeprefix('input_').removesuffix('_url') or 'data'}]"
+
+
+def image_url(media_type: object, data: object) -> str:
+    """Return base64 as a `data:` URL; empty unless it is an image. Google's SDK uses the alphabet for URLs."""
+    if not as_text(media_type).startswith("image/") or not as_text(data):
+        return ""
+    return f"data:{media_type};base64,{as_text(data).replace('-', '+').replace('_', '/')}"

@@ -13,6 +13,7 @@ from .format import (
     ChatMessage,
     Json,
     ModelAnswer,
+    PromptPart,
     TokenUsage,
     ToolResult,
     as_json,
@@ -20,6 +21,7 @@ from .format import (
     as_text,
     chat_message,
     first_count,
+    image_url,
     objects_in,
     tool_use,
 )
@@ -57,8 +59,12 @@ class GeminiContent(ApiFormat):
     def messages(self, body: Json) -> list[ChatMessage]:
         instruction = as_object(body.get("systemInstruction") or body.get("system_instruction"))
         system = [_message({**instruction, "role": "system"})] if instruction else []
-        contents = body.get("contents")
-        return [*system, *map(_message, [contents] if isinstance(contents, dict) else objects_in(contents))]
+        return [*system, *map(_message, _one_or_many(body.get("contents")))]
+
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        yield from _parts_of("system", as_object(body.get("systemInstruction") or body.get("system_instruction")))
+        for content in _one_or_many(body.get("contents")):
+            yield from _parts_of(content.get("role"), content)
 
     def tool_results(self, body: Json) -> list[ToolResult]:
         parts = (part for turn in objects_in(body.get("contents")) for part in objects_in(turn.get("parts")))
@@ -113,8 +119,26 @@ class GeminiEmbeddings(GeminiContent):
 
 def _message(content: Json) -> ChatMessage:
     role = "assistant" if content.get("role") == "model" else content.get("role")
-    parts = content.get("parts")
-    return chat_message(role, *map(_text_of, [parts] if isinstance(parts, dict) else objects_in(parts)))
+    return chat_message(role, *map(_text_of, _one_or_many(content.get("parts"))))
+
+
+def _one_or_many(value: object) -> list[Json]:
+    return [value] if isinstance(value, dict) else objects_in(value)
+
+
+def _parts_of(role: object, content: Json) -> Iterable[PromptPart]:
+    said, calls = [], []
+    for part in _one_or_many(content.get("parts")):
+        if result := as_object(part.get("functionResponse") or part.get("function_response")):
+            yield PromptPart.of_result(_text_of(part), result.get("name"), result.get("id"))
+        elif call := as_object(part.get("functionCall") or part.get("function_call")):
+            calls.append(tool_use(call.get("name"), call.get("args"), call.get("id")))
+        elif role != "model" or ("text" in part and not part.get("thought")):
+            said.append(part)
+    files = (as_object(part.get("inlineData") or part.get("inline_data")) for part in said)
+    images = (image_url(file.get("mimeType") or file.get("mime_type"), file.get("data")) for file in files)
+    yield PromptPart.of_message(role, "\n".join(map(_text_of, said)), images)
+    yield from map(PromptPart.of_call, calls)
 
 
 def _text_of(part: Json) -> str:
@@ -132,7 +156,7 @@ def _text_of(part: Json) -> str:
 def _read_parts(content: Json, answer: ModelAnswer) -> None:
     for part in objects_in(content.get("parts")):
         if call := as_object(part.get("functionCall")):
-            answer.add_tool(call.get("name"), call.get("args"))
+            answer.add_tool(call.get("name"), call.get("args"), call.get("id"))
         elif part.get("thought"):
             answer.think(part.get("text"))
         else:

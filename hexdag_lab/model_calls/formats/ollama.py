@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import ClassVar
 
 from .format import (
@@ -10,11 +11,13 @@ from .format import (
     ChatMessage,
     Json,
     ModelAnswer,
+    PromptPart,
     TokenUsage,
     as_object,
     as_text,
     chat_message,
     first_count,
+    image_url,
     objects_in,
     plain_inputs,
     tool_use,
@@ -36,6 +39,16 @@ class OllamaChat(ApiFormat):
 
     def messages(self, body: Json) -> list[ChatMessage]:
         return [_message(each.get("role"), each.get("content"), each) for each in objects_in(body.get("messages"))]
+
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        for message in objects_in(body.get("messages")):
+            text = as_text(message.get("content"))
+            if message.get("role") == "tool":
+                yield PromptPart.of_result(text, message.get("tool_name") or message.get("name"), "")
+                continue
+            yield _part(message.get("role"), text, message)
+            for function in _functions_in(message):
+                yield PromptPart.of_call(tool_use(function.get("name"), function.get("arguments")))
 
     def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return first_count(as_object(body.get("options")), "num_predict") or default
@@ -69,6 +82,9 @@ class OllamaGenerate(OllamaChat):
         system = [chat_message("system", text)] if (text := as_text(body.get("system"))) else []
         return [*system, _message("user", body.get("prompt"), body)]
 
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        return [PromptPart("system", as_text(body.get("system"))), _part("user", as_text(body.get("prompt")), body)]
+
 
 class OllamaEmbeddings(OllamaChat):
     operation = "embeddings"
@@ -92,3 +108,10 @@ def _message(role: object, text: object, message: Json) -> ChatMessage:
     placeholders = ["[image]"] * len(images) if isinstance(images, list) else []
     calls = [str(tool_use(function.get("name"), function.get("arguments"))) for function in _functions_in(message)]
     return chat_message(role, as_text(text), *placeholders, *calls)
+
+
+def _part(role: object, text: str, message: Json) -> PromptPart:
+    """Ollama names no type of an image. A browser tells it by the first bytes."""
+    images = message.get("images")
+    urls = [image_url("image/png", data) for data in images] if isinstance(images, list) else []
+    return PromptPart.of_message(role, "\n".join([text, *["[image]"] * len(urls)]), urls)

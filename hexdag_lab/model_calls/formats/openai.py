@@ -11,6 +11,7 @@ from .format import (
     ChatMessage,
     Json,
     ModelAnswer,
+    PromptPart,
     TokenUsage,
     ToolResult,
     ToolUse,
@@ -35,6 +36,7 @@ _PARTS = """text refusal image_url input_audio file function custom ephemeral th
 reasoning.summary reasoning.encrypted"""
 #: The "finish_reason" of an answer that the provider has broken off: at OpenRouter and Mistral, DeepSeek, Z.ai, vLLM.
 _BROKEN_OFF = ("error", "insufficient_system_resource", "network_error", "abort")
+THINKING = ("thinking", "redacted_thinking")
 
 
 class OpenAIChat(ApiFormat):
@@ -52,6 +54,18 @@ class OpenAIChat(ApiFormat):
 
     def messages(self, body: Json) -> list[ChatMessage]:
         return [_message(each) for each in objects_in(body.get("messages"))]
+
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        for message in objects_in(body.get("messages")):
+            content = message.get("content") or message.get("refusal")
+            if isinstance(content, list):
+                content = [part for part in objects_in(content) if part.get("type") not in THINKING]
+            text, images = text_of_content(content), images_in(content)
+            if message.get("role") in ("tool", "function"):
+                yield PromptPart.of_result(text, message.get("name"), message.get("tool_call_id"), images)
+            else:
+                yield PromptPart.of_message(message.get("role"), text, images)
+                yield from (PromptPart.of_call(tool) for _, tool in _tool_uses(message))
 
     def tool_results(self, body: Json) -> list[ToolResult]:
         results = (each for each in objects_in(body.get("messages")) if each.get("role") in ("tool", "function"))
@@ -100,6 +114,9 @@ class OpenAICompletions(OpenAIChat):
     def messages(self, body: Json) -> list[ChatMessage]:
         return plain_inputs(body.get("prompt"))
 
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        return ApiFormat.parts(self, body)
+
     def token_limit(self, body: Json, default: int = DEFAULT_TOKEN_LIMIT) -> int:
         return super().token_limit(body, default) * max(1, len(self.messages(body)))
 
@@ -142,7 +159,7 @@ def _tool_uses(message: Json) -> Iterator[tuple[int, ToolUse]]:
         index = call.get("index")
         function = as_object(call.get("function") or call.get("custom"))
         arguments = function.get("arguments", function.get("input"))
-        yield index if isinstance(index, int) else position, tool_use(function.get("name"), arguments)
+        yield index if isinstance(index, int) else position, tool_use(function.get("name"), arguments, call.get("id"))
 
 
 def text_of_content(content: object) -> str:
@@ -150,6 +167,12 @@ def text_of_content(content: object) -> str:
     if not isinstance(content, list):
         return "" if content is None else as_json(content)
     return "\n".join(map(_text_of_part, objects_in(content)))
+
+
+def images_in(content: object) -> list[str]:
+    """Return the addresses of the images in a content."""
+    found = (part.get("image_url") for part in objects_in(content))
+    return [as_text(image) or as_text(as_object(image).get("url")) for image in found]
 
 
 def _text_of_part(part: Json) -> str:
@@ -172,6 +195,7 @@ def _read_choice(choice: Json, answer: ModelAnswer) -> None:
             answer.tools[index, len(answer.tools)] = piece  # Gemini's and Ollama's whole calls share an index
             continue
         tool.name = tool.name or piece.name
+        tool.id = tool.id or piece.id
         tool.arguments += piece.arguments
 
 

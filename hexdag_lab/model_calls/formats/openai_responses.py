@@ -10,6 +10,7 @@ from .format import (
     ChatMessage,
     Json,
     ModelAnswer,
+    PromptPart,
     TokenUsage,
     ToolResult,
     as_object,
@@ -22,7 +23,7 @@ from .format import (
     tier_in,
     tool_use,
 )
-from .openai import text_of_content
+from .openai import images_in, text_of_content
 
 _SAMPLING = """max_output_tokens parallel_tool_calls reasoning.effort reasoning.summary stream stream_options
 temperature text tool_choice top_logprobs top_p truncation"""
@@ -45,6 +46,22 @@ class OpenAIResponses(ApiFormat):
         if isinstance(prompt := body.get("input"), str):
             return [*system, chat_message("user", prompt)]
         return [*system, *map(_message, objects_in(prompt))]
+
+    def parts(self, body: Json) -> Iterable[PromptPart]:
+        yield PromptPart("system", as_text(body.get("instructions")))
+        yield PromptPart("user", as_text(body.get("input")))
+        for item in objects_in(body.get("input")):
+            if item.get("type") in _TOOL_CALLS:
+                yield PromptPart.of_call(tool_use(item.get("name"), _arguments_of(item), item.get("call_id")))
+            elif "call_id" in item and "output" in item:
+                output = item["output"]
+                yield PromptPart.of_result(text_of_content(output), "", item["call_id"], images_in(output))
+            elif item.get("type") in ("message", None):
+                content = item.get("content")
+                yield PromptPart.of_message(item.get("role"), text_of_content(content), images_in(content))
+
+    def has_stored_history(self, body: Json) -> bool:
+        return bool(body.get("previous_response_id") or body.get("conversation"))
 
     def tool_results(self, body: Json) -> list[ToolResult]:
         results = (each for each in objects_in(body.get("input")) if "call_id" in each and "output" in each)
@@ -99,7 +116,7 @@ def _read_response(response: Json, answer: ModelAnswer) -> None:
         elif item.get("type") == "reasoning":
             answer.think(text_of_content(item.get("content") or item.get("summary")))
         elif item.get("type") in _TOOL_CALLS:
-            answer.add_tool(item.get("name"), _arguments_of(item))
+            answer.add_tool(item.get("name"), _arguments_of(item), item.get("call_id"))
     answer.ids |= {as_text(each.get("id")) for each in (response, *output)} - {""}
     answer.model = as_text(response.get("model"))
     answer.tier |= tier_in(response)

@@ -111,6 +111,14 @@ class ModelCall:
         :meta private:"""
         return "" if self._text.stored is None else self._text.stored.request
 
+    def split_off_texts(self) -> tuple[ModelCall, CallTexts | None]:
+        """Return a copy that keeps only the answer in memory, and the texts; None if `why_no_text` has a reason.
+
+        :meta private:"""
+        light = ModelCall(self._entry, lambda batch: None, lambda entry: "")
+        light._text = self._text._replace(messages=[], stored=None)
+        return light, self._text.stored
+
     def results_for(self, earlier: ModelCall) -> list[str]:
         """Return what its prompt has as the results of the `tool_calls` of an earlier call.
 

@@ -108,7 +108,7 @@ class LatestPasses:
 
     def entries(self, key: str | None) -> list[PassEntry]:
         """Return the steps of an item or of the node itself, in order, without those inside tools."""
-        scope = self._own_scope() if key is None else self._scope_of(key)
+        scope = self.scope(key)
         calls = [call for call in self._loose_calls_of(key) if call.source.fence >= scope.pass_id[0]]
         loose: list[CallEntry | Question] = [*calls]
         if key is None and scope is NEW_SCOPE:  # releases up to 0.6 have recorded no steps
@@ -116,6 +116,9 @@ class LatestPasses:
         return [*sorted(loose, key=self._first_seq), *entries_in(self._state, scope)]
 
     # -- scopes
+
+    def scope(self, key: str | None) -> ScopeRecord:
+        return self._own_scope() if key is None else self._scope_of(key)
 
     def _own_scope(self) -> ScopeRecord:
         scope = self._state.steps.scope(self._node, "")

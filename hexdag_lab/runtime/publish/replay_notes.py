@@ -28,11 +28,19 @@ def replay_notes(view: RunView, node: str) -> list[tuple[int, str]]:
 def end_of_replay(view: RunView, node: str) -> tuple[int, str] | None:
     """Say where unchanged code has sent another request than before. Of a map, one item stands for all."""
     for scope in view.state.steps.of_node(node).scopes.values():
-        if scope.expected_calls and (pair := _first_other_call(view.state, scope)):
-            old, new = map(view.calls.call_of, pair)
-            fact = f"replay ends: {new.caller} has sent another request than before, with unchanged code"
-            return pair[1].seq, safe_line(f"{fact}. {_difference(old, new)}. {FIX}")
+        if end := end_in_scope(view, scope):
+            return end[0].seq, end[1]
     return None
+
+
+def end_in_scope(view: RunView, scope: ScopeRecord) -> tuple[CallEntry, str] | None:
+    """Return the first such call of one pass, with the difference and the fix."""
+    pair = _first_other_call(view.state, scope) if scope.expected_calls else None
+    if pair is None:
+        return None
+    old, new = map(view.calls.call_of, pair)
+    fact = f"replay ends: {new.caller} has sent another request than before, with unchanged code"
+    return pair[1], safe_line(f"{fact}. {_difference(old, new)}. {FIX}")
 
 
 def _first_other_call(state: RunState, scope: ScopeRecord) -> tuple[CallEntry, CallEntry] | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from typing import Any
@@ -31,9 +31,19 @@ class StepReader:
 
     Args:
         previews: Whether a large or pickled result is given as the beginning of its text, as screens need it.
+        known: May return an equal call whose text was read before.
     """
 
-    def __init__(self, state: RunState, read: ReadBatch, why_hidden: WhyHidden, *, previews: bool = False) -> None:
+    def __init__(
+        self,
+        state: RunState,
+        read: ReadBatch,
+        why_hidden: WhyHidden,
+        *,
+        previews: bool = False,
+        known: Callable[[ModelCall], ModelCall] = lambda call: call,
+    ) -> None:
+        self._known = known
         self._state, self._read, self._why_hidden, self._previews = state, read, why_hidden, previews
         self._calls = CallList(read=read, why_hidden=why_hidden)
         self._passes: dict[str, LatestPasses] = {}
@@ -81,7 +91,7 @@ class StepReader:
 
     def _step(self, entry: PassEntry) -> RecordedStep:
         if isinstance(entry, CallEntry):
-            return _model_step(self._calls.call_of(entry))
+            return _model_step(self._known(self._calls.call_of(entry)))
         if isinstance(entry, Question):
             return _question_step(entry, self._why_no_text(entry.node, self._state.version, is_private=False))
         if entry.intent.kind != "question":

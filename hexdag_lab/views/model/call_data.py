@@ -58,13 +58,6 @@ class CallTextData(TypedDict):
     error: str
 
 
-class ConversationData(TypedDict):
-    """The calls of the node or item that wants to call a tool. The name of the page is the id of that proposal."""
-
-    page: CallPage
-    texts: dict[str, CallTextData]
-
-
 class StreamedAnswer(TypedDict):
     """The end of an answer that is still coming."""
 

@@ -9,12 +9,14 @@ from typing import Any, Literal, NotRequired
 
 from typing_extensions import TypedDict  # pydantic does not read that of Python 3.11
 
-from .call_data import CallPages, CallsUnderWay, CallTextData, ConversationData
+from .call_data import CallPages, CallsUnderWay, CallTextData
+from .conversation_data import ConversationAsked, ConversationData, TurnData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
 from .review_data import DiffData, ReviewData
 from .study_data import CellEdit, ExperimentData, ExperimentRow, StudiesData, StudyCellData, StudyHead
+from .tool_data import DecidedCallsData
 
 # -- from the page
 
@@ -44,7 +46,7 @@ class GoMessage(TypedDict):
     tab: NotRequired[str]
     items: NotRequired[ItemQuery]
     calls: NotRequired[tuple[str, int, str, bool]]  # the name of a list, and the fields of `CallsAsked`
-    conversation: NotRequired[tuple[str, tuple[int, str, bool] | None]]  # the same for a tool call; "" closes it
+    conversation: NotRequired[ConversationAsked]  # that of a widget
     pane: NotRequired[str]
     search: NotRequired[str]
     past: NotRequired[float | None]
@@ -104,6 +106,23 @@ class HistoryRequest(TypedDict):
     cells: NotRequired[list[str]]  # the code cells in the editor, which must be saved
 
 
+class ConversationRequest(TypedDict):
+    """Open a conversation under a `key` of the page, or ask for more of it. Null closes it."""
+
+    t: Literal["conversation"]
+    key: str
+    asked: ConversationAsked | None
+
+
+class DecidedCallsRequest(TypedDict):
+    """Ask for a page of the tool calls of a run that were decided."""
+
+    t: Literal["decided_calls"]
+    n: int  # the answer is a `DoneMessage` with this number
+    run: str
+    first: int
+
+
 class ByeMessage(TypedDict):
     """A screen is gone, for example because its cell ran again."""
 
@@ -144,6 +163,17 @@ class DoTry(_Do):
     act: Literal["try"]
     proposal: str
     seen: NotRequired[str]
+
+
+class DoRewind(_Do):
+    """Rewind a node or an item to the step with this id, perhaps with another result. The answer is the trial's id."""
+
+    act: Literal["rewind"]
+    run: str
+    node: str
+    item: str | None
+    step: str
+    result: NotRequired[str]
 
 
 class DoAnswer(_Do):
@@ -344,6 +374,7 @@ DoMessage = (
     DoVote
     | DoVoteAll
     | DoTry
+    | DoRewind
     | DoAnswer
     | DoEdit
     | DoAgain
@@ -377,6 +408,8 @@ ToServer = (
     | ExperimentRequest
     | CellRequest
     | HistoryRequest
+    | ConversationRequest
+    | DecidedCallsRequest
     | ByeMessage
     | DoMessage
 )
@@ -454,7 +487,7 @@ class ShownParts(TypedDict, total=False):
     calls: CallPages
     call_texts: dict[str, CallTextData]  # by the id of an opened call
     calls_under_way: CallsUnderWay
-    conversation: ConversationData | None
+    conversation: ConversationAsked
     group: dict[str, Any] | None
     pane: dict[str, Any]
     waves: dict[str, Any]
@@ -499,6 +532,16 @@ class BoardMessage(TypedDict):
     control: NotRequired[ExperimentData]
 
 
+class ConversationMessage(TypedDict):
+    """An open conversation, or the `error` why there is none. `turns` has those that have changed, by id."""
+
+    t: Literal["conversation"]
+    key: str
+    shown: ConversationData | None
+    turns: dict[str, TurnData]
+    error: str
+
+
 class DoneMessage(TypedDict):
     """The outcome of action `n`: a text for the user, which may be empty. It is an error, unless it is `ok`.
 
@@ -509,7 +552,7 @@ class DoneMessage(TypedDict):
     text: str
     ok: NotRequired[bool]
     edits: NotRequired[list[CellEdit]]
-    answer: NotRequired[DiffData | RestoredData]
+    answer: NotRequired[DiffData | RestoredData | DecidedCallsData]
 
 
 class ThereMessage(TypedDict):
@@ -518,4 +561,13 @@ class ThereMessage(TypedDict):
     t: Literal["there"]
 
 
-ToPage = GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | BoardMessage | DoneMessage | ThereMessage
+ToPage = (
+    GraphMessage
+    | DeltaMessage
+    | LabelsMessage
+    | ShowMessage
+    | BoardMessage
+    | ConversationMessage
+    | DoneMessage
+    | ThereMessage
+)

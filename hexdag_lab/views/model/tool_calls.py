@@ -18,10 +18,11 @@ from ...core.proposals.proposal import Proposal, ProposalState
 from ...core.proposals.tool_call import ProposedCall
 from ...core.votes.ballot import OBJECTIONS
 from ...core.votes.policies.people import deadline_of
-from .tool_data import ArgumentData, CallVote, ToolCallRow, ToolCallsData
+from .tool_data import ArgumentData, CallVote, DecidedCallsData, ToolCallRow, ToolCallsData
 from .wording import NOT_SIGNED_IN, clean
 
 MAX_ROWS = 100
+DECIDED_PAGE = 20  #: calls
 MAX_CARD_TEXT = 300_000  #: characters of arguments on a card; a row is whole, or waits for its turn
 MAX_NAME = 60
 MAX_REASON = 500
@@ -98,6 +99,14 @@ def calls_data(state: RunState, proposals: Sequence[Proposal], viewer: str) -> T
         "more": len(proposals) - len(rows),
         "trust": trust_line(state, proposals),
     }
+
+
+def decided_calls(state: RunState, viewer: str, first: int) -> DecidedCallsData:
+    found = [proposal for proposal in state.proposals.values() if proposal.call is not None and proposal.terminal]
+    found.sort(key=lambda proposal: proposal.decided_at or proposal.at, reverse=True)
+    first = max(0, first)
+    calls = [(one.state.value, calls_data(state, [one], viewer)) for one in found[first : first + DECIDED_PAGE]]
+    return {"first": first, "size": DECIDED_PAGE, "total": len(found), "calls": calls}
 
 
 def heading_of(proposals: Sequence[Proposal]) -> str:

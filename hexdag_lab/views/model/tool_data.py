@@ -53,3 +53,12 @@ class ToolCallsData(TypedDict):
     rows: list[ToolCallRow]
     more: int
     trust: str
+
+
+class DecidedCallsData(TypedDict):
+    """A page of the decided calls of a run, the latest first, each with the state of its proposal."""
+
+    first: int
+    size: int
+    total: int
+    calls: list[tuple[str, ToolCallsData]]

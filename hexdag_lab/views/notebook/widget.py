@@ -22,7 +22,7 @@ from ..model.drafts import SETTLED, offered
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
 from ..render.module import bundle_text
 from ..session.lab_pages import draft_data
-from ..session.proposal_card import ProposalPart, RequestsPart
+from ..session.proposal_card import ConversationPart, ProposalPart, RequestsPart
 from ..session.run_parts import ItemsPart
 from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
@@ -122,6 +122,16 @@ class ItemsWidget(BenchWidget):
 
     def __init__(self, run: Run, node: str, *, hides: str = "") -> None:
         super().__init__(partial(ItemsPart, lab_of(run), run, node=node), kind="CellItems", hides=hides)
+
+
+class RewindWidget(BenchWidget):
+    """A rewind beside the conversation of its run."""
+
+    def __init__(self, run: Run, trial: str, node: str, item: str | None) -> None:
+        lab = lab_of(run)
+        user = UserSession(lab, Identity(lab.owner.id, "notebook"))
+        super().__init__(partial(ConversationPart, user, run, warning=""), kind="Rewind")
+        self.bench.receive({"t": "go", "conversation": {"node": node, "item": item, "trial": trial}})
 
 
 class InboxWidget(BenchWidget):

@@ -12,7 +12,7 @@ from ...runtime.publish.call_list import CallList, ModelCall, caller_of
 from ...runtime.publish.node_output import ANSWER, Log
 from ...runtime.publish.run_view import RunView, why_no_text
 from ..model import wording
-from ..model.call_data import CallPage, CallPages, CallsUnderWay, CallTextData, ConversationData, StreamedAnswer
+from ..model.call_data import CallPage, CallPages, CallsUnderWay, CallTextData, StreamedAnswer
 from ..model.calls import MAX_NAME, CallsAsked, call_page, call_text, excerpt_of
 from ..model.messages import ShownParts
 
@@ -88,33 +88,13 @@ class CallLists:
         answers: list[StreamedAnswer] = []
         for line in log.answers(node):
             call = sent.get(line.stream.removeprefix(ANSWER))
-            if call is not None and not _is_withheld(view, call):
+            if call is not None and not is_withheld(view, call):
                 caller = wording.clean(caller_of(call.source), MAX_NAME)
                 answers.append({"id": call.id, "caller": caller, "text": safe(line.text)})
         return {"count": len(sent), "answers": answers[:MAX_STREAMED]}
 
 
-def conversation_of(view: RunView, viewer: str, id_: str, sent: Any) -> ConversationData | None:
-    """Return the calls of the node or item that has proposed a call of a tool; None for another id, or a stranger.
-
-    `sent` has the fields of `CallsAsked`. Without them, the answer that has asked for the tool is opened."""
-    proposal = view.state.proposals.get(id_)
-    if proposal is None or proposal.call is None or not viewer:
-        return None
-    # By scope, because another item may have had this position. Inside a tool, that of its caller counts too.
-    scopes = {proposal.call.scope, proposal.call.scope.partition("/")[0]}
-    steps = {step for scope in scopes for step in view.state.steps.scope(proposal.call.node, scope).progress.steps}
-    calls = view.seen_by(viewer).calls.where(lambda entry: entry.receipt.id in steps)
-    asked = CallsAsked()
-    if sent is not None:
-        asked = CallsAsked.of(sent)
-    elif before := calls.where(lambda entry: entry.at <= proposal.at):
-        asked = CallsAsked(len(before) - 1, before[-1].id)
-    opened = calls.where(lambda entry: entry.receipt.id == asked.opened)
-    return {"page": call_page(id_, calls, asked, excerpt_of), "texts": {call.id: call_text(call) for call in opened}}
-
-
-def _is_withheld(view: RunView, call: CallReservation) -> bool:
+def is_withheld(view: RunView, call: CallReservation) -> bool:
     """Whether the viewer will not see the text of this call when it has ended."""
     state = view.state
     return bool(why_no_text(view, CallEntry(0, state.at, state.version, call.source, CallReceipt(call.id, call.model))))

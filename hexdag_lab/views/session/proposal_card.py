@@ -1,4 +1,4 @@
-"""The server's side of the cards in a cell: that of one proposal, or all that one node waits for."""
+"""The server's side of the cards in a cell: that of one proposal, all that one node waits for, or a conversation."""
 
 from __future__ import annotations
 
@@ -7,13 +7,12 @@ import time
 from contextlib import suppress
 
 from ...lab import Run
-from ..model.call_data import ConversationData
 from ..model.decision import calls_decision
 from ..model.messages import DoMessage, GoMessage, ShownParts
 from ..model.questions import asked
 from ..model.tool_calls import grouped
 from ..render.proposal import graph_svg
-from .call_lists import conversation_of
+from .conversations import Conversations
 from .review_pages import ReviewPages
 from .run_parts import RunPart
 from .run_screen import RunScreen
@@ -30,14 +29,11 @@ class _DecidingPart(RunPart):
     def __init__(self, user: UserSession, run: Run, send: SendToPage, *, warning: str) -> None:
         super().__init__(user.lab, run, send)
         self._user, self._warning = user, warning
-        self._conversation: ConversationData | None = None
+        may_rewind = "rewind" in self.actions
+        self._conversations = Conversations(lambda _: self._reopen(), user.viewer, send, may_rewind=may_rewind)
 
     def _parts(self, screen: RunScreen) -> ShownParts:
-        if "conversation" in self._asked:  # read once, because its texts may be long
-            id_, sent = self._asked.pop("conversation")
-            self._conversation = conversation_of(screen.run.view, self._user.viewer, str(id_), sent)
-        me = {"name": self._user.viewer, "cell": True, "warning": self._warning}
-        return {"me": me, "conversation": self._conversation}
+        return {"me": {"name": self._user.viewer, "cell": True, "warning": self._warning}}
 
     def _act(self, message: DoMessage) -> None:
         """Act in a thread of its own, because that may wait for a store or a leader."""
@@ -55,6 +51,7 @@ class ProposalPart(_DecidingPart):
     actions = (
         "vote",
         "vote_all",
+        "answer",
         "try",
         "edit",
         "again",
@@ -97,3 +94,12 @@ class RequestsPart(_DecidingPart):
         cards = [calls_decision(state, group, time.time(), viewer) | {"live": True} for group in grouped(state, calls)]
         questions = [question for question in asked(state, viewer) if question["node"] == self._node]
         return {**super()._parts(screen), "decisions": cards, "questions": questions}
+
+
+class ConversationPart(_DecidingPart):
+    """Tells the page which conversation to ask for."""
+
+    actions = ("vote_all", "answer", "rewind")
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        return {**super()._parts(screen), "conversation": self._asked.get("conversation", {})}

@@ -15,6 +15,7 @@ from ...lab import Lab, Run
 from ...lab.run import reopener
 from ..model.messages import DoMessage, GoMessage, ShownParts, ToServer
 from ..model.shown_diff import without_known
+from .conversations import Conversations
 from .item_pages import NO_TABLE, checked_query
 from .lab_pages import LabPages
 from .run_screen import RunScreen
@@ -38,6 +39,7 @@ class RunPart(ABC):
         self._shown: dict[str, Any] = {}
         self._diffs: set[str] = set()  # the keys of the long diffs that the page has
         self._drawn = False  # whether the page shows a graph
+        self._conversations = Conversations(lambda _: self._reopen(), "", send)
         self.updates = Updates(self._draw, self._tell, ended=self._forget)
 
     @abstractmethod
@@ -54,6 +56,7 @@ class RunPart(ABC):
 
     def _forget(self) -> None:
         self._screen, self._drawn = None, False
+        self._conversations.close()
 
     def _handle(self, message: ToServer) -> None:
         match message["t"]:
@@ -65,6 +68,8 @@ class RunPart(ABC):
                 self._asked.update(message)
                 if "calls" in message and self._screen is not None:
                     self._screen.calls.ask(message["calls"])
+            case "conversation":
+                self._conversations.receive(message)
             case "do":
                 self._act(message)
             case "bye":

@@ -31,6 +31,7 @@ from ..model.questions import typed_result
 from ..model.tool_calls import is_unreadable
 from ..model.wording import NOT_SIGNED_IN
 from .review_links import request_review
+from .rewinding import rewind
 
 _log = logging.getLogger(__name__)
 VERBS = ("pause", "resume", "cancel", "finish")
@@ -220,6 +221,12 @@ def _try(user: UserSession, m: messages.DoTry) -> str:
     id_, found = str(m["proposal"]), user.identity
     proposal, via = user.lab.open_run(run_of(id_)).proposal(id_), found.via if found else ""
     return user.act("try a proposal", lambda by: proposal.try_out(by, via=via, seen=str(m.get("seen", ""))))
+
+
+def _rewind(user: UserSession, m: messages.DoRewind) -> str:
+    if user.identity is None:
+        return NOT_SIGNED_IN.format("rewind")
+    return Success(rewind(user.lab.open_run(str(m["run"])), m, by=user.viewer, via=user.identity.via))
 
 
 def _answer(user: UserSession, m: messages.DoAnswer) -> str:
@@ -435,7 +442,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
     "extend_study": _extend_study, "stop_experiment": _stop_experiment, "discard_experiment": _discard_experiment,
     "request_review": _request_review, "write_note": _write_note, "flag_experiment": _flag_experiment,
     "unflag_experiment": _unflag_experiment, "invite_agent": _invite_agent, "leave_out": _leave_out,
-    "answer_column": _answer_column,
+    "answer_column": _answer_column, "rewind": _rewind,
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,

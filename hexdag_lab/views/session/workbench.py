@@ -15,14 +15,13 @@ from typing import Any, NamedTuple, Unpack, cast
 
 from ...core.base.errors import HexdagError, StoreUnavailable
 from ...core.machine.state import RunState
-from ...core.proposals.proposal import run_of
 from ...core.votes.signed import LIFETIME
 from ...lab import Lab, Run
 from ...lab.run import reopener
 from ...lab.run_index import GOING_ON, RunRow
 from ..model.messages import DoMessage, GoMessage, HistoryRequest, ShownParts, ToPage, ToServer
 from ..model.shown_diff import without_known
-from .call_lists import conversation_of
+from .conversations import Conversations
 from .file_pages import FilePages
 from .item_pages import checked_query
 from .lab_pages import LabPages, is_of_file
@@ -103,6 +102,9 @@ class Workbench:
         self._pages = LabPages(self.user)
         self._files = FilePages(self.user)
         self._reviews = ReviewPages(self.user, self._send)
+        self._conversations = Conversations(
+            self._run_named, self.user.viewer, self._send, may_rewind=scope is None, only_of_calls=scope is not None
+        )
         self._place = place._replace(page=FORMER.get(place.page, place.page))
         self._run: RunScreen | None = None
         self._rows: Sequence[RunRow] = ()
@@ -125,8 +127,10 @@ class Workbench:
                 self.updates.do(partial(self._hello, message.get("known")))
             case "graph":
                 self.updates.do(self._greet)
-            case "go" if "conversation" in message:
-                self.updates.do(partial(self._show_conversation, message.copy()))
+            case "conversation":
+                self.updates.do(partial(self._conversations.receive, message))
+            case "decided_calls":
+                self.updates.do(partial(self._conversations.list_decided, message))
             case "go":
                 self.updates.do(partial(self._go, message.copy()))
             case "board" | "experiment" if self._scope is None:
@@ -170,6 +174,7 @@ class Workbench:
 
     def _forget(self) -> None:
         self._reviews.close_board()
+        self._conversations.close()
         self._run = None  # now, and not when the garbage collector finds this screen
 
     def _send(self, message: ToPage) -> None:
@@ -215,6 +220,7 @@ class Workbench:
     def _rest(self) -> None:
         """Follow nothing until a screen says hello. Notebooks keep the widgets of all outputs that they ever had."""
         self._greeted, self._run, self._shown = False, None, {}
+        self._conversations.close()
         self._reviews.close_board()
         self.updates.follow(None)
         self._send({"t": "there"})
@@ -266,13 +272,8 @@ class Workbench:
         self._show(place=self._place._asdict())
         self._moved(self._place)
 
-    def _show_conversation(self, message: GoMessage) -> None:
-        id_, asked = message["conversation"]
-        if not id_:
-            self._show(conversation=None)
-            return
-        run = self._lab.open_run(run_of(str(id_))) if self._only is None else self._only()
-        self._show(conversation=conversation_of(run.view, self.user.viewer, str(id_), asked))
+    def _run_named(self, id_: str) -> Run:
+        return self._lab.open_run(id_ or self._place.run) if self._only is None else self._only()
 
     def _act(self, message: DoMessage) -> None:
         """Execute an action of the user, and report its outcome."""

@@ -9,10 +9,13 @@ export type ToServer =
   | ExperimentRequest
   | CellRequest
   | HistoryRequest
+  | ConversationRequest
+  | DecidedCallsRequest
   | ByeMessage
   | DoVote
   | DoVoteAll
   | DoTry
+  | DoRewind
   | DoAnswer
   | DoEdit
   | DoAgain
@@ -38,7 +41,14 @@ export type ToServer =
   | DoInviteAgent
   | DoProposeExperiment;
 export type ToPage =
-  GraphMessage | DeltaMessage | LabelsMessage | ShowMessage | BoardMessage | DoneMessage | ThereMessage;
+  | GraphMessage
+  | DeltaMessage
+  | LabelsMessage
+  | ShowMessage
+  | BoardMessage
+  | ConversationMessage
+  | DoneMessage
+  | ThereMessage;
 
 /**
  * A screen is new, and needs everything. `known` is the key of the first messages, if its page had them.
@@ -70,11 +80,7 @@ export interface GoMessage {
    * @maxItems 4
    */
   calls?: [string, number, string, boolean];
-  /**
-   * @minItems 2
-   * @maxItems 2
-   */
-  conversation?: [string, [number, string, boolean] | null];
+  conversation?: ConversationAsked;
   pane?: string;
   search?: string;
   past?: number | null;
@@ -111,6 +117,26 @@ export interface ItemQuery {
     [k: string]: boolean;
   };
   csv?: number;
+}
+/**
+ * What a page wants to see.
+ *
+ * Attributes:
+ *     run: Empty for the run of the screen.
+ *     item: A position, or a key as text.
+ *     call: The id of a proposed tool call, in place of the run, the node and the item.
+ *     trial: The id of a rewind, to be shown beside the run's conversation.
+ *     pages: Of a long conversation, how many pages are shown before its last one.
+ *     whole: The ids of the turns that are not to be shortened.
+ */
+export interface ConversationAsked {
+  run?: string;
+  node?: string;
+  item?: number | string | null;
+  call?: string;
+  trial?: string;
+  pages?: number;
+  whole?: string[];
 }
 /**
  * A board is new or has missed a message, and needs its whole study. In a workbench it names the study.
@@ -159,6 +185,23 @@ export interface HistoryRequest {
   cells?: string[];
 }
 /**
+ * Open a conversation under a `key` of the page, or ask for more of it. Null closes it.
+ */
+export interface ConversationRequest {
+  t: "conversation";
+  key: string;
+  asked: ConversationAsked | null;
+}
+/**
+ * Ask for a page of the tool calls of a run that were decided.
+ */
+export interface DecidedCallsRequest {
+  t: "decided_calls";
+  n: number;
+  run: string;
+  first: number;
+}
+/**
  * A screen is gone, for example because its cell ran again.
  */
 export interface ByeMessage {
@@ -200,6 +243,19 @@ export interface DoTry {
   act: "try";
   proposal: string;
   seen?: string;
+}
+/**
+ * Rewind a node or an item to the step with this id, perhaps with another result. The answer is the trial's id.
+ */
+export interface DoRewind {
+  t: "do";
+  n: number;
+  act: "rewind";
+  run: string;
+  node: string;
+  item: string | null;
+  step: string;
+  result?: string;
 }
 /**
  * Answer the question of a node.
@@ -550,7 +606,7 @@ export interface ShownParts {
     [k: string]: CallTextData;
   };
   calls_under_way?: CallsUnderWay;
-  conversation?: ConversationData | null;
+  conversation?: ConversationAsked;
   group?: {
     [k: string]: unknown;
   } | null;
@@ -731,15 +787,6 @@ export interface StreamedAnswer {
   id: string;
   caller: string;
   text: string;
-}
-/**
- * The calls of the node or item that wants to call a tool. The name of the page is the id of that proposal.
- */
-export interface ConversationData {
-  page: CallPage;
-  texts: {
-    [k: string]: CallTextData;
-  };
 }
 /**
  * All files, and the runs that belong to none, the latest first.
@@ -1807,6 +1854,89 @@ export interface OutputData {
   image: string;
 }
 /**
+ * An open conversation, or the `error` why there is none. `turns` has those that have changed, by id.
+ */
+export interface ConversationMessage {
+  t: "conversation";
+  key: string;
+  shown: ConversationData | null;
+  turns: {
+    [k: string]: TurnData;
+  };
+  error: string;
+}
+/**
+ * A conversation. Beside a `rewind`, its `thread` begins where they part.
+ *
+ * `rewinds` has the ids of all, and `unmarked` warns of tools that another would really run.
+ */
+export interface ConversationData {
+  run: string;
+  node: string;
+  item: string | null;
+  title: string;
+  thread: ThreadData;
+  rewind: RewindData | null;
+  rewinds: string[];
+  unmarked: string;
+}
+/**
+ * Some turns, by id. `hidden` more are between the `first` and the `last` ones.
+ *
+ * `writing` has the end of each answer that is under way, as far as it has been streamed.
+ */
+export interface ThreadData {
+  first: string[];
+  hidden: number;
+  last: string[];
+  writing: string[];
+  summary: string;
+  notes: string[];
+  result: string;
+  error: string;
+}
+/**
+ * A rewind: what both conversations share, and how the trial goes on.
+ */
+export interface RewindData {
+  id: string;
+  shared: ThreadData;
+  thread: ThreadData;
+  is_over: boolean;
+}
+/**
+ * A `Turn`.
+ *
+ * Attributes:
+ *     images: `data:` URLs. A page loads no other.
+ *     omitted: The number of characters that its texts lack.
+ *     done_at: When an action has run, in unix seconds.
+ *     rewind: Whether the viewer may rewind to it, and whether also with another result.
+ *     vote: A call that waits for a decision. `question` is an open one, as its card has it.
+ */
+export interface TurnData {
+  role: "speaker" | "system" | "user" | "model" | "tool" | "action" | "question";
+  name: string;
+  text: string;
+  thinking: string;
+  images: string[];
+  arguments: [string, string][] | null;
+  result: string | null;
+  told: string;
+  error: string;
+  notes: string[];
+  warning: string;
+  step_id: string;
+  depth: number;
+  omitted: number;
+  done_at?: number;
+  rewind?: "afresh" | "edit";
+  vote?: ToolCallRow;
+  question?: {
+    [k: string]: unknown;
+  };
+}
+/**
  * The outcome of action `n`: a text for the user, which may be empty. It is an error, unless it is `ok`.
  *
  * `edits` answers a "merge", and `answer` a `HistoryRequest`.
@@ -1817,7 +1947,7 @@ export interface DoneMessage {
   text: string;
   ok?: boolean;
   edits?: CellEdit[];
-  answer?: DiffData | RestoredData;
+  answer?: DiffData | RestoredData | DecidedCallsData;
 }
 /**
  * What a restore has done, and what is outdated now.
@@ -1825,6 +1955,15 @@ export interface DoneMessage {
 export interface RestoredData {
   text: string;
   notes: string[];
+}
+/**
+ * A page of the decided calls of a run, the latest first, each with the state of its proposal.
+ */
+export interface DecidedCallsData {
+  first: number;
+  size: number;
+  total: number;
+  calls: [string, ToolCallsData][];
 }
 /**
  * A screen is gone. If the widget has another one, that one says hello.

@@ -1,5 +1,6 @@
 // The style of all components, for whichever host draws them: the dashboard, a cell or a report.
 
+import CONVERSATION from "./conversation/conversation.css";
 import FILE from "./file/file.css";
 import ITEM_TABLE from "./items/items.css";
 import ITEMS from "./node/items.css";
@@ -12,6 +13,6 @@ import MARKDOWN from "./text/markdown.css";
 import WAVES from "./waves/cell_waves.css";
 import WORKBENCH from "./workbench/workbench.css";
 
-export const STYLES = [WORKBENCH, RUN, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, MARKDOWN, ITEMS, ITEM_TABLE].join(
+export const STYLES = [WORKBENCH, RUN, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, MARKDOWN, CONVERSATION, ITEMS, ITEM_TABLE].join(
   "\n",
 );

@@ -2,6 +2,7 @@
 
 import { html } from "htm/preact";
 import { useState } from "preact/hooks";
+import { AllDecidedCalls } from "../conversation/decided_calls.tsx";
 import { Card } from "../review/card.tsx";
 import { Questions } from "../review/question.tsx";
 import { decisionsIn, keyOf } from "../review/tool_calls.tsx";
@@ -57,5 +58,6 @@ export function Decide({ data: { questions, cards, alike, expired, decided }, ac
     ${said && html`<p role="status" class="bad">${said}</p>`}
     <${Questions} all=${questions} acts=${acts} />
     ${count === 0 && html`<${Empty}>Proposals that need a vote, and questions of nodes, appear here.<//>`} ${list}
+    <${AllDecidedCalls} cards=${decided} />
   </main>`;
 }

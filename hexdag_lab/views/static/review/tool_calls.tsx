@@ -14,7 +14,7 @@ import { useAction, useSize } from "./hooks.ts";
 export const Conversations = createContext<{
   opened: string;
   open: (id: string) => void;
-  content: ComponentChildren;
+  draw: (decidedAbove: string) => ComponentChildren;
 } | null>(null);
 
 type Props = { card: CardData; calls: ToolCallsData; acts: Acts };
@@ -105,7 +105,7 @@ export function ToolCalls({ card, calls, acts }: Props) {
 }
 
 /** In a list, a decided call takes one line. */
-export function DecidedCall({ card, calls }: Omit<Props, "acts">) {
+export function DecidedCall({ card, calls }: { card: Pick<CardData, "id" | "state">; calls: ToolCallsData }) {
   const [isOpened, setOpened] = useState(false);
   const unfolded = useIds();
   const [row] = calls.rows;
@@ -124,9 +124,28 @@ export function DecidedCall({ card, calls }: Omit<Props, "acts">) {
   );
 }
 
+/** A call where it stands in its conversation. */
+export function WaitingCall({ tool, row, acts }: { tool: string; row: ToolCallRow; acts: Acts }) {
+  const unfolded = useIds();
+  return (
+    <div class="waiting-call" role="group" aria-label={`Waiting call of ${tool}`}>
+      <code>
+        <b>{tool}</b>
+      </code>
+      <Conversations.Provider value={null}>
+        <Rows rows={[row]} unfolded={unfolded} />
+      </Conversations.Provider>
+      {row.barred ? <Barred why={row.barred} /> : <Buttons chosen={[row]} unfolded={unfolded} acts={acts} isInner />}
+    </div>
+  );
+}
+
 type Marks = { unfolded: Ids; ticked?: Ids | undefined };
 
-function Buttons({ chosen, ticked, unfolded, acts }: Marks & { chosen: ToolCallRow[]; acts: Acts }) {
+/** `isInner` keeps the keys of a card around it from finding these buttons. */
+type ButtonProps = Marks & { chosen: ToolCallRow[]; acts: Acts; isInner?: boolean };
+
+function Buttons({ chosen, ticked, unfolded, acts, isInner = false }: ButtonProps) {
   const { said, failed, say, busy, send } = useAction(acts);
   const [reason, setReason] = useState("");
   const unread = chosen.filter((row) => row.arguments?.some(isLong) && !unfolded.has(row));
@@ -141,7 +160,7 @@ function Buttons({ chosen, ticked, unfolded, acts }: Marks & { chosen: ToolCallR
     <button
       type="button"
       class={choice === "approve" ? "primary" : ""}
-      data-act={choice}
+      data-act={isInner ? undefined : choice}
       disabled={busy || !chosen.length || (choice === "approve" && unread.length > 0)}
       // The second half of a double click could meet the next call.
       onClick={(event) => event.detail < 2 && void vote(choice)}
@@ -158,7 +177,7 @@ function Buttons({ chosen, ticked, unfolded, acts }: Marks & { chosen: ToolCallR
         </p>
       )}
       <input
-        class="reason"
+        class={isInner ? "" : "reason"}
         placeholder="reason, for the model"
         aria-label="Reason"
         value={reason}
@@ -273,7 +292,7 @@ function Row({ row, names, ticked, unfolded }: Marks & { row: ToolCallRow; names
                   Done before: <code>{line}</code>
                 </p>
               ))}
-              {isOpened && conversations.content}
+              {isOpened && conversations.draw(ticked ? "" : row.id)}
             </div>
           </td>
         </tr>

@@ -2,6 +2,7 @@
 
 import { html } from "htm/preact";
 import { useRef, useState } from "preact/hooks";
+import { AllDecidedCalls } from "../conversation/decided_calls.tsx";
 import { Card } from "../review/card.tsx";
 import { keyOf } from "../review/tool_calls.tsx";
 
@@ -49,5 +50,6 @@ export function Decisions({ cards, viewer, acts, review }) {
     html`<${Card} key=${keyOf(card)} card=${card} acts=${acts} open=${review && (() => review(card.id))} folded />`;
   return html`<div onPointerEnter=${() => setPointed(true)} onPointerLeave=${() => setPointed(false)}>
     <${Listed} cards=${shown} viewer=${viewer} show=${show} />
+    <${AllDecidedCalls} cards=${cards.filter((card) => !isOpen(card))} />
   </div>`;
 }

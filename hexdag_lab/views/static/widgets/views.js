@@ -2,6 +2,7 @@
 
 import { html } from "htm/preact";
 import { useEffect, useState } from "preact/hooks";
+import { Conversation } from "../conversation/conversation.tsx";
 import { FileHistory } from "../file/history.tsx";
 import { FileWaves } from "../file/page.tsx";
 import { Items as ItemTable } from "../items/items.tsx";
@@ -130,11 +131,19 @@ function History({ bench, parts }) {
 /** @param {Props} props */
 const CellWaves = ({ parts }) => (parts.file_waves ? html`<${FileWaves} of=${parts.file_waves} hasName />` : null);
 
+/** @param {Props} props */
+function OneConversation({ parts: { conversation } }) {
+  if (!conversation?.node) return html`<${Empty}>Select a node to see its conversation.<//>`;
+  return html`<${Conversation} ...${conversation} />`;
+}
+
 /** @type {Record<string, (props: Props) => unknown>} */
 export const VIEWS = {
   Waves,
   NodeResult,
   Calls,
+  Conversation: OneConversation,
+  Rewind: OneConversation,
   Items,
   CellItems,
   VersionDiff,

@@ -7,7 +7,7 @@ import { CompareFile } from "../file/compare.tsx";
 import { FilePage } from "../file/page.tsx";
 import { render as graphWidget } from "../graph/graph.js";
 import { RunCalls } from "../node/calls.tsx";
-import { WithConversations } from "../node/conversations.tsx";
+import { WithConversations } from "../conversation/conversation.tsx";
 import { GroupPanel } from "../node/group.tsx";
 import { NodePanel } from "../node/panel.tsx";
 import { Compare } from "../pages/compare.js";
@@ -54,7 +54,7 @@ export function say(model, ...messages) {
 // What the server has sent, and what it is told.
 class Bench {
   constructor(model, box) {
-    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, sources: new Map(), boards: new Set() });
+    Object.assign(this, { model, box, parts: {}, changed: () => {}, graph: [], told: new Map(), count: 0, groupName: "", keys: true, sources: new Map(), boards: new Set(), conversations: new Set() });
   }
 
   say(message) { say(this.model, message); }
@@ -77,6 +77,9 @@ class Bench {
       this.changed();
     } else if (message.t === "there") {
       say(this.model, { t: "hello" }, { t: "graph" });
+      for (const hear of this.conversations) hear(message);
+    } else if (message.t === "conversation") {
+      for (const hear of this.conversations) hear(message);
     } else if (message.t === "ledger") {
       for (const hear of this.boards) hear(message);
     } else if (message.t === "done") {
@@ -202,7 +205,7 @@ function App({ bench, View }) {
     bench.say({ t: "hello" });
     return () => { cancelAnimationFrame(due); bench.changed = () => {}; };
   }, []);
-  return html`<${WithConversations} parts=${bench.parts} go=${(change) => bench.go(change)}><${Pages} bench=${bench} View=${View} /><//>`;
+  return html`<${WithConversations} bench=${bench} viewer=${bench.parts.me?.name}><${Pages} bench=${bench} View=${View} /><//>`;
 }
 
 function Pages({ bench, View }) {
@@ -237,7 +240,7 @@ const CHOICES = { a: "approve", r: "reject", c: "request_changes", Enter: "open"
 function pressed(event, root, bench) {
   const at = root.activeElement;
   if (!bench.keys || !bench.parts.me?.keys || event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return;
-  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas")) return;
+  if (at?.matches("input:not([type=checkbox]), select, textarea, canvas, .talk *")) return;
   const cards = [...root.querySelectorAll(".card[data-proposal], .review[data-proposal]")], card = at?.closest(".card") ?? cards[0];
   const step = { j: 1, n: 1, k: -1, p: -1 }[event.key], choice = CHOICES[event.key];
   if (!card || (!step && !choice) || (event.key === "Enter" && at !== card)) return;

@@ -1,0 +1,1 @@
+"""The steps of a node or an item, read as one conversation in which each message stands once."""

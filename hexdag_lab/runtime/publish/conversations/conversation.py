@@ -1,0 +1,154 @@
+"""`Conversation` and its `Turn`s, and their text for a terminal."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import textwrap
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from ....core.base.safe_text import safe, safe_line, visible
+from ....core.base.wording import shortened
+from ....core.runs.model_calls import NO_CALLS, CallTotals
+
+TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question"]
+
+MAX_LINES = 12  #: of a message, unless all is asked for
+MAX_RESULT_LINES = 3
+MIN_WIDTH, MAX_WIDTH = 20, 120  #: columns
+MARGIN = 13  #: columns for the number of a step and the role
+
+
+@dataclass(kw_only=True)
+class Turn:
+    """A message, a tool call or a question; or the place where another speaker takes over.
+
+    Attributes:
+        role: "user", "model", "tool", "action", "question", "speaker", or "system" for a later instruction.
+        name: That of the tool or the speaker.
+        text: The message or the question. A speaker has its system prompt, where it first speaks.
+        thinking: What the model has thought first, as far as the provider shows it.
+        images: Their addresses, or `data:` URLs.
+        arguments: Those of a tool, by name; None if they are not shown.
+        result: That of a tool, or the answer to a question, as text; None if there is none.
+        told: What the model was told of that result, if that is something else.
+        error: What it has raised, or why it was rejected.
+        state: As that of a `RecordedStep`; empty if the lab has not recorded it.
+        notes: Short facts, such as "approved by dana", or a speaker's model and cost.
+        warning: What a reader should not miss, such as that replay has ended here.
+        step: Its index in `Run.steps`, which `from_step=` takes; None if it is no step.
+        step_id: The id of that step.
+        depth: The number of tool calls inside which it was taken.
+    """
+
+    role: TurnRole
+    name: str = ""
+    text: str = ""
+    thinking: str = ""
+    images: tuple[str, ...] = field(default=(), repr=False)
+    arguments: dict[str, Any] | None = None
+    result: str | None = None
+    told: str = ""
+    error: str = ""
+    state: str = ""
+    notes: list[str] = field(default_factory=list)
+    warning: str = ""
+    step: int | None = None
+    step_id: str = field(default="", repr=False)
+    depth: int = 0
+
+
+@dataclass(frozen=True, kw_only=True)
+class Conversation:
+    """What a node or an item has said and done in its latest pass. Print it to read it.
+
+    Attributes:
+        title: Such as "Item 17 of solve".
+        turns: Each message once, in order.
+        totals: How many calls of models it has made, and what they have cost.
+        notes: Why some text is not shown.
+        result: The beginning of the result of the node or the item; empty if it has none.
+        error: Why the node or the item has failed; empty if it has not.
+    """
+
+    title: str
+    turns: list[Turn]
+    totals: CallTotals = NO_CALLS
+    notes: tuple[str, ...] = ()
+    result: str = ""
+    error: str = ""
+
+    def to_text(self, *, full: bool = False, width: int | None = None) -> str:
+        """Return it as text for a terminal.
+
+        Args:
+            full: Whether to include all of the system prompts, the thinking and the long texts.
+            width: The number of columns. Defaults to that of the terminal.
+        """
+        width = width or min(shutil.get_terminal_size().columns, MAX_WIDTH)
+        heading = f"{self.title} · {self.totals}" if self.totals.calls else self.title
+        lines = [line for text in (heading, *self.notes) for line in textwrap.wrap(safe_line(text), width)]
+        for turn in self.turns:
+            lines += _lines_of(turn, width, full=full)
+        if not self.turns:
+            lines.append("No call of a model or a tool is recorded.")
+        if self.error or self.result:
+            outcome = f"Failed: {self.error}" if self.error else f"Result: {self.result}"
+            lines += _wrapped(safe_line(outcome), width, None if full else MAX_LINES)
+        return "\n".join(lines)
+
+    def __repr__(self) -> str:
+        return self.to_text()
+
+
+def argument_texts(turn: Turn) -> list[tuple[str, str]]:
+    """Return the names and values of a tool's arguments, so that no value can imitate another argument."""
+    arguments = (turn.arguments or {}).items()
+    return [(visible(name), visible(json.dumps(value, ensure_ascii=False))) for name, value in arguments]
+
+
+def _lines_of(turn: Turn, width: int, *, full: bool) -> Iterator[str]:
+    """No text reaches the margin, so none can pass for another turn."""
+    indent = "│ " * turn.depth
+    room = max(MIN_WIDTH, width - MARGIN - len(indent))
+    label = f"{'' if turn.step is None else turn.step:>3} {turn.role}"
+    for text, most in _paragraphs(turn, room, full=full):
+        for line in _wrapped(text, room, None if full else most):
+            yield f"{label:<{MARGIN}}{indent}{line}".rstrip()
+            label = ""
+
+
+def _paragraphs(turn: Turn, room: int, *, full: bool) -> Iterator[tuple[str, int]]:
+    def folded(text: str) -> str:
+        return text if full else shortened(" ".join(text.split()), room)
+
+    if turn.role in ("speaker", "system"):
+        yield " · ".join([turn.name, *turn.notes]), MAX_LINES
+        yield folded(turn.text), 1
+        return
+    if turn.warning:
+        yield f"! {turn.warning}", MAX_LINES
+    if turn.thinking:
+        yield folded(f"thinks: {turn.thinking}"), 1
+    if turn.role in ("tool", "action"):
+        listed = "…" if turn.arguments is None else ", ".join(map("=".join, argument_texts(turn)))
+        yield f"{turn.name}({listed})", MAX_LINES
+    yield turn.text, MAX_LINES
+    if turn.result is not None:
+        yield f"-> {turn.result}", MAX_RESULT_LINES
+    if turn.error:
+        yield f"✕ {turn.error}", MAX_LINES
+    if turn.told:
+        yield folded(f"the model was told: {turn.told}"), 1
+    if turn.notes:
+        yield f"({' · '.join(turn.notes)})", MAX_LINES
+
+
+def _wrapped(text: str, width: int, most: int | None) -> list[str]:
+    shown = text if most is None else text[: (most + 1) * width]
+    lines = [line for paragraph in safe(shown).splitlines() for line in textwrap.wrap(paragraph, width)]
+    if most is None or (len(lines) <= most and shown == text):
+        return lines
+    return [*lines[:most], f"… {len(text):,} characters in all"]

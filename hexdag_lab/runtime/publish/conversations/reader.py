@@ -1,0 +1,177 @@
+"""`ConversationReader`: follows the conversation of one node or item, in the run or in a trial."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from ....core.base.errors import HexdagError, SchemaError
+from ....core.machine.state import RunState
+from ....core.runs.run import NodeRecord, NodeState
+from ....core.runs.value import DATA_CODECS, Kept
+from ....model_calls.formats.format import ModelAnswer, PromptPart
+from ..call_list import ModelCall
+from ..item_list import ItemReader, ReadBatch
+from ..replay_notes import end_in_scope
+from ..run_view import RunView, preview_in, why_no_text
+from ..step_list import RecordedStep
+from ..step_reader import StepReader
+from ..trial_reader import TrialReader
+from .conversation import Conversation
+from .rewinds import edited_step
+from .transcript import CallContent, Transcript
+
+MAX_RESULT = 2_000_000  #: bytes of a tool's result that are read
+NO_CONTENT = CallContent(ModelAnswer())
+DRY_RUN = "No action has run in this trial. Their results come from dry_run=."
+
+
+class ConversationReader:
+    """Keep it while a conversation grows: it reads each call once, and keeps each message once.
+
+    Attributes:
+        steps: Those of the latest reading. `state` is the run that it has read, or the trial as a run.
+        values: The whole results of its tools by step id, if they are plain data.
+    """
+
+    state: RunState
+
+    def __init__(self, node: str, *, trial: str = "") -> None:
+        self._node, self._trial = node, trial
+        self._items = ItemReader()
+        self._calls: dict[ModelCall, tuple[ModelCall, CallContent]] = {}
+        self._parts: dict[PromptPart, PromptPart] = {}
+        self._transcript = Transcript()
+        self._read_steps: list[tuple[object, ...]] = []
+        self.steps: list[RecordedStep] = []
+        self.values: dict[str, Any] = {}
+
+    def items(self, view: RunView) -> ItemReader:
+        """Return the node's items as they are now."""
+        if not self._trial:
+            view.node(self._node)
+        self.state = TrialReader(view, self._trial, view._read).state if self._trial else view.state
+        self._items.update(self._record, _batches_of(view))
+        return self._items
+
+    @property
+    def _record(self) -> NodeRecord:
+        return self.state.nodes.get(self._node) or self.state.gone[self._node]
+
+    def read(self, view: RunView, item: Any = None) -> Conversation:
+        """Raises `UnknownNode`, or `SchemaError` if there is no such item."""
+        node, items = self._node, self.items(view)
+        steps = StepReader(self.state, _batches_of(view), partial(why_no_text, view), previews=True, known=self._known)
+        passes = steps.passes(node)
+        passes.rows = items
+        self._check(item)
+        key = None if item is None else passes.key_of(item)
+        self.steps = list(steps.of_pass(passes.entries(key)))
+        self._transcribe(view)
+        turns = self._transcript.turns
+        if end := end_in_scope(view, passes.scope(key)):
+            call, why = end
+            warning = why[0].upper() + why[1:]
+            turns = [replace(turn, warning=warning) if turn.step_id == call.receipt.id else turn for turn in turns]
+        if self._trial and (edited := edited_step(self.state.trial_records[self._trial])):
+            turns = [replace(turn, notes=["edited"]) if turn.step_id == edited else turn for turn in turns]
+        result, error = self._outcome(view, key, passes.positions)
+        return Conversation(
+            title=node if key is None else f"Item {key} of {node}",
+            turns=turns,
+            totals=self._transcript.totals,
+            notes=self._notes(),
+            result=result,
+            error=error,
+        )
+
+    def _check(self, item: Any) -> None:
+        spec = self.state.dag.nodes.get(self._node)
+        if spec is not None and spec.each is None and item is not None:
+            raise SchemaError(f"{self._node} has no items, because it has no each=; leave out the item")
+        if spec is not None and spec.each is not None and item is None:
+            raise SchemaError(f"each item of {self._node} has its own conversation; choose an item")
+
+    def _known(self, call: ModelCall) -> ModelCall:
+        if call.is_withheld:
+            return call
+        if call not in self._calls:
+            light, texts = call.split_off_texts()
+            if texts is None:  # the store may be back next time
+                return call
+            content = CallContent.of(texts)
+            parts = tuple(self._parts.setdefault(part, part) for part in content.parts)
+            self._calls[light] = light, content._replace(parts=parts)
+        return self._calls[call][0]
+
+    def _transcribe(self, view: RunView) -> None:
+        read_steps: list[tuple[object, ...]] = [(one.id, one.state, one.why_no_text, one.cost) for one in self.steps]
+        if read_steps == self._read_steps:
+            return
+        transcript = Transcript()
+        for index, step in enumerate(self.steps):
+            if step.call is not None:
+                content = NO_CONTENT if step.why_no_text else self._calls[step.call][1]
+                transcript.add_call(index, step, self.state.ledger.entries[step.id].receipt, content)
+            elif step.kind == "question":
+                transcript.add_question(index, step, None if step.result is None else result_text(step.result))
+            elif self._has_value(view, step):
+                transcript.add_tool(index, step, result_text(self.values[step.id]))
+            else:
+                transcript.add_tool(index, step, step.result, is_preview=step.result is not None)
+        self._transcript, self._read_steps = transcript, read_steps
+
+    def _has_value(self, view: RunView, step: RecordedStep) -> bool:
+        """Read the result of a tool, unless it is a pickle, which would run code."""
+        entry = self.state.steps.entries.get(step.id)
+        kept: Kept | None = entry.outcome.value if entry and entry.outcome else None
+        if kept is None or step.why_no_text or step.state != "done":
+            return False
+        if step.id not in self.values and kept.codec in DATA_CODECS and kept.size <= MAX_RESULT:
+            try:
+                self.values[step.id] = _batches_of(view)(kept)
+            except (HexdagError, OSError):
+                return False
+        return step.id in self.values
+
+    def _notes(self) -> tuple[str, ...]:
+        # The reason why a text cannot be read names its blob, so one of each kind is enough.
+        reasons = {step.why_no_text.partition(":")[0]: step.why_no_text for step in self.steps if step.why_no_text}
+        notes = [f"Some text is not shown: {why}" for why in reasons.values()]
+        if self._trial and self.state.trials[self._trial].nodes[self._node].used_dry_run:
+            notes.append(DRY_RUN)
+        if not self.steps and self._record.reuse.origin:
+            notes.append(f"Its result was reused from {self._record.reuse.origin}.")
+        return tuple(notes)
+
+    def _outcome(self, view: RunView, key: str | None, positions: dict[str, int]) -> tuple[str, str]:
+        row = None if key is None else self._items.rows.get(positions.get(key, -1))
+        if row is not None and row.state != "running":
+            return row.result, row.error
+        rec = self._record
+        if self._trial:
+            trial = self.state.trials[self._trial]
+            tried = trial.nodes[self._node]
+            if trial.over and tried.result is None:
+                return "", tried.why
+            rec = rec._replace(preview=tried.preview)
+        if key is None and rec.state is NodeState.SUCCEEDED:
+            return preview_in(view, self._node, rec).text, ""
+        return "", str(rec.failure or "") if rec.state is NodeState.FAILED else ""
+
+
+def _batches_of(view: RunView) -> ReadBatch:
+    return partial(view._read, "a step", 0)
+
+
+def result_text(value: Any) -> str:
+    """Return text as it is, and other data as JSON; or as Python, if JSON would change it."""
+    if isinstance(value, str):
+        return value
+    try:
+        text = json.dumps(value, ensure_ascii=False)
+    except (TypeError, ValueError):
+        return repr(value)
+    return text if json.loads(text) == value else repr(value)

@@ -1,0 +1,331 @@
+"""`Transcript`: turns steps into turns. Each request repeats the history, so it finds out which messages are new."""
+
+from __future__ import annotations
+
+import json
+import re
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass, field
+from functools import cache
+from itertools import takewhile
+from typing import Any, NamedTuple
+
+from ....core.base.wording import counted
+from ....core.runs.model_calls import NO_CALLS, CallReceipt, CallTotals
+from ....model_calls.formats import format_of
+from ....model_calls.formats.format import ModelAnswer, PromptPart, as_object
+from ....model_calls.texts import CallTexts
+from ..step_list import RecordedStep
+from .conversation import Turn, TurnRole
+
+_THINKING = re.compile(r"\s*<(think|thinking)>(.*?)</\1>\s*", re.DOTALL)  # open models think inside their text
+_OF_MODEL = ("assistant", "tool_call")
+_ROLES: dict[str, TurnRole] = {"assistant": "model", "system": "system", "user": "user"}
+_STATES = {
+    "waiting": "waits for a decision",
+    "running": "running",
+    "rejected": "rejected",
+    "dropped": "withdrawn",
+    "unknown": "it is not known whether it was done",
+}
+FROM_PROMPT = "given in the prompt"
+
+
+class CallContent(NamedTuple):
+    """What a call of a model has sent and got. `system` is the system prompt that it begins with."""
+
+    answer: ModelAnswer
+    system: str = ""
+    parts: tuple[PromptPart, ...] = ()
+    has_stored_history: bool = False
+    is_embedding: bool = False
+
+    @classmethod
+    def of(cls, texts: CallTexts) -> CallContent:
+        api_format, body = format_of(texts.path), as_object(_parsed(texts.request))
+        if api_format is None or api_format.operation == "embeddings":
+            return cls(ModelAnswer(), is_embedding=api_format is not None)
+        parts = [part for part in api_format.parts(body) if part.text.strip() or part.role not in _ROLES]
+        system = [part.text for part in takewhile(lambda part: part.role == "system", parts)]
+        return cls(
+            texts.answer(), "\n\n".join(system), tuple(parts[len(system) :]), api_format.has_stored_history(body)
+        )
+
+
+@dataclass
+class _Speaker:
+    name: str
+    first_turn: Turn
+    totals: CallTotals = NO_CALLS
+
+
+@dataclass
+class _Prompt:
+    """How far one request has been read. Messages are named by their numbers in the transcript."""
+
+    depth: int
+    cursor: int  # the latest that it has repeated
+    messages: set[int] = field(default_factory=set)
+    calls: list[tuple[str, int]] = field(default_factory=list)  # those without a result yet, with the provider's id
+    follows: int = -1  # the latest message of a model in it
+
+
+class Transcript:
+    """Takes the steps of one pass, in their order."""
+
+    def __init__(self) -> None:
+        self.totals = NO_CALLS
+        self._turns: dict[int, Turn] = {}  # by number, in the order to show them
+        self._key_of = cache(_key_of)
+        self._numbers = defaultdict[Hashable, list[int]](list)  # of the messages with a key, rising
+        self._prompts: dict[int, set[int]] = {}  # for a model's message, the messages that it has answered
+        self._not_run: list[int] = []  # tool calls that models have asked for
+        self._not_told: dict[int, str] = {}  # those whose results no prompt has had yet, with the provider's id
+        self._previews = set[int]()  # those that have only the beginning of their result
+        self._speakers: dict[tuple[str, str], _Speaker] = {}  # by model and system prompt
+        self._speaker = ("", "")
+        self._latest_user = self._latest_answer = -1
+        self._failed: tuple[PromptPart, ...] | None = None  # the prompt of the latest call, if that has failed
+        self._was_replayed = False
+
+    @property
+    def turns(self) -> list[Turn]:
+        return list(self._turns.values())
+
+    def _add(self, turn: Turn, part: PromptPart | None = None) -> int:
+        number = len(self._turns)
+        self._turns[number] = turn
+        if part is not None:
+            self._note(part, number)
+        return number
+
+    def _note(self, part: PromptPart, number: int) -> None:
+        self._numbers[self._key_of(part)].append(number)
+        if part.id:
+            self._numbers[part.name, part.id].append(number)
+
+    # -- calls of models
+
+    def add_call(self, index: int, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
+        self.totals = self.totals.plus(receipt)
+        thinking, text = _split_thinking(content.answer.text)
+        turn = Turn(role="model", text=text, thinking=content.answer.thinking or thinking)
+        _describe(turn, index, step)
+        if content.is_embedding:
+            turn.notes.append(f"embeddings by {step.name}")
+            self._add(turn)
+            return
+        self._change_speaker(step, receipt, content)
+        prompt = _Prompt(step.depth, len(self._turns) if content.has_stored_history else -1)
+        if content.parts != self._failed:
+            self._read_prompt(content.parts, prompt)
+        self._failed = content.parts if step.error else None
+        if left_out := self._prompts.get(prompt.follows, set()) - prompt.messages:
+            turn.notes.append(f"its prompt drops {counted(len(left_out), 'earlier message')}")
+        if receipt.is_cut:
+            turn.notes.append("cut off at its token limit")
+        if not (text.strip() or content.answer.tools or step.error):
+            turn.notes.append("its text is not shown" if step.why_no_text else "no text")
+        if self._was_replayed and not step.replayed:
+            turn.warning = "Replay ends here."
+        self._was_replayed = step.replayed
+        self._latest_answer = self._add(turn, PromptPart("assistant", text))
+        self._prompts[self._latest_answer] = prompt.messages
+        for tool in content.answer.tools.values():
+            number = self._add_tool_call(PromptPart.of_call(tool), step.depth)
+            self._prompts[number] = prompt.messages
+            self._not_run.append(number)
+
+    def _change_speaker(self, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
+        is_unsaid = not content.system and (content.has_stored_history or step.why_no_text)
+        system = self._speaker[1] if is_unsaid else content.system
+        key = step.name, system
+        if key not in self._speakers:
+            name = (step.call and step.call.agent) or f"Speaker {len(self._speakers) + 1}"
+            self._speakers[key] = _Speaker(name, Turn(role="speaker", name=name, text=system, depth=step.depth))
+            self._add(self._speakers[key].first_turn)
+        elif key != self._speaker:
+            self._add(Turn(role="speaker", name=self._speakers[key].name, notes=["again"], depth=step.depth))
+        self._speaker = key
+        speaker = self._speakers[key]
+        speaker.totals = speaker.totals.plus(receipt)
+        speaker.first_turn.notes = [step.name, str(speaker.totals)]
+
+    def _read_prompt(self, parts: Sequence[PromptPart], prompt: _Prompt) -> None:
+        end_of_history = max((at for at, part in enumerate(parts) if part.role in _OF_MODEL), default=-1)
+        known = len(self._turns)
+        for at, part in enumerate(parts):
+            if part.role == "tool_result":
+                self._tell(part, prompt)
+                continue
+            number = self._find(part, prompt, is_history=at <= end_of_history)
+            is_request = at == len(parts) - 1 and part.role == "user"
+            # Without it, the answer would seem to be that to the request in between.
+            if number is None or (is_request and number < self._latest_user < known):
+                number = self._add_from_prompt(part, prompt.depth)
+            prompt.cursor = number
+            prompt.messages.add(number)
+            if part.role in _OF_MODEL:
+                prompt.follows = number
+            if part.role == "tool_call":
+                prompt.calls.append((part.id, number))
+
+    def _find(self, part: PromptPart, prompt: _Prompt, *, is_history: bool) -> int | None:
+        """Return the message that a part repeats. A second "yes" after the model's latest answer repeats none."""
+        numbers = self._numbers.get((part.name, part.id)) or self._numbers.get(self._key_of(part), [])
+        for at in range(bisect_right(numbers, prompt.cursor), len(numbers)):
+            if numbers[at] not in prompt.messages:
+                return numbers[at]
+        if not is_history:
+            return None
+        # A summary stands before messages that are older than it.
+        return next((number for number in reversed(numbers) if number not in prompt.messages), None)
+
+    def _add_from_prompt(self, part: PromptPart, depth: int) -> int:
+        if part.role == "tool_call":
+            number = self._add_tool_call(part, depth)
+            self._turns[number].notes.append(FROM_PROMPT)
+            return number
+        turn = Turn(role=_ROLES[part.role], text=part.text, images=part.images, depth=depth)
+        if part.role == "assistant":
+            turn.notes.append(FROM_PROMPT)
+            turn.text = self._beyond_answer(_split_thinking(part.text)[1])
+            if not turn.text:
+                self._note(part, self._latest_answer)
+                return self._latest_answer
+        number = self._add(turn, part)
+        if part.role == "user":
+            self._latest_user = number
+        return number
+
+    def _beyond_answer(self, text: str) -> str:
+        """Frameworks send an answer back in pieces, or with a tool's result appended."""
+        answer = self._turns.get(self._latest_answer)
+        if answer is None:
+            return text
+        if _squeezed(text) in _squeezed(answer.thinking + answer.text):
+            return ""
+        return text.strip().removeprefix(answer.text.strip() + "\n").strip()
+
+    # -- tools and questions
+
+    def _add_tool_call(self, part: PromptPart, depth: int) -> int:
+        number = self._add(Turn(role="tool", name=part.name, arguments=_arguments_in(part.text), depth=depth), part)
+        self._not_told[number] = part.id
+        return number
+
+    def _tell(self, part: PromptPart, prompt: _Prompt) -> None:
+        """Give a result in a prompt to its call."""
+        number = self._call_of(part, prompt)
+        if number is None:
+            if self._key_of(part) not in self._numbers:  # else its call was trimmed away
+                turn = Turn(role="tool", name=part.name, result=part.text, notes=[FROM_PROMPT], depth=prompt.depth)
+                self._numbers[self._key_of(part)].append(self._add(turn))
+            return
+        if self._not_told.pop(number, None) is None:
+            return
+        self._numbers[self._key_of(part)].append(number)
+        turn = self._turns[number]
+        turn.images = part.images
+        if number in self._previews or (turn.result is None and not turn.error):
+            turn.result = part.text
+        elif not _says_the_same(part.text, turn.error or turn.result or ""):
+            turn.told = part.text
+
+    def _call_of(self, result: PromptPart, prompt: _Prompt) -> int | None:
+        """Without ids, results come in the order of their calls."""
+        for id_, number in prompt.calls:
+            if id_ == result.id if id_ and result.id else result.name in ("", self._turns[number].name):
+                prompt.calls.remove((id_, number))
+                return number
+        return next((number for number, id_ in self._not_told.items() if id_ and id_ == result.id), None)
+
+    def add_tool(self, index: int, step: RecordedStep, result: str | None, *, is_preview: bool = False) -> None:
+        number = self._asked_for(step)
+        if number is None:
+            number = self._add(Turn(role="tool", name=step.name))
+        else:
+            self._not_run.remove(number)
+        turn = self._turns[number] = self._turns.pop(number)  # to the end, where the steps inside it follow
+        _describe(turn, index, step)
+        if turn.name != step.name:
+            turn.notes.append(f"runs {step.name}")
+        if step.is_action:
+            turn.role = "action"
+        if step.arguments or not step.why_no_text:
+            turn.arguments = step.arguments
+        turn.result = result
+        if is_preview:
+            self._previews.add(number)
+
+    def _asked_for(self, step: RecordedStep) -> int | None:
+        """Return the model's call that a step carries out. Code may add arguments, or offer it under another name."""
+
+        def likeness(number: int) -> tuple[bool, bool, bool]:
+            turn = self._turns[number]
+            has_arguments = bool(turn.arguments) and (turn.arguments or {}).items() <= step.arguments.items()
+            return turn.name == step.name, has_arguments, number > self._latest_answer
+
+        waiting = (each for each in self._not_run if each in self._not_told and self._turns[each].depth == step.depth)
+        best = max(waiting, key=likeness, default=None)
+        return best if best is not None and any(likeness(best)[:2]) else None
+
+    def add_question(self, index: int, step: RecordedStep, answer: str | None) -> None:
+        turn = Turn(role="question", text=step.name, result=answer)
+        _describe(turn, index, step)
+        latest = self._turns.get(self._latest_answer)
+        if latest is not None and latest.text == turn.text:  # the code passes the model's words on
+            turn.text = ""
+        self._add(turn, PromptPart("user", answer or ""))
+
+
+def _describe(turn: Turn, index: int, step: RecordedStep) -> None:
+    turn.step, turn.step_id, turn.depth = index, step.id, step.depth
+    turn.error = step.error or ""
+    turn.state = step.state if step.recorded else ""
+    if step.state in _STATES:
+        turn.notes.append(_STATES[step.state])
+    if step.approved_by:
+        verb = "answered" if step.kind == "question" else "approved"
+        turn.notes.append(f"{verb} by {', '.join(step.approved_by)}")
+    if step.replayed:
+        turn.notes.append("replayed")
+
+
+def _key_of(part: PromptPart) -> Hashable:
+    """It has no role, because one agent's answer is another's request."""
+    if part.role == "tool_call":
+        return part.role, part.name, json.dumps(_arguments_in(part.text), sort_keys=True)
+    if part.role == "tool_result":
+        return part.role, part.id, part.text
+    return _squeezed(_split_thinking(part.text)[1]), part.images
+
+
+def _squeezed(text: str) -> str:
+    return "".join(text.split())
+
+
+def _split_thinking(text: str) -> tuple[str, str]:
+    found = _THINKING.match(text)
+    return ("", text) if found is None else (found[2].strip(), text[found.end() :])
+
+
+def _parsed(text: str) -> Any:
+    try:
+        return json.loads(text)
+    except (ValueError, RecursionError):  # a model may write anything
+        return text
+
+
+def _arguments_in(text: str) -> dict[str, Any]:
+    value = _parsed(text or "{}")
+    return value if isinstance(value, dict) else {"input": value}
+
+
+def _says_the_same(told: str, result: str) -> bool:
+    """Code sends a value as JSON or as its `str`, and Gemini needs an object around it."""
+    value, sent = _parsed(result), _parsed(told)
+    forms = [told, sent, *sent.values()] if isinstance(sent, dict) and len(sent) == 1 else [told, sent]
+    return any(form in (result, value, str(value)) for form in forms)

@@ -1,0 +1,98 @@
+"""The types of what screens get about a conversation. No text in them is HTML."""
+
+from typing import Any, Literal, NotRequired
+
+from typing_extensions import TypedDict
+
+from .tool_data import ToolCallRow
+
+
+class ConversationAsked(TypedDict):
+    """What a page wants to see.
+
+    Attributes:
+        run: Empty for the run of the screen.
+        item: A position, or a key as text.
+        call: The id of a proposed tool call, in place of the run, the node and the item.
+        trial: The id of a rewind, to be shown beside the run's conversation.
+        pages: Of a long conversation, how many pages are shown before its last one.
+        whole: The ids of the turns that are not to be shortened.
+    """
+
+    run: NotRequired[str]
+    node: NotRequired[str]
+    item: NotRequired[int | str | None]
+    call: NotRequired[str]
+    trial: NotRequired[str]
+    pages: NotRequired[int]
+    whole: NotRequired[list[str]]
+
+
+class TurnData(TypedDict):
+    """A `Turn`.
+
+    Attributes:
+        images: `data:` URLs. A page loads no other.
+        omitted: The number of characters that its texts lack.
+        done_at: When an action has run, in unix seconds.
+        rewind: Whether the viewer may rewind to it, and whether also with another result.
+        vote: A call that waits for a decision. `question` is an open one, as its card has it.
+    """
+
+    role: Literal["speaker", "system", "user", "model", "tool", "action", "question"]
+    name: str
+    text: str
+    thinking: str
+    images: list[str]
+    arguments: list[tuple[str, str]] | None
+    result: str | None
+    told: str
+    error: str
+    notes: list[str]
+    warning: str
+    step_id: str
+    depth: int
+    omitted: int
+    done_at: NotRequired[float]
+    rewind: NotRequired[Literal["afresh", "edit"]]
+    vote: NotRequired[ToolCallRow]
+    question: NotRequired[dict[str, Any]]
+
+
+class ThreadData(TypedDict):
+    """Some turns, by id. `hidden` more are between the `first` and the `last` ones.
+
+    `writing` has the end of each answer that is under way, as far as it has been streamed."""
+
+    first: list[str]
+    hidden: int
+    last: list[str]
+    writing: list[str]
+    summary: str
+    notes: list[str]
+    result: str
+    error: str
+
+
+class RewindData(TypedDict):
+    """A rewind: what both conversations share, and how the trial goes on."""
+
+    id: str
+    shared: ThreadData
+    thread: ThreadData
+    is_over: bool
+
+
+class ConversationData(TypedDict):
+    """A conversation. Beside a `rewind`, its `thread` begins where they part.
+
+    `rewinds` has the ids of all, and `unmarked` warns of tools that another would really run."""
+
+    run: str
+    node: str
+    item: str | None
+    title: str
+    thread: ThreadData
+    rewind: RewindData | None
+    rewinds: list[str]
+    unmarked: str
