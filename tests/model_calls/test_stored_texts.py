@@ -13,6 +13,7 @@ from hexdag_lab.core.runs.model_calls import CallText
 from hexdag_lab.core.runs.value import Kept
 from hexdag_lab.model_calls import texts
 from hexdag_lab.model_calls.texts import CallTexts, TextReader, TextWriter, encode_batch
+from hexdag_lab.worker.results import values
 
 
 class Blobs(dict):
@@ -137,3 +138,13 @@ def test_a_damaged_request_is_an_error_and_no_wrong_text(stored):
     batch = blobs.store(encode_batch([CallTexts("/", "whole"), ("/", stored, 0, "", "")]))
     with pytest.raises(SchemaError, match="damaged"):
         blobs.request_at(CallText(batch, 1))
+
+
+def test_compressed_results_come_back_unless_they_would_fill_the_memory(monkeypatch):
+    results = [LONG[:3000]] * 20
+    kept = values.compress(values.encode(results))
+    assert kept.size < 3000
+    assert values.decode(kept, kept.inline) == results
+    monkeypatch.setattr(values, "MAX_COMPRESSED", 10_000)
+    with pytest.raises(SchemaError, match="cannot read"):
+        values.decode(kept, kept.inline)

@@ -6,13 +6,13 @@ from typing import Any, NamedTuple
 
 from ..base.codec import decode, encode, register
 
-DATA_CODECS = ("json", "plain")  #: reading these runs no code, so they need no signature
+DATA_CODECS = ("json", "json+zlib", "plain")  #: reading these runs no code, so they need no signature
 
 
 class Kept(NamedTuple):
     """A reference to an encoded result or input.
 
-    codec    "json", "plain" or "pickle";  size in bytes;  sha256 of the bytes, hexadecimal
+    codec    "json", "json+zlib", "plain" or "pickle";  size in bytes;  sha256 of the bytes, hexadecimal
     inline   the bytes themselves, if there are few
     mac      HMAC of codec, hash and parts with the lab's key, hexadecimal; a pickle without a valid one is never loaded
     where    "inline", "blob" (stored under its hash) or "pool" (only in workers' memory, not saved yet)

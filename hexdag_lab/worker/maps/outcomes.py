@@ -77,7 +77,7 @@ def _encode(items: Sequence[MapItem], ended: EndedItems) -> Kept:
     for position, outcome in ended.items():
         files = [list(file) for file in outcome.files]
         rows.append([items[position].id, outcome.state, outcome.value, encode(outcome.failure), files, outcome.seconds])
-    return values.encode(rows)
+    return values.compress(values.encode(rows))  # the map's result stores them a second time
 
 
 def _storable(outcome: ItemOutcome) -> ItemOutcome:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import io
 import json
+import zlib
 from collections.abc import Iterable
 from contextlib import suppress
 from hashlib import sha256
@@ -26,6 +27,8 @@ from ..process.open_figures import figures_closed
 from .columns import LARGE, BufferPickler
 
 INLINE = 64 * 1024  #: bytes; up to this size, a result is part of its report and stored in the journal
+MIN_COMPRESSED = 2048  #: bytes
+MAX_COMPRESSED = 64 * 1024**2  #: bytes, so that a small report cannot fill the memory of its reader
 _JSON = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 MAX_DEPTH, MAX_ITEMS = 20, 100_000  #: larger values are pickled without a check whether JSON preserves them
 
@@ -38,6 +41,13 @@ def encode(value: Any) -> Kept:
 def kept(codec: str, data: bytes) -> Kept:
     """The `Kept` for encoded bytes, with the bytes inline."""
     return Kept(codec, len(data), sha256(data).hexdigest(), data)
+
+
+def compress(value: Kept) -> Kept:
+    """Return inline JSON in fewer bytes, and anything else as it is."""
+    if value.codec != "json" or value.inline is None or not MIN_COMPRESSED <= value.size <= MAX_COMPRESSED:
+        return value
+    return kept("json+zlib", zlib.compress(value.inline, 3))
 
 
 def written(value: Any, buffers: list[PickleBuffer] | None = None) -> tuple[str, bytes]:
@@ -64,6 +74,8 @@ def loaded(codec: str, data: bytes, buffers: Iterable[Any] = (), *, writable: bo
     try:
         if codec == "json":
             return from_json(data)
+        if codec == "json+zlib":
+            return from_json(zlib.decompressobj().decompress(data, MAX_COMPRESSED))
         with figures_closed(data):
             return loads(data, buffers, writable=writable)
     except (Exception, SystemExit) as error:  # unpickling runs any class's own code
