@@ -154,9 +154,9 @@ class Agent:
     def __str__(self) -> str:
         return self.id
 
-    def _repr_pretty_(self, printer: Any, _: bool) -> None:
+    def _repr_mimebundle_(self, **_: Any) -> dict[str, str]:
         """One line, since `lab.add_agent(agent)` often ends a cell."""
-        printer.text(f"{type(self).__name__}({self.id!r}, role={str(self.role)!r}, trust={self.trust})")
+        return {"text/plain": f"{type(self).__name__}({self.id!r}, role={str(self.role)!r}, trust={self.trust})"}
 
     def check_graph(self, dag: Dag) -> None:
         """Raise `SchemaError` if the agent cannot take part in a run of this graph.

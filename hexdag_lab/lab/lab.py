@@ -312,7 +312,23 @@ class Lab:
         )
         if now is not dag:
             connection.given[id_] = dag
+        if in_kernel():
+            self._mention_waiting_twin(id_)
         return self._watch_cells(Run(connection, id_))
+
+    def _mention_waiting_twin(self, run_id: str) -> None:
+        """A cell that runs again replaces the picture of its first run, which then waits unseen."""
+        new = self._connection.feed(run_id).state
+        with suppress(HexdagError):  # an old run that is damaged must not fail the new one
+            waiting = [row.id for row in self.runs() if row.open and row.status in GOING_ON and row.id != run_id]
+            for other in reversed(waiting):
+                old = self.open_run(other).feed.state
+                if set(old.versions[0].dag) == set(new.versions[0].dag) and old.inputs == new.inputs:
+                    print(
+                        f"{other} has the same nodes and inputs, and still waits for a decision, so lab.inbox() "
+                        f"lists it before {run_id}; lab.attach({other!r}).cancel() ends it"
+                    )
+                    return
 
     def live(self, run_id: str | None = None, **start: Unpack[StartOptions]) -> Run:
         """Return this notebook's own run, whose graph follows its cells: see `Run.follow`.

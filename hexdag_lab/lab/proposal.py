@@ -20,7 +20,7 @@ from ..core.evidence.proposed_parts import ProposedPart
 from ..core.machine import messages as ms
 from ..core.machine.explain.markdown import pull_request
 from ..core.machine.explain.needed import needed_for
-from ..core.machine.proposals.other_results import set_in_name_of
+from ..core.machine.proposals.other_results import set_in_name_of, with_late_reruns
 from ..core.machine.proposals.renewal import renewal_id
 from ..core.machine.state import RunState
 from ..core.machine.studies.opening import evidence_now, prompts_of
@@ -381,6 +381,8 @@ class ProposalHandle(ProposalView):
     def propose_again(self, by: Agent | str | None = None, reason: str = "") -> ProposalHandle:
         """Propose the same change again, after it was rejected or has expired. A resting run wakes for it.
 
+        Nodes that have finished without it would run again, unless they have side effects.
+
         Args:
             by: The proposer. Defaults to the lab's owner.
             reason: Defaults to the reason of this proposal.
@@ -400,10 +402,13 @@ class ProposalHandle(ProposalView):
         if old.state is ProposalState.APPLIED:
             raise Refused(f"{self._id} was applied", rule="applied", fix="run.rerun(node) runs a node again")
         who = name_of(by or self._connection.owner)
+        change = set_in_name_of(old.changeset, who)
+        if all(check.ok for check in old.checks):
+            change = with_late_reruns(self.run_state, change)
         return submit(
             self._connection,
             self._run_id,
-            set_in_name_of(old.changeset, who),
+            change,
             by=who,
             reason=reason or old.reason,
             raises=old.raises,

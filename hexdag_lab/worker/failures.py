@@ -68,11 +68,23 @@ def failure_of(error: BaseException) -> Failure:
 
 
 def _with_fix(error: BaseException) -> str:
-    """The text of an error, and the fix if the same code would work in a cell."""
+    """The text of an error, and the fix where that text gives no clue."""
     text = message_of(error)
     if isinstance(error, PicklingError) and re.search("attribute lookup|not found as|not the same object", text):
         return f"{text}; in a node, pickle cannot find your code by name, so use joblib.Parallel or cloudpickle"
+    if server := _unreachable_server(error):
+        return f"{text} (no answer from {server}; check that address, and that its server runs)"
     return text
+
+
+def _unreachable_server(error: Any) -> str:
+    """The SDKs of models only say "Connection error.". The rest of the address is left out, since it may hold a key."""
+    if any(kind.__name__ == "APIConnectionError" for kind in type(error).__mro__):
+        with suppress(Exception):  # the error may be of any library
+            cause = error.__cause__  # LiteLLM makes up the request of its own error
+            if type(cause).__name__.startswith("Connect"):
+                return str(cause.request.url.netloc.decode())
+    return ""
 
 
 def _attributes(error: BaseException) -> tuple[tuple[str, str], ...]:

@@ -93,6 +93,7 @@ function runView(run) {
   const waits = run.open ? ` · ${run.open} open` : '';
   const orphaned = !run.led && (run.status === 'RUNNING' || run.status === 'PAUSED') ? ' · its program has ended' : '';
   const shape = el('span.hexdag-shape', { ariaHidden: 'true' }, SHAPES[run.status] ?? '');
-  const text = `${run.id} v${run.version} ${run.done}/${run.nodes} ${run.status.toLowerCase()}${waits}${orphaned}`;
+  const done = run.status === 'FAILED' || run.status === 'CANCELLED' ? '' : `${run.done}/${run.nodes} `;
+  const text = `${run.id} v${run.version} ${done}${run.status.toLowerCase()}${waits}${orphaned}`;
   return el(`li.hexdag-${run.status.toLowerCase()}`, {}, shape, ` ${text}`);
 }

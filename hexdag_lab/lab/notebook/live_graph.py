@@ -454,6 +454,7 @@ class LiveGraph(FollowingRun):
             wanted=self._wanted | inputs_changed,
             edited=found.edited,
             retried=self._retried,
+            undefined=set(self._lacking()[0]),
             most_seconds=self._repeat,
             now=time.time(),
             same_files=lambda rec: not changed_file(self._connection, rec),

@@ -45,6 +45,7 @@ def refresh(
     wanted: Set[str],
     edited: Set[str],
     retried: Collection[str],
+    undefined: Set[str] = frozenset(),
     most_seconds: float,
     now: float,
     same_files: Callable[[NodeRecord], bool],
@@ -57,6 +58,7 @@ def refresh(
         wanted: The nodes whose cells have run, or whose results are asked for.
         edited: The nodes that the change itself edits. They are wanted too, and give up a value that was set by hand.
         retried: The nodes that run again if they have failed.
+        undefined: The nodes that no cell defines any more, as after a rename.
         most_seconds: Nothing runs again if that would repeat this many seconds of work.
         now: The time, in unix seconds.
         same_files: Whether the files of a result are as they were.
@@ -79,13 +81,19 @@ def refresh(
     failed = {name for name in retried if name in dag and records[name].state is NodeState.FAILED} - replaced - done
     roots = (old & scope & (done | (running & replaced))) | failed
     guarded = {name: why for name in scope if (why := _guard(state, dag, name, records[name], name in edited))}
+    for name in (undefined & scope) - wanted:
+        if state.ledger.account(name).totals.calls and dag.below(name) <= undefined:
+            guarded[name] = "no cell defines it, and it calls a model"
     first = roots - guarded.keys()
     again = first | (dag.below(*first, without=guarded.keys()) & scope & done)
     reached = roots.union(*map(dag.dependents, again))
     held = {name: why for name, why in sorted(guarded.items()) if name in reached and name in done | running}
-    seconds = sum(_seconds(records[name], now) for name in again)
+    work = {name: _seconds(records[name], now) for name in again}
+    for name in again & replaced:
+        work[name] = max(work[name], _seconds_for_all_items(state, name, records[name]))
+    seconds = sum(work.values())
     if seconds >= most_seconds:
-        held |= {name: _cost(dag, name, again, records, now) for name in sorted(first - failed)}
+        held |= {name: _cost(dag, name, work) for name in sorted(first - failed)}
         again = set()
 
     restart = {name for name in touched if name not in back and (name in again or name in edited - done - running)}
@@ -126,8 +134,23 @@ def _seconds(rec: NodeRecord, now: float) -> float:
     return rec.seconds if rec.state in (NodeState.SUCCEEDED, NodeState.FAILED) else 0.0
 
 
-def _cost(dag: Dag, name: str, again: Set[str], records: dict[str, NodeRecord], now: float) -> str:
-    return f"{sum(_seconds(records[node], now) for node in {name, *dag.below(name)} & again):.0f} s of work"
+def _seconds_for_all_items(state: RunState, name: str, rec: NodeRecord) -> float:
+    """The last pass of a map may have kept its items, but an edit repeats them all.
+
+    Calls of models may be replayed, so those are guarded by their price instead."""
+    if not rec.items.total or state.ledger.account(name).totals.calls:
+        return 0.0
+    longest = 0.0
+    for version in state.versions:
+        earlier = version.nodes.get(name)
+        if earlier is not None and earlier.code == rec.code and earlier.items.total:
+            share = min(1.0, rec.items.total / earlier.items.total)
+            longest = max(longest, earlier.seconds * share)
+    return longest
+
+
+def _cost(dag: Dag, name: str, work: dict[str, float]) -> str:
+    return f"{sum(work.get(node, 0.0) for node in {name, *dag.below(name)}):.0f} s of work"
 
 
 # -- results that come back

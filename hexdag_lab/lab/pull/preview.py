@@ -22,10 +22,15 @@ MOST_BEHIND = 5  #: versions by which a change may be behind the run, and still 
 
 
 def reviewed_diff(
-    state: RunState, proposal: Proposal, *, earlier: FunctionText | None = None, prompts: Prompts = ()
+    state: RunState,
+    proposal: Proposal,
+    *,
+    earlier: FunctionText | None = None,
+    prompts: Prompts = (),
+    names_known: bool = False,
 ) -> TextDiff:
     """Return the diff of a proposal for the people who review it."""
-    of_nodes = proposal_diff(state, proposal, earlier=earlier, prompts=prompts)
+    of_nodes = proposal_diff(state, proposal, earlier=earlier, prompts=prompts, names_known=names_known)
     if not _is_for_file(state, proposal) or of_nodes.unseen:
         return of_nodes
     base, change = state.versions[proposal.base - 1].dag, proposal.first or proposal.changeset

@@ -29,12 +29,15 @@ from ...runtime.publish.run_view import RunView, settings_of
 from ...worker.metrics import as_json
 from . import models, outcomes, wording
 from .calls import money_line
+from .changed_lines import changed_lines
 from .decision import heading
 from .items import progress_line
+from .shown_diff import between
 from .tool_calls import is_about_call, is_person
 
 MOST_ROWS, MOST_EVENTS, MOST_LINES = 500, 300, 500  #: rows of a table, events of the history, lines of the log
 MAX_CALL_EVENTS = 30  #: of the events of the history, those about calls of tools
+MAX_QUOTED_EDITS = 30  #: the latest versions, since each needs a diff
 MOST_COLUMNS = 40  #: parameters, and metrics, in a table
 AFTER_LOSS = "started again after a worker or a result was lost"
 WORDS = {
@@ -199,6 +202,8 @@ def history(
                  "change": heading(state, p) if (p := made[row.number]) else row.change,
                  "score": texts.get(row.number, "")}
                 for row in reversed(outcomes.versions(state))]  # fmt: skip
+    for row in versions[:MAX_QUOTED_EDITS]:
+        row["reason"] = _edited_line(state, row["number"]) or row["reason"]
     refused = [{**row._asdict(), "at": p.at, "change": heading(state, p), "state": p.state.value.capitalize()}
                for row in reversed(outcomes.unapplied(state)) if (p := state.proposals[row.id]).terminal]  # fmt: skip
     refused += [{**row._asdict(), "at": state.proposals[row.id].at} for row in outcomes.tool_votes(state)]
@@ -215,6 +220,18 @@ def history(
             if len(told) == MOST_EVENTS:
                 break
     return {"versions": versions, "refused": refused, "events": told, "objective": objective}
+
+
+def _edited_line(state: RunState, number: int) -> str:
+    """All edits of a notebook have the same reason, so the first changed line tells them apart."""
+    version = state.versions[number - 1]
+    proposal = state.proposals.get(version.proposal or "")
+    if not version.from_cells or proposal is None or not proposal.changeset.changed:
+        return ""
+    for line in changed_lines(between(state, number - 1, number).lines, "", most=1)["lines"]:
+        sign = "+" if line["is_added"] else "−"
+        return wording.clean(f"{proposal.follows}: {sign} {line['text'].strip()}", 240)
+    return ""
 
 
 def log(lines: Iterable[Line], search: str, longest: int = 400) -> list[list[Any]]:

@@ -60,7 +60,7 @@ def review(state: RunState, proposal: Proposal) -> Review:
     found: Review = _once(
         (origin(state), proposal.id, proposal.changeset.digest, moment),
         lambda: Review(
-            shown(reviewed_diff(state, proposal, prompts=prompts_of(state, proposal))),
+            shown(reviewed_diff(state, proposal, prompts=prompts_of(state, proposal), names_known=True)),
             new_code(state, proposal),
             objective_note(state, proposal),
             shown(revision_diff(state, proposal, prompts=prompts_of(state, proposal))),

@@ -203,7 +203,9 @@ def _status(lab: Lab) -> Iterator[str]:
     rows = lab.runs()
     for row in rows[-10:]:
         waits = f", {row.open} open" if row.open else ""
-        yield f"{row.id:12} v{row.version}  {row.done}/{row.nodes}  {row.status}{waits}"
+        # `done` also counts the nodes that have failed or never ran.
+        done = "" if row.status in ("FAILED", "CANCELLED") else f"{row.done}/{row.nodes}  "
+        yield f"{row.id:12} v{row.version}  {done}{row.status}{waits}"
     if not rows:
         yield "no runs yet; lab.start(dag) starts one"
     waiting = [str(p.id) for p in lab.inbox()]

@@ -8,6 +8,7 @@ JupyterLab allows. nbclient does not, so there a cell that may draw charts gets 
 
 from __future__ import annotations
 
+import secrets
 import sys
 import threading
 import time
@@ -22,13 +23,14 @@ from ...lab.kernel import in_kernel
 from ...lab.notebook.live_graph import LiveGraph
 from ...lab.run import run_following
 from ...lab.waiting import await_previews
-from ...runtime.publish.run_view import RunView
+from ...runtime.publish.run_view import RunView, hides_result
 from ...worker.cell.recording import MOST_DISPLAYS
 from .node_outputs import Bundle, fitted, outputs_of, state_lines, state_of
 from .version_offers import VersionOffers
 
 if TYPE_CHECKING:
     from .spending_buttons import SpendingButtons
+    from .widget import ItemsWidget
 
 PLACES = 8  #: outputs that a cell keeps free for each of its nodes
 MOST_PLACES = 2 * MOST_DISPLAYS + 2  #: enough for a text before each display and before the result
@@ -37,6 +39,14 @@ MOST_NODES = 12  #: a cell with more nodes shows one line for each
 SHORT = 200  #: characters of a result in such a line
 INTERVAL = 0.1  #: seconds for which changes are collected
 EMPTY = Bundle({"text/plain": ""})
+#: Without its kernel, JupyterLab says "model not found" in place of the table. This output hides that.
+_BELOW_TABLE = Bundle(
+    {
+        "text/plain": "",
+        "text/html": '<style class="hexdag-below">.jp-OutputArea-child:has(+ * .hexdag-below)'
+        ":not(:has(.hexdag-workbench)){display:none}</style>",
+    }
+)
 
 
 @dataclass(eq=False)
@@ -86,6 +96,7 @@ class NodeDisplays:
         self._graph, self.offers = graph, VersionOffers(graph)
         self._areas: dict[str, tuple[object, _Area]] = {}  # by name, the node as its cell made it, and its area
         self._unsynced: set[str] = set()  # nodes whose cells have run since the last update of the graph
+        self._tables: dict[str, ItemsWidget] = {}  # by map; each has a thread, so they outlast edits
         self._cell_began = time.time()
         self._lock = threading.RLock()
         self._due = self._stopped = False
@@ -199,15 +210,33 @@ class NodeDisplays:
         rec, feed = view.state.nodes.get(name), graph.feed
         live = rec is not None and rec.is_under_way
         source = rec, (feed.log.seq, feed.displayed.get(name)) if live else None
-        if source != area.outputs[0]:
-            area.outputs = source, [] if rec is None else outputs_of(view, name, feed, graph.read, graph.owner)
-        return [
-            state_lines([(mark, name, words)]),
-            *self._buttons(view, area),
-            *self._cards(view, area),
-            *self._offer(view, area),
-            *area.outputs[1],
-        ]
+        table = self._table(view, name)
+        if rec is None:
+            area.outputs = source, []
+        elif source != area.outputs[0]:
+            css_class = "" if table is None or hides_result(view, name) else table.hides
+            area.outputs = source, outputs_of(view, name, feed, graph.read, graph.owner, css_class=css_class)
+        line = state_lines([(mark, name, words)])
+        buttons, cards, offer = self._buttons(view, area), self._cards(view, area), self._offer(view, area)
+        if table is None:
+            return [line, *buttons, *cards, *offer, *area.outputs[1]]
+        # The table keeps its place when the buttons go, since it would be drawn anew in another one.
+        above = [line, *(buttons or [EMPTY]), *(cards or [EMPTY]), *offer]
+        return [*above, _widget_bundle(table, ""), _BELOW_TABLE, *area.outputs[1]]
+
+    def _table(self, view: RunView, name: str) -> ItemsWidget | None:
+        """Return the table of a map's items."""
+        if name not in view.dag or view.dag.nodes[name].each is None or self._is_headless():
+            return None
+        if name not in self._tables:
+            try:
+                from .widget import ItemsWidget
+
+                css_class = f"hexdag-items-{secrets.token_hex(4)}"
+                self._tables[name] = ItemsWidget(run_following(self._graph), name, hides=css_class)
+            except (ImportError, HexdagError):  # there are no widgets, or the lab is gone
+                return None
+        return self._tables[name]
 
     def _buttons(self, view: RunView, area: _Area) -> list[Bundle]:
         """Return the buttons of a node that runs or is held."""

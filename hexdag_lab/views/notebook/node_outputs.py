@@ -114,8 +114,8 @@ def is_own(view: RunView, name: str, owner: str) -> bool:
     return {spec.code.digest.hex(), rec.code} - {""} <= code_from_cells(state, name, owner)
 
 
-def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> list[Bundle]:
-    """Return the outputs of a node, as far as it has come."""
+def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str, *, css_class: str = "") -> list[Bundle]:
+    """Return the outputs of a node, as far as it has come. By `css_class`, a live table hides its result."""
     rec = view.state.nodes[name]
     if rec.state in (NodeState.RUNNING, NodeState.SUSPENDED):
         items = _so_far(feed, name, rec)
@@ -129,7 +129,7 @@ def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> 
     if any("data" in item for item in items) and not is_own(view, name, owner):
         items = [plain for item in items if (plain := _plain(item))]
     if rec.state is NodeState.SUCCEEDED and rec.result is not None and rec.result.inline != b"null":
-        items = _with_result(items, view.result_preview(name))
+        items = _with_result(items, view.result_preview(name), css_class)
     bundles = [_bundle(item) for item in items]
     if failed := rec.items.failed_lines(MOST_FAILED_ITEMS):
         bundles.append(_bundle({"stream": "stderr", "text": "\n".join(failed)}))
@@ -138,7 +138,7 @@ def outputs_of(view: RunView, name: str, feed: Feed, read: Read, owner: str) -> 
     return [bundle for bundle in bundles if bundle.data]
 
 
-def _with_result(items: list[OutputItem], preview: Preview) -> list[OutputItem]:
+def _with_result(items: list[OutputItem], preview: Preview, css_class: str) -> list[OutputItem]:
     """Let the preview stand in for a result that was not displayed, or that has only a repr which is hard to read."""
     result = next((item for item in items if item.get("result")), None)
     if result is None:
@@ -147,15 +147,14 @@ def _with_result(items: list[OutputItem], preview: Preview) -> list[OutputItem]:
         result = {"data": preview._repr_mimebundle_(), "metadata": {}, "result": True}
         items = [*items, result]
     shown = readable(preview)
-    if set(result["data"]) != {"text/plain"} or preview.kind != "text" or shown.kind == "text":
+    if set(result["data"]) != {"text/plain"} or preview.kind != "text":
+        return items
+    if shown.kind == "text" and not css_class:
         return items
     html = html_of(shown.kind, shown.text, shown.data)
-    data = {**result["data"], "text/html": _scrolling(f'<div class="{_READABLE}">{_LEFT_ALIGNED}{html}</div>')}
+    box = f'<div class="{_READABLE} {css_class}" tabindex="0" style="max-height:{MAX_HEIGHT}px;overflow:auto">'
+    data = {**result["data"], "text/html": f"{box}{_LEFT_ALIGNED}{html}</div>"}
     return [{**item, "data": data} if item is result else item for item in items]
-
-
-def _scrolling(html: str) -> str:
-    return f'<div tabindex="0" style="max-height:{MAX_HEIGHT}px;overflow:auto">{html}</div>'
 
 
 def _stored(read: Read, name: str, rec: NodeRecord, output: Kept | None) -> list[OutputItem]:

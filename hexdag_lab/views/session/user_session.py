@@ -301,7 +301,9 @@ def _steer(user: UserSession, run: Run, m: messages.DoSteer) -> str:
 
 
 def _retry(user: UserSession, run: Run, m: messages.DoRetry) -> str:
-    return user.act("run a node again", lambda by: run.retry(m.get("node") or None, by=by))
+    # Voters see only the old error and unchanged code.
+    reason = "retry with the same code: the cause may be fixed outside it, such as a key, a server or a file"
+    return user.act("run a node again", lambda by: run.retry(m.get("node") or None, by=by, reason=reason))
 
 
 def _rerun(user: UserSession, run: Run, m: messages.DoRerun) -> str:

@@ -37,6 +37,7 @@ def proposal_diff(
     hidden: Hidden = NOTHING_HIDDEN,
     graph: TextDiff | None = None,
     prompts: Prompts = (),
+    names_known: bool = False,
 ) -> TextDiff:
     """Return the diff of a proposal as it was made, against the version that it was made on.
 
@@ -48,11 +49,20 @@ def proposal_diff(
         hidden: The code and parameters that are left out.
         graph: What to show in place of the diff of its nodes, such as that of the owner's file.
         prompts: The numbers by which the reader knows the cells of a notebook; without them, cells go by position.
+        names_known: Whether a new node only names the helpers that the graph has already.
     """
     base, change = state.versions[proposal.base - 1], proposal.first or proposal.changeset
     labels = labels_of(state, proposal)
     by_owner = proposal.by == state.owner
-    differ = Differ(labels, partial(_is_owners, state), earlier, by_owner=by_owner, hidden=hidden, prompts=prompts)
+    differ = Differ(
+        labels,
+        partial(_is_owners, state),
+        earlier,
+        by_owner=by_owner,
+        hidden=hidden,
+        prompts=prompts,
+        names_known=names_known,
+    )
     if graph is None:
         differ.graph(base.dag, change)
     else:

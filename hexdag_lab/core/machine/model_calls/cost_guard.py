@@ -11,6 +11,7 @@ from fractions import Fraction
 from typing import Any
 
 from ...base.wording import counted
+from ...dag.node import NodeSpec
 from ...runs.inputs import readers
 from ...runs.model_calls import FREE, dollars
 from ...runs.run import SETTLED
@@ -82,9 +83,28 @@ def guard_new_passes(state: RunState, e: ev.VersionCommitted) -> RunState:
     guarded = ledger.guarded.without(starting)
     if state.versions[-1].from_cells:
         guarded = guarded.updated(_prices(ledger, set(starting)))
+        guarded = guarded.updated(_prices_of_renamed(state, set(starting).intersection(e.changeset.added)))
     accounts = {name: ledger.accounts[name] for name in starting if name in ledger.accounts}
     accounts = {name: account._replace(outside_pass=account.totals) for name, account in accounts.items()}
     return state._replace(ledger=ledger._replace(guarded=guarded, accounts=ledger.accounts.update(accounts)))
+
+
+def _prices_of_renamed(state: RunState, added: set[str]) -> dict[str, Fraction]:
+    """Return the price that new nodes had under another name. Their answers are not replayed under the new one."""
+    if not added:
+        return {}
+    nodes = state.dag.nodes
+    prices = _prices(state.ledger, {name for name in state.ledger.accounts if name in nodes})
+    by_text = {_text_without_name(nodes[name]): price for name, price in prices.items()}
+    texts = {name: _text_without_name(nodes[name]) for name in sorted(added)}
+    return {name: by_text[text] for name, text in texts.items() if text and text in by_text}
+
+
+def _text_without_name(spec: NodeSpec) -> str:
+    for part in spec.source.definitions if spec.source else ():
+        if part.name == spec.name:
+            return part.text.partition(f"def {spec.name}(")[2]
+    return ""
 
 
 def _prices(ledger: CallLedger, nodes: set[str]) -> dict[str, Fraction]:

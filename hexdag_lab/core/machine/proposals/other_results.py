@@ -95,6 +95,23 @@ def set_in_name_of(change: Changeset, by: str) -> Changeset:
     return change.with_results(said) if said else change
 
 
+def with_late_reruns(state: RunState, change: Changeset) -> Changeset:
+    """The same change, for a run that has gone on without it: the finished nodes that it alters run again.
+
+    It stays as it is, and so is refused, if that would repeat a side effect."""
+    altered = {*change.changed, *(down for _, down in change.edges)} - {*change.removed, *change.results}
+    handling = {name: change.handling.get(name, Handling()) for name in altered if name in state.dag}
+    late = {
+        name: replace(how, finished="rerun")
+        for name, how in sorted(handling.items())
+        if how.finished == "refuse" and state.nodes[name].state is NodeState.SUCCEEDED
+    }
+    repeated = {*late, *state.dag.below(*late)}
+    if not late or any(state.dag.nodes[name].effects or name in state.steps.actors for name in repeated):
+        return change
+    return replace(change, handling=FrozenDict({**change.handling, **late}))
+
+
 def stale(state: RunState) -> dict[str, str]:
     """The nodes whose results are older than their code, inputs or files, with the reason for each."""
     done = NodeState.SUCCEEDED

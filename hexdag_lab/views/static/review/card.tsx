@@ -156,6 +156,14 @@ function Sides({ card: { by, ballots } }: { card: CardData }) {
   return <span class="dim sides">{[`Proposed by ${by}`, ...sides].join(" · ")}</span>;
 }
 
+/** A proposal that has failed for want of votes must not look as if it was judged. */
+function Unjudged({ card: { state, ballots, decided_by: by, why } }: { card: CardData }) {
+  if (state !== "REJECTED" && state !== "EXPIRED") return null;
+  const absent = ballots.filter(({ choice }) => choice === "absent");
+  const lines = absent.map(({ voter, reason }) => [`${voter} did not answer`, reason].filter(Boolean).join(": "));
+  return <>{(by === "checks" ? [why] : lines).map((line) => <span class="warn sides" key={line}>{line}</span>)}</>;
+}
+
 /** A decided proposal is folded to its outcome, its proposer and its votes. */
 function Decided({ card, deciding, open }: FormProps) {
   const [opened, setOpened] = useState(false);
@@ -166,11 +174,12 @@ function Decided({ card, deciding, open }: FormProps) {
         <b class={card.state === "APPLIED" ? "ok" : "dim"}>{outcomeOf(card)}</b> <span>{card.heading}</span>
         {card.receipt && <small class="dim"> {card.receipt}</small>}
         <Sides card={card} />
+        <Unjudged card={card} />
         <Answer card={card} deciding={deciding} />
       </summary>
       <p class="dim">
         {ago(card.at)}
-        {card.why && ` · ${card.why}`}
+        {card.why && card.decided_by !== "checks" && ` · ${card.why}`}
         {open && opened && [" · ", <Link act={open}>Review</Link>]}
       </p>
       <OfStudy card={card} />

@@ -41,7 +41,7 @@ FunctionText = Callable[[NodeSpec], str]
 
 NO_SOURCE = "# The code of this node was stored without its text."
 ONLY_FUNCTION = "# An earlier release stored only this function, without its helpers, constants and imports."
-
+MAX_REPEATED_LINES = 5  #: of a new node's helpers that the graph has already
 
 _NODE_MODULE = ""  #: stands for the module of a node's function, so that moving it to another one is no difference
 
@@ -68,6 +68,14 @@ class _DefinitionsInUse:
     def __contains__(self, part: Definition) -> bool:
         return part.text in self._texts
 
+    @cached_property
+    def unchanged(self) -> set[tuple[str, str, str]]:
+        """The module, name and text of those in nodes that the change leaves alone."""
+        specs = [entry.spec for name, entry in self._dag.entries.items() if name not in self._change.nodes]
+        return {
+            (part.module, part.name, part.text) for source in distinct_sources(specs) for part in source.definitions
+        }
+
     @cached_property  # it visits the whole graph, and most diffs never ask
     def _texts(self) -> set[str]:
         unchanged = [entry.spec for name, entry in self._dag.entries.items() if name not in self._change.nodes]
@@ -85,6 +93,7 @@ class Differ:
         by_owner: Whether the change is the owner's. Somebody else could hide code in a text that is masked.
         hidden: What the reader may not see. The diff only says that such a node differs.
         prompts: The numbers by which the reader knows the cells of a notebook; without them, cells go by position.
+        names_known: Whether a new node only names the helpers that the graph has already, if they are long.
     """
 
     def __init__(
@@ -96,6 +105,7 @@ class Differ:
         by_owner: bool = True,
         hidden: Hidden = NOTHING_HIDDEN,
         prompts: Prompts = (),
+        names_known: bool = False,
     ) -> None:
         self._old_label, self._new_label = labels
         self._is_owners = is_owners
@@ -103,6 +113,7 @@ class Differ:
         self._by_owner = by_owner
         self._hidden = hidden
         self._prompts = prompts
+        self._names_known = names_known
         self._shown: set[tuple[str | None, str | None]] = set()  # the old and new text of each definition so far
         self._sections: list[str] = []
         self.unseen: list[str] = []
@@ -192,6 +203,9 @@ class Differ:
 
         new_or_changed = [part for place, part in after.items() if part != before.get(place)]
         self._note_unseen(name, new_or_changed)
+        if self._names_known and old is None and new_source is not None:
+            comment = _drop_known_helpers(after, still_used, function_name=new_source.call)
+            new_call = "\n".join(filter(None, [comment, new_call]))
         old_text, new_text = _module_text(before, _NODE_MODULE), _module_text(after, _NODE_MODULE)
         if old_text == new_text:  # the code is no context for a setting
             old_text = new_text = ""
@@ -309,6 +323,22 @@ def _drop_helpers_still_used(
         part = before[place]
         if part.name != function_name and part in still_used:
             del before[place]
+
+
+def _drop_known_helpers(parts: dict[GlobalName, Definition], in_use: _DefinitionsInUse, *, function_name: str) -> str:
+    """Remove the helpers that the graph has already, and return a comment that names them.
+
+    One whose text leaves something out stays, since an equal text does not make it the same."""
+    known = {
+        place: part
+        for place, part in parts.items()
+        if part.name != function_name and not part.lacks and (part.module, part.name, part.text) in in_use.unchanged
+    }
+    if len(_lines(file_text(known.values()))) <= MAX_REPEATED_LINES:
+        return ""
+    for place in known:
+        del parts[place]
+    return f"# It also uses {', '.join(part.name or part.module for part in known.values())}, as other nodes do."
 
 
 def source_or_note(spec: NodeSpec, earlier: FunctionText | None) -> NodeSource:
