@@ -296,8 +296,8 @@ def shoot_calls(browser: Browser) -> None:
         lab.start(hx.Dag.of(papers, plan, read, report), {"url": endpoint.url}, "research", budget=2)
         page = open_page(browser, f"{serving.address}?token=t&page=Run&run=research", height=720)
         press(page, "✕ read")
-        page.get_by_role("list", name="Items of read").get_by_role("button").first.click()
-        page.get_by_role("list", name="Calls of this item").wait_for()
+        page.get_by_role("table", name="Items of read").locator("tbody tr").first.click()
+        page.get_by_role("region", name="Conversation").wait_for()
         page.locator(".failure pre").evaluate("trace => trace.remove()")  # it has the path of this file
         shoot(page, "calls")
 

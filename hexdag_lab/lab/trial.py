@@ -149,6 +149,13 @@ class TrialHandle(Mapping[str, Any]):
         return rewound_in(self._connection.feed(self._run).state.trial_records[self.id].plan)
 
     @property
+    def has_maps(self) -> bool:
+        """Whether it runs items.
+
+        :meta private:"""
+        return self.id in self._view.state.trial_records and bool(self.reader.maps)
+
+    @property
     def _view(self) -> RunView:
         read = self._connection.client.reader(self._run)
         return RunView(self._connection.feed(self._run).state, read, self._connection.owner.id)
@@ -192,7 +199,13 @@ class TrialHandle(Mapping[str, Any]):
         return True
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        return bundle(self, repr(self))
+        return bundle(self, str(self))
+
+    def __str__(self) -> str:
+        if not (self.over and self.has_maps):
+            return repr(self)
+        reader = self.reader
+        return "\n".join([repr(self), *(safe_line(line) for name in reader.maps for line in reader.lines(name))])
 
     def __repr__(self) -> str:
         states = ", ".join(f"{name} {tried.state.value}" for name, tried in self.nodes.items())

@@ -111,10 +111,12 @@ def _run_widget(run: Run) -> dict[str, Any]:
 
 
 def _trial_widget(trial: TrialHandle) -> dict[str, Any]:
-    if not in_kernel() or trial.rewound is None:
+    if not in_kernel() or not (trial.rewound or trial.has_maps):
         return {}
-    from .notebook.widget import RewindWidget
+    from .notebook.widget import RewindWidget, TrialWidget
 
+    if trial.rewound is None:
+        return _bundle_of(TrialWidget(run_of_trial(trial), trial.id))
     return _bundle_of(RewindWidget(run_of_trial(trial), trial.id, *trial.rewound))
 
 

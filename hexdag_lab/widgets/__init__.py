@@ -9,7 +9,8 @@ from .board import StudyBoard
 from .conversation import Conversation
 from .deciding import Approvals, RunPanel
 from .files import CellWaves, History
-from .showing import Calls, Items, NodeResult, VersionDiff, Waves
+from .items import Items
+from .showing import Calls, NodeResult, VersionDiff, Waves
 
 __all__ = [
     "Approvals",

@@ -10,7 +10,7 @@ from ..core.dag.node import Node, NodeSpec, name_of
 from ..lab import Run
 from ..views.model.messages import GoMessage
 from ..views.render.svg import run_svg
-from ..views.session.run_parts import CallsPart, DiffPart, ItemsPart, NodeResultPart, WavesPart
+from ..views.session.run_parts import CallsPart, DiffPart, NodeResultPart, WavesPart
 from ..views.session.updates import Bench
 from ..views.session.workbench import SendToPage
 from .base import RunComponent
@@ -99,33 +99,6 @@ class Calls(RunComponent):
 
     def _open(self, send: SendToPage, *, served: bool) -> Bench:
         return CallsPart(self._lab, self._run(), send)
-
-    def _asked(self) -> GoMessage:
-        return {"t": "go", "node": self.node or ""}
-
-
-class Items(RunComponent):
-    """The live table of a map's items, with search, sorting, filters and CSV. A click on one shows it in full.
-
-    Args:
-        run: The run to show.
-        node: A map or its name, or a reference such as `waves.param.selected`. By default, the run's first map.
-        **params: Panel's parameters.
-
-    Example:
-        >>> widgets.Items(run, "solve")
-    """
-
-    node = param.String(None, allow_None=True, doc="The name of the map; None for the first one.")
-
-    _constants: ClassVar = {"kind": "Items"}
-    _selection = ("node",)
-
-    def __init__(self, run: Run, node: Any = None, **params: Any) -> None:
-        super().__init__(run, node=_name_or_reference(node), **params)
-
-    def _open(self, send: SendToPage, *, served: bool) -> Bench:
-        return ItemsPart(self._lab, self._run(), send)
 
     def _asked(self) -> GoMessage:
         return {"t": "go", "node": self.node or ""}

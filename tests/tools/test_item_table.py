@@ -16,6 +16,7 @@ from hexdag_lab.views.model.item_fields import changed_fields, excerpts
 from hexdag_lab.views.model.item_table import TIMES
 from hexdag_lab.views.render.terminal_items import item_lines
 from hexdag_lab.views.session.item_pages import ItemPages
+from hexdag_lab.views.session.item_parts import TrialPart
 from tests.tools.desk import chat, error_of, open_gate, pass_gate, pay, result, start, until
 
 NAN = float("nan")
@@ -177,6 +178,37 @@ def test_values_that_cannot_be_loaded_give_way_to_previews_and_a_file_says_so(la
     assert parts["item_table"]["rows"][0]["cells"]["result"].startswith("word word")
     assert len(parts["item_table"]["notes"]) == 2
     assert "Only the beginnings of the results" in parts["items_csv"]["remark"]
+
+
+@hx.node(each="cases")
+def scaled(case, factor=1):
+    return [0] * 20_000 + [case * factor]
+
+
+def test_a_pruned_version_is_still_compared_to_the_end_of_its_values(restartable):
+    run = screen_of(restartable.lab, scaled.spec.but(name="work"), cases=[0, 1]).run
+    run.set_params("work", {"factor": 2})
+    result(run)
+    assert run.prune(keep=1)
+    screen = Screen(restartable.restart(run))
+    assert screen.found(only="changed") == [1]
+    assert "0, 1] -> …" in str(screen.run.compare(1, 2))
+
+
+def test_a_trial_counts_and_lists_its_changed_items(lab):
+    run = screen_of(lab, cases=["a", "B", "c"]).run
+
+    @hx.node(each="cases")
+    def work(case):
+        return case.lower()
+
+    trial, shown = run.try_out(work, items=2), {}
+    part = TrialPart(run, trial.id, lambda message: shown.update(message["parts"]))
+    part.receive({"t": "hello"})
+    until(lambda: "succeeded" in shown.get("trial", {}).get("title", ""))
+    part.stop()
+    assert [(row["key"], row["item"]) for row in shown["trial"]["maps"][0]["rows"]] == [("1", "B")]
+    assert str(trial).splitlines()[1:] == ["work: 1 of 2 items changed", "  item 1: B -> b"]
 
 
 def test_printed_items_keep_their_results_and_errors_beside_long_documents(lab):

@@ -37,7 +37,7 @@ def cells_at(values: Sequence[Any], path: FieldPath) -> Sequence[Any]:
     return values
 
 
-def whole_text(value: Any) -> str:
+def whole_text(value: Any, *, indent: int | None = None) -> str:
     """Return a value as text. Containers are JSON, because `str` leaves out the middle of an array or a table."""
     if value is ABSENT:
         return ""
@@ -45,7 +45,7 @@ def whole_text(value: Any) -> str:
         if type(value) not in _SCALARS:
             value = _plain(value)
         if isinstance(value, list | dict):
-            return json.dumps(value, ensure_ascii=False)
+            return json.dumps(value, ensure_ascii=False, indent=indent)
         return str(value)
     except Exception:  # `str` runs the code of any class, and a value may contain itself
         return brief(value)

@@ -13,6 +13,7 @@ from ...core.runs.run import NodeRecord
 from ...worker.maps.identity import ContentIds
 from ...worker.maps.outcomes import key_text
 from ...worker.results.value_text import value_text
+from .item_cells import whole_text
 from .item_frames import fields_of, frame_of
 from .item_list import ItemList
 from .item_values import MapValues
@@ -64,7 +65,9 @@ class ItemChanges:
 
     @property
     def may_differ(self) -> bool:
-        """It reads no value."""
+        """It reads no value. A trial always says what it has found."""
+        if self._is_trial:
+            return True
         is_same_result = self._before.digest and self._before.digest == self._after.digest
         return not is_same_result and self._before.record is not self._after.record
 
@@ -89,7 +92,7 @@ class ItemChanges:
         return [ChangedItem(now, self._after.keys[now], before.get(now), new[now]) for now in ended]
 
     @cached_property
-    def _untried(self) -> set[int]:
+    def untried(self) -> set[int]:
         """The positions of a trial's items that had no outcome before."""
         old = _outcomes(self._before)
         return {item.position for item in self._compared if self._earlier.get(item.position) not in old}
@@ -126,7 +129,9 @@ class ItemChanges:
     @property
     def summary(self) -> str:
         """The counts in words: "2 of 200 items changed, 1 added (200)"."""
-        if self._is_trial and len(self._untried) == len(self._compared):
+        if self._is_trial and not self._compared:
+            return "no item has ended"
+        if self._is_trial and len(self.untried) == len(self._compared):
             return f"{counted(len(self._compared), 'item')} tried, with no earlier result to compare"
         if not (self._before.has_started and self._after.has_started):
             return "its items are not compared, because one side has not started"
@@ -150,7 +155,7 @@ class ItemChanges:
         with_texts = with_texts and self.shows_values()
         for item in self.changed[:MAX_LISTED]:
             line = f"  item {key_text(item.key)}"
-            if with_texts and item.position in self._untried:
+            if with_texts and item.position in self.untried:
                 line += f": {value_text(item.after, 2 * MAX_VALUE)}"
             elif with_texts:
                 line += f": {_difference(item.before, item.after)}"
@@ -171,6 +176,8 @@ def _difference(before: Any, after: Any) -> str:
         same = {name for name in old if name in new and is_same(old[name], new[name])}
         before, after = ({name: value for name, value in side.items() if name not in same} for side in (old, new))
     texts = [value if isinstance(value, str) else value_text(value, 10 * MAX_VALUE) for value in (before, after)]
+    if texts[0] == texts[1]:  # the difference is in a part that they leave out
+        texts = [whole_text(before), whole_text(after)]
     start = first_difference(*texts) - CONTEXT
     if start > CONTEXT:
         texts = ["…" + text[start:] for text in texts]

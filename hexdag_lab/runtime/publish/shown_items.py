@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
+from heapq import nsmallest
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, NotFinished, StoreUnavailable
 from ...core.machine.explain.work import version_at_end
+from ...core.machine.state import RunState
 from ...core.runs.items import ItemRow
 from ...core.runs.run import NodeRecord, NodeState
 from ...core.runs.value import Kept
@@ -25,6 +27,7 @@ from .run_view import RunView, hides_result, items_in, reader_of, shows_results
 from .step_reader import StepReader
 
 MAX_BYTES = 200_000_000  #: of the items, or of the results, that a screen loads
+SAMPLED_BATCHES = 2  #: of reports, which mostly tell whether values may be shown
 TOO_LARGE = f"they have over {MAX_BYTES // 10**6} MB"
 _RANKS = {state: rank for rank, state in enumerate(FIRST)}
 
@@ -36,9 +39,17 @@ class ItemFigures(NamedTuple):
     cost: float
     actions: Counter[str]
     tools: Counter[str]
+    is_replayed: bool = False
 
 
 NO_FIGURES = ItemFigures(0, 0.0, Counter(), Counter())
+
+
+def has_steps(state: RunState, node: str) -> bool:
+    """Whether a node has called a model or a tool. The record of steps lacks the calls of agents and of release 0.6."""
+    if state.steps.of_node(node).scopes:
+        return True
+    return any(call.source.node == node for call in state.ledger.entries.values())
 
 
 class ShownItems:
@@ -129,9 +140,10 @@ class ShownItems:
         rec = self._rec
         if rec.items.total is None:
             return not hides_result(self._view, self.node)
-        first = ItemReader()
-        first.update(rec._replace(items=rec.items._replace(rows=rec.items.rows[:3])), self._read_own)
-        return any(row.item or row.result for row in first.rows.values()) or any(row.result for row in self._list)
+        smallest = tuple(nsmallest(SAMPLED_BATCHES, rec.items.rows, key=lambda batch: batch.size))
+        sample = ItemReader()
+        sample.update(rec._replace(items=rec.items._replace(rows=smallest)), self._read_own)
+        return any(row.item or row.result for row in sample.rows.values()) or any(row.result for row in self._list)
 
     def _read_results(self) -> None:
         rec = self._rec
@@ -222,10 +234,7 @@ class ShownItems:
 
     @property
     def has_steps(self) -> bool:
-        state = self._view.state
-        if state.steps.of_node(self.node).scopes:
-            return True
-        return any(call.source.node == self.node for call in state.ledger.entries.values())
+        return has_steps(self._view.state, self.node)
 
     def figures(self, positions: Sequence[int]) -> list[ItemFigures]:
         if not self.has_steps:
@@ -239,6 +248,7 @@ class ShownItems:
         figures = ItemFigures(
             calls=sum(step.kind == "model" for step in steps),
             cost=cost_of(steps),
+            is_replayed=all(step.replayed for step in steps if step.kind == "model"),
             actions=Counter(step.name for step in steps if step.is_action and step.state == "done"),
             tools=Counter(step.name for step in steps if step.kind == "tool" and not step.is_action),
         )

@@ -42,7 +42,11 @@ class TrialReader:
         dag = state.dag if isinstance(change, Conflict) else state.dag.apply(change)
         nodes = {
             name: NodeRecord(
-                state=one.state, fence=one.fence, result=one.result, items=record.items.get(name, NO_ITEMS)
+                state=one.state,
+                fence=one.fence,
+                result=one.result,
+                preview=one.preview,
+                items=record.items.get(name, NO_ITEMS),
             )
             for name, one in self._trial.nodes.items()
         }
@@ -54,7 +58,8 @@ class TrialReader:
 
     @property
     def maps(self) -> list[str]:
-        return [name for name in self._trial.nodes if self.state.dag.nodes[name].each is not None]
+        specs = self.state.dag.nodes
+        return [name for name in self._trial.nodes if name in specs and specs[name].each is not None]
 
     def values(self, node: str) -> MapValues:
         chosen = {name: tried.items for name, tried in self._trial.nodes.items() if tried.items is not None}
@@ -78,7 +83,8 @@ class TrialReader:
             may_show_old = not old.has_started or shows_results(self._view.in_state(before), node)
             return may_show_old and any(row.item or row.result for row in new.rows)
 
-        return ItemChanges(old, new, shows_values=shows_values, is_trial=True)
+        listed = partial(self._view.in_state(self.state).items, node)
+        return ItemChanges(old, new, shows_values=shows_values, is_trial=True, listed=listed)
 
     def steps(self, node: str, item: Any = None, *, previews: bool = False) -> list[RecordedStep]:
         """Return the steps of an item; without one, those of the node or of all its items."""
@@ -98,4 +104,4 @@ class TrialReader:
         tried = self._trial.nodes[node]
         if tried.result is None and not self.state.nodes[node].items.failed:
             return [f"{node} is {tried.state} in the trial: {tried.why}"]
-        return list(self.changes(node).lines(node, with_texts=True)) or [f"{node}: no item has changed"]
+        return list(self.changes(node).lines(node, with_texts=True))

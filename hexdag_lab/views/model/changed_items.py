@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from itertools import islice
+from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.safe_text import safe_line
-from ...runtime.publish.item_changes import ChangedItem, ItemChanges
+from ...runtime.publish.item_cells import ABSENT
+from ...runtime.publish.item_changes import ItemChanges
 from ...worker.maps.outcomes import key_text
 from .item_data import ChangedItemRow, ChangedItems, ItemField
 from .item_fields import cell_text, changed_fields, excerpts, field_name
@@ -44,17 +46,18 @@ def changed_items(node: str, changes: ItemChanges) -> ChangedItems:
     labels = changes.labels(listed)
     rows: list[ChangedItemRow] = []
     for item, label in zip(listed, labels, strict=True):
-        fields = _fields(item) if shows_values else []
+        before = ABSENT if item.position in changes.untried else item.before
+        fields = _fields(before, item.after) if shows_values else []
         rows.append({"key": cell_text(key_text(item.key)), "item": cell_text(label), "fields": fields})
     return {"node": node, "summary": safe_line(changes.summary), "rows": rows, "more": len(changes.changed) - len(rows)}
 
 
-def _fields(item: ChangedItem) -> list[ItemField]:
-    changed = changed_fields(item.before, item.after)
+def _fields(before: Any, after: Any) -> list[ItemField]:
+    changed = changed_fields(before, after)
     fields: list[ItemField] = []
     for path, texts in islice(changed.items(), MAX_FIELDS):
-        before, text = excerpts(*texts)
-        fields.append({"name": field_name(path), "text": text, "before": before})
+        old, new = excerpts(*texts)
+        fields.append({"name": field_name(path), "text": new, "before": None if before is ABSENT else old})
     if len(changed) > MAX_FIELDS:
         fields.append({"name": "", "text": f"and {len(changed) - MAX_FIELDS:,} more fields", "before": None})
     return fields

@@ -111,3 +111,8 @@ class ChangedItems(TypedDict):
     summary: str
     rows: list[ChangedItemRow]
     more: int
+
+
+class TrialData(TypedDict):
+    title: str
+    maps: list[ChangedItems]

@@ -6,8 +6,10 @@ from itertools import islice
 from typing import Any
 
 from ...core.base.safe_text import safe
+from ...core.base.wording import counted
 from ...runtime.publish.item_cells import ABSENT, FieldPath, leaves, whole_text
 from ...runtime.publish.item_changes import first_difference, is_same
+from ...runtime.publish.item_frames import fields_of
 from . import wording
 from .item_data import ItemField
 
@@ -24,9 +26,20 @@ def field_name(path: FieldPath) -> str:
 
 
 def cell_text(value: Any) -> str:
-    if isinstance(value, float):
+    if _is_chat(value):  # they all begin with the same system prompt
+        last = value[-1].get("content", value[-1])
+        value = f"{counted(len(value), 'message')}, last: {whole_text(last)}"
+    elif isinstance(value, float):
         value = float(f"{value:.12g}")  # without the noise of 0.1 + 0.2
     return wording.clean(whole_text(value), MAX_CELL)
+
+
+def _has_records(value: Any) -> bool:
+    return isinstance(value, list) and bool(value) and all(map(fields_of, value))
+
+
+def _is_chat(value: Any) -> bool:
+    return _has_records(value) and all(isinstance(end, dict) and "role" in end for end in (value[0], value[-1]))
 
 
 def changed_fields(before: Any, after: Any) -> dict[FieldPath, tuple[str, str]]:
@@ -61,7 +74,8 @@ def opened_fields(value: Any, changed: dict[FieldPath, tuple[str, str]]) -> list
     room = MAX_OPENED
     fields: list[ItemField] = []
     for path, cell in islice(cells.items(), MAX_FIELDS):
-        text = _within(whole_text(cell), room)
+        indent = 2 if _has_records(cell) else None
+        text = _within(whole_text(cell, indent=indent), room)
         before = _within(changed[path][0], room) if path in changed else None
         room = max(MAX_CELL, room - len(text) - len(before or ""))
         fields.append({"name": field_name(path), "text": text, "before": before})

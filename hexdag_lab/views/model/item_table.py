@@ -261,6 +261,8 @@ def _figure_texts(figures: ItemFigures) -> dict[str, str]:
     if figures.calls:
         texts["calls"] = f"{figures.calls:,}"
         texts["cost"] = "unknown" if isnan(figures.cost) else dollars(figures.cost)
+        if figures.is_replayed:
+            texts["cost"] = "replayed"
     return texts
 
 

@@ -12,7 +12,7 @@ from typing_extensions import TypedDict  # pydantic does not read that of Python
 from .call_data import CallPages, CallsUnderWay, CallTextData
 from .conversation_data import ConversationAsked, ConversationData, TurnData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
-from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem
+from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
 from .review_data import DiffData, ReviewData
 from .study_data import CellEdit, ExperimentData, ExperimentRow, StudiesData, StudyCellData, StudyHead
@@ -484,6 +484,7 @@ class ShownParts(TypedDict, total=False):
     item_table: ItemTablePage | None
     opened_item: OpenedItem | None
     items_csv: ItemsCsv | None
+    trial: TrialData
     calls: CallPages
     call_texts: dict[str, CallTextData]  # by the id of an opened call
     calls_under_way: CallsUnderWay

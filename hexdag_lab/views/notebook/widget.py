@@ -21,9 +21,9 @@ from ...lab.lab import lab_of
 from ..model.drafts import SETTLED, offered
 from ..model.messages import DoChoose, HelloMessage, ToPage, ToServer
 from ..render.module import bundle_text
+from ..session.item_parts import ItemsPart, TrialPart
 from ..session.lab_pages import draft_data
 from ..session.proposal_card import ConversationPart, ProposalPart, RequestsPart
-from ..session.run_parts import ItemsPart
 from ..session.updates import Bench, Gone
 from ..session.user_session import Identity, UserSession
 from ..session.workbench import DECIDING, PageAddress, SendToPage, Workbench
@@ -121,7 +121,9 @@ class ItemsWidget(BenchWidget):
     """The table of a map's items, below its cell. It is empty until the map starts."""
 
     def __init__(self, run: Run, node: str, *, hides: str = "") -> None:
-        super().__init__(partial(ItemsPart, lab_of(run), run, node=node), kind="CellItems", hides=hides)
+        lab = lab_of(run)
+        user = UserSession(lab, Identity(lab.owner.id, "notebook"))
+        super().__init__(partial(ItemsPart, user, run, node=node), kind="CellItems", hides=hides)
 
 
 class RewindWidget(BenchWidget):
@@ -132,6 +134,13 @@ class RewindWidget(BenchWidget):
         user = UserSession(lab, Identity(lab.owner.id, "notebook"))
         super().__init__(partial(ConversationPart, user, run, warning=""), kind="Rewind")
         self.bench.receive({"t": "go", "conversation": {"node": node, "item": item, "trial": trial}})
+
+
+class TrialWidget(BenchWidget):
+    """The items that a trial has changed."""
+
+    def __init__(self, run: Run, trial: str) -> None:
+        super().__init__(partial(TrialPart, run, trial), kind="Trial")
 
 
 class InboxWidget(BenchWidget):

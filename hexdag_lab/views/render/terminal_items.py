@@ -9,23 +9,29 @@ from rich.cells import cell_len, set_cell_size
 from ..model.item_data import ItemColumn, ItemTablePage, ItemTableRow
 
 MIN_WIDTH = 11  #: of a column with long texts; if that does not fit, fields are left out
+CHANGED_SHARE = 3  #: a column with two values and an arrow is as wide as this many others
 GAP = "  "
 
 
 def item_lines(page: ItemTablePage, width: int) -> Iterator[str]:
     """Yield the heads and the rows, and then name the columns that did not fit."""
     rows = page["rows"]
+    if page["query"].get("only") != "changed":  # there is little room for both values
+        rows = [{**row, "before": {}} for row in rows]
+    changed = {id_ for row in rows for id_ in row["before"]}
     columns = [column for column in page["columns"] if column["is_shown"]]
     texts = {"key": ["#", *(row["key"] for row in rows)]}
     if any(row["state"] != "done" for row in rows):
         texts["state"] = ["state", *(row["state"] for row in rows)]
     texts |= {column["id"]: [column["head"], *(_cell(row, column["id"]) for row in rows)] for column in columns}
     widths = {id_: max(map(cell_len, cells)) for id_, cells in texts.items()}
-    for id_ in _least_needed(columns, page):
-        if sum(min(own, MIN_WIDTH) + len(GAP) for own in widths.values()) > width:
+    shares = {id_: CHANGED_SHARE if id_ in changed else 1 for id_ in widths}
+    kept = {page["query"].get("sort", ""), *page["query"].get("columns", ()), *changed}
+    for id_ in _least_needed(columns, kept):
+        if sum(min(own, shares[name] * MIN_WIDTH) + len(GAP) for name, own in widths.items()) > width:
             del widths[id_]
     while sum(widths.values()) + len(GAP) * (len(widths) - 1) > width and max(widths.values()) > 1:
-        widths[max(widths, key=widths.__getitem__)] -= 1
+        widths[max(widths, key=lambda id_: widths[id_] / shares[id_])] -= 1
     numbers = {column["id"] for column in columns if column["is_number"]}
     for number, error in enumerate(["", *(row["error"] for row in rows)]):
         cells = (_fitted(texts[id_][number], own, is_number=id_ in numbers) for id_, own in widths.items())
@@ -41,10 +47,8 @@ def _cell(row: ItemTableRow, column: str) -> str:
     return f"{row['before'][column]} -> {text}" if column in row["before"] else text
 
 
-def _least_needed(columns: list[ItemColumn], page: ItemTablePage) -> list[str]:
-    """The last fields go first, but none that was asked for or has changed."""
-    query = page["query"]
-    kept = {query.get("sort"), *query.get("columns", ()), *(id_ for row in page["rows"] for id_ in row["before"])}
+def _least_needed(columns: list[ItemColumn], kept: set[str]) -> list[str]:
+    """The last fields go first."""
     ranked = []
     for part in ("item", "result"):
         ids = [column["id"] for column in columns if column["part"] == part]

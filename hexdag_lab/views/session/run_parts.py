@@ -16,7 +16,7 @@ from ...lab.run import reopener
 from ..model.messages import DoMessage, GoMessage, ShownParts, ToServer
 from ..model.shown_diff import without_known
 from .conversations import Conversations
-from .item_pages import NO_TABLE, checked_query
+from .item_pages import checked_query
 from .lab_pages import LabPages
 from .run_screen import RunScreen
 from .updates import Updates
@@ -131,27 +131,8 @@ class NodeResultPart(RunPart):
         screen.items = checked_query(self._asked.get("items", screen.items))
         state = screen.run.feed.state
         if screen.node and screen.node not in state.nodes:
-            return {"node": None, "notice": _no_such_node(state, screen.node), "result_id": ""}
+            return {"node": None, "notice": no_such_node(state, screen.node), "result_id": ""}
         return {**screen.node_parts(), "result_id": _result_id(state, screen.node)}
-
-
-class ItemsPart(RunPart):
-    """The items of a map: of the one that it is asked for, or else of `node`, or else of the run's first."""
-
-    def __init__(self, lab: Lab, run: Run, send: SendToPage, *, node: str = "") -> None:
-        super().__init__(lab, run, send)
-        self._node = node
-
-    def _parts(self, screen: RunScreen) -> ShownParts:
-        view = screen.run.view
-        maps = [name for name, spec in view.dag.nodes.items() if spec.each is not None]
-        node = screen.node = self._asked.get("node") or self._node or next(iter(maps), "")
-        screen.items = checked_query(self._asked.get("items", screen.items))
-        if node in maps or self._node:
-            return {**screen.item_parts(view), "place": {"node": node}}
-        if node and node not in view.dag:
-            return {**NO_TABLE, "notice": _no_such_node(view.state, node)}
-        return {**NO_TABLE, "notice": f"{node or 'This run'} has no items. Only a node with each= has."}
 
 
 class CallsPart(RunPart):
@@ -162,7 +143,7 @@ class CallsPart(RunPart):
         state = screen.run.feed.state
         parts: ShownParts = {**screen.call_parts(), "place": {"node": screen.node}}
         if screen.node and screen.node not in state.nodes:
-            parts["notice"] = _no_such_node(state, screen.node)
+            parts["notice"] = no_such_node(state, screen.node)
         return parts
 
 
@@ -181,7 +162,7 @@ class DiffPart(RunPart):
         }
 
 
-def _no_such_node(state: RunState, node: str) -> str:
+def no_such_node(state: RunState, node: str) -> str:
     names = ", ".join(sorted(state.nodes)[:8]) + (", …" if len(state.nodes) > 8 else "")
     return f"Run {state.run} has no node {node!r}. It has {names}."
 

@@ -20,6 +20,7 @@ from ...lab import Run
 from ...runtime.publish.receipts import VersionScores
 from ...runtime.publish.replay_notes import replay_notes
 from ...runtime.publish.run_view import RunView
+from ...runtime.publish.shown_items import has_steps
 from ..model import models, run_panel
 from ..model.calls import box_labels
 from ..model.changed_rows import add_row_texts
@@ -157,7 +158,10 @@ class RunScreen:
 
     def item_parts(self, view: RunView) -> ShownParts:
         """The table of the selected node's items."""
-        return self._item_pages.parts(view, self.node, self.items)
+        parts = self._item_pages.parts(view, self.node, self.items)
+        if self.past is not None and (opened := parts["opened_item"]):  # a conversation is always the present one
+            return {**parts, "opened_item": {**opened, "has_steps": False}}
+        return parts
 
     def call_parts(self) -> ShownParts:
         """The lists of calls alone."""
@@ -232,7 +236,9 @@ class RunScreen:
         return card
 
     def _more(self, moment: Moment, view: RunView) -> dict[str, Any]:
-        """The code or the story of the selected node, while its tab is open."""
+        """What the open tab of the selected node needs."""
+        if self.node and self.tab in ("Result", "Calls") and moment.live and has_steps(moment.state, self.node):
+            return {"has_steps": True}
         if not self.node or self.tab not in ("Code", "Story"):
             return {}
         if self.tab == "Story":

@@ -601,6 +601,7 @@ export interface ShownParts {
   item_table?: ItemTablePage | null;
   opened_item?: OpenedItem | null;
   items_csv?: ItemsCsv | null;
+  trial?: TrialData;
   calls?: CallPages;
   call_texts?: {
     [k: string]: CallTextData;
@@ -717,6 +718,24 @@ export interface ItemsCsv {
   number: number;
   text: string;
   remark: string;
+}
+export interface TrialData {
+  title: string;
+  maps: ChangedItems[];
+}
+/**
+ * A map in a comparison. `more` counts the changed items that are not listed.
+ */
+export interface ChangedItems {
+  node: string;
+  summary: string;
+  rows: ChangedItemRow[];
+  more: number;
+}
+export interface ChangedItemRow {
+  key: string;
+  item: string;
+  fields: ItemField[];
 }
 /**
  * The lists on a screen: those of the whole run and of the selected node.

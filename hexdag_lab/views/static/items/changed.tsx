@@ -1,13 +1,20 @@
 // The items of a map whose results differ between the two sides of a comparison.
 
-import type { ItemField } from "../messages.d.ts";
+import type { ChangedItemRow, ChangedItems, ShownParts } from "../messages.d.ts";
 import { count } from "../node/pager.tsx";
 import { type Column, Table } from "../table/table.tsx";
 import { Fields } from "./fields.tsx";
 
-type ChangedItemRow = { key: string; item: string; fields: ItemField[] };
-/** What views/model/changed_items.py sends. */
-export type ChangedItems = { node: string; summary: string; rows: ChangedItemRow[]; more: number };
+export function Trial({ parts: { trial } }: { parts: ShownParts }) {
+  return (
+    <section>
+      <p class="dim">{trial?.title}</p>
+      {trial?.maps.map((map) => (
+        <ChangedItemList key={map.node} of={map} names={["run", "trial"]} />
+      ))}
+    </section>
+  );
+}
 
 export function ChangedItemList({ of: { node, summary, rows, more }, names }: { of: ChangedItems; names: string[] }) {
   const columns: Column<ChangedItemRow>[] = [{ head: "#", cell: (row) => row.key }];

@@ -1,5 +1,6 @@
 // The fields of a value, with what the changed ones were.
 
+import { useState } from "preact/hooks";
 import type { ItemField } from "../messages.d.ts";
 
 export function Change({ text, before }: { text: string; before: string | null | undefined }) {
@@ -11,19 +12,39 @@ export function Change({ text, before }: { text: string; before: string | null |
   );
 }
 
-const LONG_TEXT = 400; // characters; such a field may scroll, so the keyboard must reach it
+const MAX_CHARACTERS = 300; // of a folded field, so that the conversation below it stays in sight
+const MAX_LINES = 4;
+
+const folded = (text: string) => {
+  const beginning = text.slice(0, MAX_CHARACTERS).split("\n", MAX_LINES).join("\n");
+  return beginning === text ? text : `${beginning}…`;
+};
 
 export function Fields({ of }: { of: ItemField[] }) {
   return (
     <div class="item-fields">
-      {of.map(({ name, text, before }) => (
-        <>
-          {name && <span class="dim">{name}</span>}
-          <div class={name ? "" : "unnamed"} tabIndex={text.length > LONG_TEXT ? 0 : undefined}>
-            <Change text={text} before={before} />
-          </div>
-        </>
+      {of.map((field) => (
+        <Field {...field} />
       ))}
     </div>
+  );
+}
+
+function Field({ name, text, before }: ItemField) {
+  const [isWhole, setWhole] = useState(false);
+  const short = { text: folded(text), before: before && folded(before) };
+  const isLong = short.text !== text || short.before !== before;
+  return (
+    <>
+      {name && <span class="dim">{name}</span>}
+      <div class={name ? "" : "unnamed"}>
+        <Change {...(isWhole ? { text, before } : short)} />{" "}
+        {isLong && (
+          <button type="button" class="link" aria-expanded={isWhole} onClick={() => setWhole(!isWhole)}>
+            {isWhole ? "Show less" : "Show all"}
+          </button>
+        )}
+      </div>
+    </>
   );
 }

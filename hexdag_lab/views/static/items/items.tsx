@@ -1,6 +1,7 @@
 // The table of a map's items, with the opened one beside it. The server's side is views/session/item_pages.py.
 
 import { useRef, useState } from "preact/hooks";
+import { Conversation } from "../conversation/conversation.tsx";
 import type { ItemQuery, ItemTablePage, OpenedItem, ShownParts } from "../messages.d.ts";
 import { count, Pager } from "../node/pager.tsx";
 import type { Go } from "../pages/actions.d.ts";
@@ -77,6 +78,7 @@ function Opened({ of, page, close }: { of: OpenedItem; page: ItemTablePage; clos
       {of.failure && <Failure {...of.failure} />}
       {of.result.length > 0 && <h4>{hasChanged ? `Result, changed since v${page.changed?.version}` : "Result"}</h4>}
       <Fields of={of.result} />
+      {of.has_steps && <Conversation run={page.run} node={page.query.node} item={of.position} />}
     </section>
   );
 }

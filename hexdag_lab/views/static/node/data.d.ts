@@ -90,6 +90,7 @@ export interface NodeDetails {
   code?: string;
   error?: string;
   story?: string[];
+  has_steps?: boolean;
 }
 
 export type GroupCell = [node: string, state: NodeState, metric: Metric | null, down: string, across: string];

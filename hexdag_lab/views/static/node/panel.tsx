@@ -1,5 +1,6 @@
 // The panel of a selected node, its result first.
 
+import { Conversation } from "../conversation/conversation.tsx";
 import { type ItemParts, Items } from "../items/items.tsx";
 import type { Acts, Go } from "../pages/actions.d.ts";
 import { Link } from "../review/controls.tsx";
@@ -29,8 +30,8 @@ export function NodePanel({ node, more, parts, tab, go, acts }: Props) {
     <section class="node" aria-label={`Node ${node.node}`}>
       <header>
         <h3>{node.node}</h3> <StateChip state={node.state} /> <span class="dim">{about(node)}</span>
+        {node.map && <Progress of={node.map} />}
       </header>
-      {node.map && <Progress of={node.map} />}
       {node.why && node.state !== "FAILED" && <p class="dim">{node.why}</p>}
       {node.stale && <p class="warn">Stale: {node.stale}</p>}
       {node.set_by && <p class="warn">Set by {node.set_by}, not by the function</p>}
@@ -50,8 +51,7 @@ function about({ began, seconds, worker, attempt, version, map }: NodeData): str
   return [each, where, attempt > 1 && `attempt ${attempt}`, `code of v${version}`].filter(Boolean).join(" · ");
 }
 
-function Result({ node: { node, state, result, peers, failure, map }, parts, go }: TabProps) {
-  const calls = parts.calls?.node;
+function Result({ node: { node, state, result, peers, failure, map }, more, parts, go }: TabProps) {
   const isEmpty = result.kind === "none" && !result.text && Object.keys(result.metrics ?? {}).length === 0;
   const preview = (
     <Preview shown={result} peers={peers}>
@@ -75,12 +75,11 @@ function Result({ node: { node, state, result, peers, failure, map }, parts, go 
   return (
     <>
       {failure && <Failure {...failure} />}
-      <UnderWay of={parts.calls_under_way} />
       {preview}
       {isEmpty && !failure && (
         <Empty>{state === "SUCCEEDED" ? "Nothing of this result is shown." : "There is no result yet."}</Empty>
       )}
-      {calls && <Calls page={calls} label={`Calls of ${node}`} parts={parts} go={go} />}
+      {more.has_steps && !map && <Conversation run="" node={node} item={null} />}
     </>
   );
 }

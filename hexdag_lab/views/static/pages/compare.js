@@ -13,9 +13,9 @@ import { Sheet } from "../table/sheet.tsx";
 import { PassCost, SideBySide } from "./versions.js";
 
 /** @import { VersionPair } from "./versions.js" */
-/** @import { EvidenceData } from "../messages.d.ts" */
+/** @import { ChangedItems, EvidenceData } from "../messages.d.ts" */
 /** @import { Go } from "./actions" */
-/** @typedef {{ node: string, name: string, before: number | string | null, after: number | string | null }} Change */
+/** @typedef {{ node: string, name: string, before: unknown, after: unknown }} Change */
 /** @typedef {{ kind: string, metrics: object, curves: object }} Result */
 /**
  * @typedef {object} Differences
@@ -23,7 +23,7 @@ import { PassCost, SideBySide } from "./versions.js";
  * @property {Change[]} metrics
  * @property {Change[]} params
  * @property {{ node: string, shown: Result[] }[]} previews
- * @property {import("../items/changed.tsx").ChangedItems[]} items
+ * @property {ChangedItems[]} items
  * @property {string[]} graph
  * @property {string} cost
  * @property {EvidenceData | null} [evidence]
@@ -44,6 +44,13 @@ function isVisible({ kind, metrics, curves }) {
   return isText || ["table", "image", "chart"].includes(kind) || Object.keys(curves).length > 0;
 }
 
+/** @param {unknown} value */
+function valueText(value) {
+  if (value === null) return "–";
+  if (typeof value === "boolean") return value ? "True" : "False";
+  return typeof value === "object" ? JSON.stringify(value) : String(short(value));
+}
+
 /** @param {Change} change */
 function difference({ before, after }) {
   if (typeof before !== "number" || typeof after !== "number") return "";
@@ -53,15 +60,9 @@ function difference({ before, after }) {
 /** @param {{ title: string, head: string, names: string[], changes: Change[] }} props */
 function Values({ title, head, names, changes }) {
   if (changes.length === 0) return null;
-  const hasLongText = changes.some(({ before, after }) => `${before}${after}`.length > LONG_PAIR);
+  const hasLongText = changes.some(({ before, after }) => (valueText(before) + valueText(after)).length > LONG_PAIR);
   const numbers = [...(hasLongText ? [] : names), "difference"]; // a column of numbers is never wrapped
-  const rows = changes.map((one) => [
-    one.node,
-    one.name,
-    short(one.before ?? "–"),
-    short(one.after ?? "–"),
-    difference(one),
-  ]);
+  const rows = changes.map((one) => [one.node, one.name, valueText(one.before), valueText(one.after), difference(one)]);
   return html`<h3>${title}</h3>
     <${Sheet} label=${title} heads=${["node", head, ...names, "difference"]} rows=${rows} numbers=${numbers} />`;
 }

@@ -5,6 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Conversation } from "../conversation/conversation.tsx";
 import { FileHistory } from "../file/history.tsx";
 import { FileWaves } from "../file/page.tsx";
+import { Trial } from "../items/changed.tsx";
 import { Items as ItemTable } from "../items/items.tsx";
 import { Compare } from "../pages/compare.js";
 import { GraphPicture } from "../pages/versions.js";
@@ -146,6 +147,7 @@ export const VIEWS = {
   Rewind: OneConversation,
   Items,
   CellItems,
+  Trial,
   VersionDiff,
   StudyBoard,
   StudyCell,

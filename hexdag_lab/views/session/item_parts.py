@@ -1,0 +1,54 @@
+"""The server's side of the widgets that show items: those of a map, and those that a trial has changed."""
+
+from __future__ import annotations
+
+from ...core.base.safe_text import safe_line
+from ...lab import Run
+from ...lab.lab import lab_of
+from ...runtime.publish.run_view import reader_of
+from ...runtime.publish.trial_reader import TrialReader
+from ..model.changed_items import ChangedItemLists
+from ..model.messages import ShownParts
+from .item_pages import NO_TABLE, checked_query
+from .proposal_card import ConversationPart
+from .run_parts import RunPart, no_such_node
+from .run_screen import RunScreen
+from .user_session import UserSession
+from .workbench import SendToPage
+
+
+class ItemsPart(ConversationPart):
+    """The items of `node`, or else of the map that it is asked for, or else of the run's first map."""
+
+    def __init__(self, user: UserSession, run: Run, send: SendToPage, *, node: str = "") -> None:
+        super().__init__(user, run, send, warning="")
+        self._node = node
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        view = screen.run.view
+        maps = [name for name, spec in view.dag.nodes.items() if spec.each is not None]
+        node = screen.node = self._node or self._asked.get("node") or next(iter(maps), "")
+        screen.items = checked_query(self._asked.get("items", screen.items))
+        if node in maps or self._node:
+            return {**super()._parts(screen), **screen.item_parts(view), "place": {"node": node}}
+        if node and node not in view.dag:
+            return {**NO_TABLE, "notice": no_such_node(view.state, node)}
+        return {**NO_TABLE, "notice": f"{node or 'This run'} has no items. Only a node with each= has."}
+
+
+class TrialPart(RunPart):
+    """The items of a trial that have ended otherwise than in the run, as they come."""
+
+    def __init__(self, run: Run, trial: str, send: SendToPage) -> None:
+        super().__init__(lab_of(run), run, send)
+        self._trial, self._lists = trial, ChangedItemLists()
+
+    def _parts(self, screen: RunScreen) -> ShownParts:
+        view = screen.run.view
+        reader = TrialReader(view, self._trial, reader_of(view))
+        states = []
+        for name, tried in view.state.trials[self._trial].nodes.items():
+            why = f" ({tried.why})" if tried.why and tried.result is None else ""
+            states.append(f"{name} {tried.state.value.lower()}{why}")
+        maps = self._lists.of({name: reader.changes(name) for name in reader.maps})
+        return {"trial": {"title": safe_line(f"Trial {self._trial}: {', '.join(states)}"), "maps": maps}}

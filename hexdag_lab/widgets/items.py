@@ -1,0 +1,60 @@
+"""The widget that shows the items of a map."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+import param
+
+from ..agents import Agent
+from ..lab import Run
+from ..views.model.messages import GoMessage
+from ..views.session.item_parts import ItemsPart
+from ..views.session.updates import Bench
+from ..views.session.user_session import UserSession
+from ..views.session.workbench import SendToPage
+from .base import RunComponent
+from .deciding import WidgetVoter
+from .showing import _name_or_reference
+
+
+class Items(RunComponent):
+    """The live table of a map's items, with search, sorting, filters and CSV. A row opens with its conversation.
+
+    In a notebook it acts as the lab's owner. On a server without `by` or a login, it only shows.
+
+    Args:
+        run: The run to show.
+        node: A map or its name, or a reference such as `waves.param.selected`. By default, the run's first map.
+        by: Who decides a waiting call or rewinds, as in `Approvals`.
+        logins: The agent of each login, as in `Approvals`.
+        **params: Panel's parameters.
+
+    Example:
+        >>> widgets.Items(run, "solve")
+    """
+
+    node = param.String(None, allow_None=True, doc="The name of the map; None for the first one.")
+
+    _constants: ClassVar = {"kind": "Items"}
+    _selection = ("node",)
+
+    def __init__(
+        self,
+        run: Run,
+        node: Any = None,
+        *,
+        by: Agent | str | None = None,
+        logins: Mapping[str, str] | None = None,
+        **params: Any,
+    ) -> None:
+        self._voter = WidgetVoter(by, logins)
+        super().__init__(run, node=_name_or_reference(node), **params)
+
+    def _open(self, send: SendToPage, *, served: bool) -> Bench:
+        identity = self._voter.identity(served=served, owner=self._lab.owner.id)
+        return ItemsPart(UserSession(self._lab, identity), self._run(), send)
+
+    def _asked(self) -> GoMessage:
+        return {"t": "go", "node": self.node or ""}
