@@ -37,6 +37,7 @@ def check_inputs(dag: Dag, inputs: Mapping[str, Any]) -> None:
     missing = [(name, param) for name, entry in dag.entries.items() for param in unbound_params(entry, inputs)]
     if missing:
         name, param = min(missing)
+        param = dag.nodes[name].input_for(param)
         text = f"input {param!r} is missing: {name} needs it"
         raise UnboundParameter(f"{text}; start(dag, inputs={{{param!r}: …}})")
 
@@ -44,7 +45,12 @@ def check_inputs(dag: Dag, inputs: Mapping[str, Any]) -> None:
 def _check_names(dag: Dag, inputs: Iterable[str]) -> None:
     """Raise `UnboundParameter` for inputs that match nothing."""
     free = {name: _free(dag, name) for name in dag}
-    by_name = {param for name, params in free.items() for param in params if param not in dag.nodes[name].params}
+    by_name = {
+        dag.nodes[name].input_for(param)
+        for name, params in free.items()
+        for param in params
+        if param not in dag.nodes[name].params
+    }
     for key in inputs:
         node, dot, param = str(key).partition(".")
         if (param not in free.get(node, ())) if dot else key not in by_name:
@@ -59,9 +65,11 @@ def read_inputs(dag: Dag, texts: Mapping[str, str]) -> dict[str, Any]:
 
 def _read_input(dag: Dag, key: str, text: str) -> Any:
     node, dot, param = key.partition(".")
-    names = [node] if dot else [name for name in dag if key in _free(dag, name)]
+    takers = {name: free for name in dag for free in _free(dag, name) if dag.nodes[name].input_for(free) == key}
+    if dot:
+        takers = {node: param}
     value, param = argument(text), param if dot else key
-    found = {name: _fitted_to(dag.nodes[name], param, value) for name in names if name in dag}
+    found = {name: _fitted_to(dag.nodes[name], free, value) for name, free in takers.items() if name in dag}
     first, *others = found.values() or fitted({param: value}, None, "no node").values()
     if any((type(other), other) != (type(first), first) for other in others):
         said = ", ".join(f"--input {name}.{param}=… ({type(value).__name__})" for name, value in found.items())
@@ -90,7 +98,7 @@ def inputs_of(
     for param in _free(view.dag, node):
         given = view.state.inputs.get(f"{node}.{param}")
         if given is None and param not in values:
-            given = view.state.inputs.get(param)
+            given = view.state.inputs.get(view.dag.nodes[node].input_for(param))
         if given is not None:
             values[param] = read(given)
     if any(wire.param == MANY for wire in wires):

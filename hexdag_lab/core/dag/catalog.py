@@ -43,7 +43,7 @@ class Listed:
 
 def key_of(spec: NodeSpec) -> str:
     """The digest that all nodes of one operation share: it leaves out names, parameters and upstreams."""
-    return spec.but(name=_ANY_NAME, params=FrozenDict(), deps=()).digest.hex()
+    return spec.but(name=_ANY_NAME, params=FrozenDict(), deps=(), inputs={}).digest.hex()
 
 
 def operation_of(operations: Mapping[str, Listed], spec: NodeSpec) -> str | None:

@@ -255,7 +255,7 @@ class Dag:
     @property
     def inputs(self) -> tuple[str, ...]:
         """The names of the graph's inputs: required parameters to be given when a run starts, sorted."""
-        return tuple(sorted({param for _, param in self.unbound()}))
+        return tuple(sorted({self.nodes[name].input_for(param) for name, param in self.unbound()}))
 
     # -- edits
 
@@ -302,7 +302,7 @@ class Dag:
         if isinstance(node, NodeSpec):
             spec = node.but(name=old.name)
         elif isinstance(node, Node):
-            spec = variant(node.spec, old.name, {**own_params(old), **node.spec.params})
+            spec = variant(node.spec, old.name, {**own_params(old), **node.spec.params}).with_inputs_of(old)
         else:
             spec = old.but(fn=node, params=own_params(old)) if is_text(old) else old.but(fn=node)
         edit.respec(spec, rewire(spec, self.wires(old.name), edit.has))

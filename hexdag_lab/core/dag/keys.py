@@ -61,7 +61,8 @@ def spec_key(spec: NodeSpec) -> bytes:
     files = (("files", spec.files),) if spec.files else ()  # a result without them was not compared with them
     order = (("order", spec.order),) if spec.order else ()
     each = (("each", spec.each),) if spec.each else ()
-    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files, *order, *each))
+    inputs = (("inputs", spec.inputs),) if spec.inputs else ()
+    return hash_of(("spec/1", spec.code.digest, spec.data, models, *condition, *files, *order, *each, *inputs))
 
 
 def item_key(spec: NodeSpec) -> str:

@@ -68,6 +68,8 @@ class NodeSpec:
         fn: The function that runs; None for a node that was read from a store.
         params: Values for the function's parameters.
         deps: The names of the upstream nodes that were given with `after`.
+        inputs: For some parameters, the node or the run's input that fills it, as in `{"text": "draft"}`. The others
+            are filled by the one with their own name.
         code: The name, the parameters and the content hash of the function.
 
     Example:
@@ -105,6 +107,7 @@ class NodeSpec:
     sample: Any = field(default=None, repr=False)
     files: Any = ()  # as sorted text
     each: Any = field(default=None, kw_only=True)  # as a name
+    inputs: Mapping[str, str] = field(default=_NONE, repr=False, kw_only=True)
     outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
     source: NodeSource | None = field(default=None, repr=False, kw_only=True)  # the text of the code in `blob`
@@ -152,6 +155,31 @@ class NodeSpec:
         if self.code is NOT_READ:
             put(self, "code", code_of(self.fn, self.version))
         self._check()
+        if self.inputs is not _NONE:
+            put(self, "inputs", self._checked_inputs())
+
+    def _checked_inputs(self) -> FrozenDict[str]:
+        if not isinstance(self.inputs, Mapping) or not all(isinstance(name, str) for name in self.inputs.values()):
+            example = "{'text': 'draft'}"
+            raise SchemaError(f"{self.name}: inputs must be names by parameter, as {example}, not {brief(self.inputs)}")
+        for param in self.inputs:
+            if param not in self.wiring.names:
+                takes = ", ".join(self.wiring.names) or "nothing"
+                raise UnboundParameter(f"{self.name}: {self.code.name}() has no parameter {param!r}; it takes {takes}")
+        return FrozenDict({param: composed(name) for param, name in sorted(self.inputs.items())}) or _NONE
+
+    def input_for(self, param: str) -> str:
+        """The name of the node or of the run's input that a parameter asks for.
+
+        :meta private:"""
+        return self.inputs.get(param, param)
+
+    def with_inputs_of(self, old: NodeSpec) -> NodeSpec:
+        """This spec with the `inputs` of one that it replaces, as far as it has their parameters.
+
+        :meta private:"""
+        kept = {param: name for param, name in old.inputs.items() if param in self.wiring.names}
+        return self.but(inputs=kept) if kept else self
 
     def _inherit(self, node: Node[..., Any]) -> None:
         """Take the options of a `@node`, except those that this spec sets itself."""
@@ -220,6 +248,8 @@ class NodeSpec:
     def identity(self) -> bytes:
         """The canonical bytes that the digest covers."""
         shared = shared_identity(self.code.digest, SHARED(self))
+        if self.inputs:
+            shared += canonical(("inputs", self.inputs))
         return joined(canonical(self.name), canonical(self.data) + (self.order or b""), shared)
 
     def after(self, *names: Any) -> NodeSpec:
@@ -276,6 +306,8 @@ class NodeSpec:
         if "params" in changes or "code" in changes:  # nodes of the first scheme were stored without an order
             changes = {"order": None, **changes}
         changes = {"_digest": None, "_placed": None, **changes}
+        if self.inputs and "inputs" not in changes:  # new code may have other parameters
+            return replace(self, **changes, inputs=_NONE).with_inputs_of(self)
         return replace(self, **changes)
 
     def placed(self) -> NodeSpec:

@@ -1,6 +1,6 @@
 """Wiring: which upstream fills which parameter. This is decided once, when a node is added, and stored as wires.
 
-1. By name: a node with the name of a parameter fills it, even without `.after()`.
+1. By name: a node with the name of a parameter fills it, even without `.after()`. A spec's `inputs` give other names.
 2. If exactly one upstream and exactly one required parameter are left, that upstream fills it.
 3. `**kw`, or a required parameter named `inputs`, takes all remaining upstreams as name -> value.
 4. Any other upstream only sets the order.
@@ -58,6 +58,15 @@ def wire(
         known = {w.up for w in wires}
         explicit.difference_update(known)
         filled.update([w.param for w in wires if w.param is not None])
+    if spec.inputs and by_name:
+        for name, up in spec.inputs.items():
+            if name not in filled and up != spec.name and exists(up):
+                if up in known:
+                    raise UnboundParameter(f"{spec.name}: {up!r} can fill only one parameter; give {name!r} another")
+                wires.append(new(up, name))
+                explicit.discard(up)
+                known = {w.up for w in wires}
+        filled.update(spec.inputs)  # the run's inputs fill the rest of them
     for name in names:
         if name in filled:
             continue

@@ -12,14 +12,19 @@ from .value import Kept
 
 def taken(entry: Entry, inputs: Mapping[str, Kept]) -> list[str]:
     """Return the inputs that fill a node's parameters: "node.param", or "param" if nothing else fills it."""
+    return list(taken_by_parameter(entry, inputs).values())
+
+
+def taken_by_parameter(entry: Entry, inputs: Mapping[str, object]) -> dict[str, str]:
+    """Return the name of the input for each parameter of a node that gets one."""
     if not inputs:
-        return []
-    filled, found = {*entry.spec.params, *(wire.param for wire in entry.wires)}, []
+        return {}
+    filled, found = {*entry.spec.params, *(wire.param for wire in entry.wires)}, {}
     for param in entry.spec.wiring.names:
         if (own := f"{entry.spec.name}.{param}") in inputs:
-            found.append(own)
-        elif param in inputs and param not in filled:
-            found.append(param)
+            found[param] = own
+        elif (name := entry.spec.input_for(param)) in inputs and param not in filled:
+            found[param] = name
     return found
 
 

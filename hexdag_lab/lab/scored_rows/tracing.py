@@ -236,7 +236,8 @@ class TracedRows:
         each = self.graph.dag.nodes[name].each
         if each is None or self._places is None:
             return None
-        sources = [wire.up for wire in self.graph.dag.wires(name) if wire.param == each] or [each]
+        sources = [wire.up for wire in self.graph.dag.wires(name) if wire.param == each]
+        sources = sources or [self.graph.dag.nodes[name].input_for(each)]
         columns = (column for column in self._aligned([*sources, name]) if column.items is not None)
         return next((self._places.select(column.items or (), None) for column in columns), None)
 

@@ -48,7 +48,7 @@ def read_source(state: RunState, node: str, read: Callable[[str, int, Kept], Any
         return source_of(read(up, rec.fence, rec.result), up)
     kept = state.inputs.get(f"{node}.{name}")
     if kept is None and name not in spec.params:
-        kept = state.inputs.get(name)
+        kept = state.inputs.get(spec.input_for(name))
     return source_of(spec.params.get(name) if kept is None else read(name, 0, kept), name)
 
 

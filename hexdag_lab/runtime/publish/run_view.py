@@ -671,6 +671,11 @@ def diff_in(view: RunView, old: int, new: int, earlier: FunctionText | None = No
     )
 
 
+def read_input(view: RunView, name: str) -> Any:
+    """Return the whole value of an input of a run."""
+    return view._read(name, 0, view.state.inputs[name])
+
+
 def shown_inputs(view: RunView) -> dict[str, Any]:
     """Return the inputs of a run for a list: without secrets, and without reading a pickle."""
     found = {}

@@ -14,7 +14,7 @@ from ...core.dag.code.secrets import masked
 from ...core.dag.code.signature.params import as_given
 from ...core.dag.code.source.text_nodes import is_text
 from ...core.dag.dag import Entry
-from ...core.runs.inputs import taken
+from ...core.runs.inputs import taken_by_parameter
 from ...core.runs.value import Kept
 
 MOST_ITEMS = 100  #: a larger dict is one value
@@ -32,7 +32,7 @@ def input_shown(name: str, kept: Kept, read: Callable[[Kept], Any]) -> Any:
 
 def inputs_of(entry: Entry, inputs: Mapping[str, Any]) -> dict[str, Any]:
     """Return the inputs of a run that a node takes, by parameter."""
-    return {key.rpartition(".")[2]: inputs[key] for key in taken(entry, inputs)}
+    return {param: inputs[key] for param, key in taken_by_parameter(entry, inputs).items()}
 
 
 def defaults_of(entry: Entry) -> dict[str, Any]:

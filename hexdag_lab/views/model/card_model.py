@@ -20,7 +20,7 @@ from ...core.machine.explain.conversation import Remark, previous, requests_in, 
 from ...core.machine.explain.needed import describe_weightless_owner, needed_for
 from ...core.machine.explain.title import change_in_words
 from ...core.machine.explain.work import records_in
-from ...core.machine.model_calls.expected import ExpectedCalls, expected_calls
+from ...core.machine.model_calls.expected import calls_text, expected_calls, money_left
 from ...core.machine.proposals.apply_proposal import waiting
 from ...core.machine.proposals.impact import reaches_further
 from ...core.machine.state import RunState
@@ -383,33 +383,6 @@ def refused_calls(state: RunState, proposal: Proposal) -> str:
         return ""
     node = max(sorted(refused), key=refused.__getitem__)
     return f"a call of {node} may cost {dollars(refused[node])}"
-
-
-def money_left(state: RunState) -> Fraction | None:
-    """What the budget has left; None without a limit of money."""
-    if state.budget is None or state.budget.cost is None:
-        return None
-    return max(state.budget.cost - state.spent(), Fraction(0))
-
-
-def calls_text(state: RunState, expected: ExpectedCalls) -> str:
-    """Return "about $0.38 for 50 calls; $1.59 is left", and what that does not count."""
-    untried = f"{counted(expected.untried, 'node')} with code that has not run yet"
-    calls = counted(expected.calls, "call")
-    left = money_left(state)
-    if not expected.calls:
-        parts = [f"not known for {untried}"]
-    elif expected.is_unpriced:
-        parts = [f"about {calls}, at an unknown price"]
-    else:
-        parts = [f"about {dollars(expected.cost)} for {calls}"]
-    if expected.calls and expected.untried:
-        parts[0] += f", not counting {untried}"
-    if expected.may_replay:
-        parts.append("unchanged requests are replayed for free")
-    if left is not None and counts_dollars(state):
-        parts.append(f"{dollars(left)} is left")
-    return "; ".join(parts)
 
 
 def _outlook(effect: Effect) -> str:

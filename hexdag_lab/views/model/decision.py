@@ -16,7 +16,7 @@ from ...core.dag.code.source.text_nodes import own_params
 from ...core.machine.explain.conversation import rivals
 from ...core.machine.explain.needed import as_seen_by, needed_for
 from ...core.machine.explain.title import title_of
-from ...core.machine.model_calls.expected import expected_calls
+from ...core.machine.model_calls.expected import calls_text, expected_calls, money_left
 from ...core.machine.proposals.apply_proposal import deciders
 from ...core.machine.proposals.electorate import may_vote
 from ...core.machine.state import RunState
@@ -169,9 +169,9 @@ def _calls(state: RunState, proposal: Proposal) -> tuple[str, str, str]:
     expected = expected_calls(state, proposal)
     if expected is None:
         return "Calls of models", "", ""
-    left = card_model.money_left(state)
+    left = money_left(state)
     is_dear = left is not None and expected.cost > left
-    return "Calls of models", card_model.calls_text(state, expected), "warn" * is_dear
+    return "Calls of models", calls_text(state, expected), "warn" * is_dear
 
 
 def _cost(state: RunState, proposal: Proposal, effect: Effect) -> tuple[str, str, str]:

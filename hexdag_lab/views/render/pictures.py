@@ -291,6 +291,9 @@ def what_changed(old: NodeSpec, new: NodeSpec) -> list[str]:
         if one != two:
             scope = " for each item" if new.each is not None and name in FOR_EACH_ITEM else ""
             told.append(f"{name} {_short(one)} → {_short(two)}{scope}")
+    for param in sorted({*old.inputs, *new.inputs}):
+        if old.input_for(param) != new.input_for(param):
+            told.append(f"{param} from {old.input_for(param)} → {new.input_for(param)}")
     told += [name for name in ("in_model", "out_model", "when", "on_error") if getattr(old, name) != getattr(new, name)]
     return told
 

@@ -29,7 +29,7 @@ _PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in PLAIN_FIELDS)
 
 _FIELDS = frozenset(
     {"!", "name", "code", "params", "requires", "after", "cost", "in_model", "out_model", *CALLBACKS, *PLAIN_FIELDS}
-)
+) | {"inputs"}
 _OF_RECORDS = frozenset({"ordered", "source", "sources"})  #: fields that only the journal has
 
 
@@ -72,6 +72,8 @@ def spec_to_data(
         data["requires"] = sorted(spec.requires)
     if spec.deps:
         data["after"] = list(spec.deps)
+    if spec.inputs:
+        data["inputs"] = dict(spec.inputs)
     if spec.cost:
         data["cost"] = str(spec.cost)
     for name in ("in_model", "out_model"):
@@ -109,6 +111,7 @@ def spec_from_data(
             params=fit(params, code, data["name"]) if fit is not None and isinstance(params, dict) else params,
             requires=frozenset(_list(data, "requires")),
             deps=_list(data, "after"),
+            inputs=data.get("inputs", DEFAULTS["inputs"]),
             cost=_fraction(data.get("cost", 0)),
             code=code,
             in_model=_model(data, "in_model"),

@@ -66,9 +66,11 @@ def unbound_params(entry: Entry, inputs: Container[str] = ()) -> list[str]:
     needs_many = any(p.name == collector and p.required for p in entry.spec.code.params)
     if needs_many and collector not in filled and MANY not in filled and collector not in entry.spec.params:
         missing.append(str(collector))
-    missing = [param for param in missing if param not in inputs and f"{entry.spec.name}.{param}" not in inputs]
+    missing = [param for param in missing if entry.spec.input_for(param) not in inputs]
+    missing = [param for param in missing if f"{entry.spec.name}.{param}" not in inputs]
     if needs_item_parameter(entry.spec):
-        return _without_item(missing, str(entry.spec.each))
+        named = [param for param in missing if param in entry.spec.inputs]
+        return named + _without_item([param for param in missing if param not in named], str(entry.spec.each))
     return missing
 
 

@@ -51,11 +51,13 @@ def _length_of_source(state: RunState, spec: NodeSpec) -> int:
     source = str(spec.each)
     if isinstance(listed := spec.params.get(source), list | tuple | dict):
         return len(listed)
+    source = spec.input_for(source)
     if source not in state.nodes:
         return _length_of(state.inputs.get(source))
     for name in sorted(state.dag.dependents(source)):
         total = state.nodes[name].items.total
-        if total is not None and state.dag.entries[name].spec.each == source:
+        other = state.dag.nodes[name]
+        if total is not None and other.input_for(other.each) == source:
             return total
     return state.nodes[source].items.total or _length_of(state.nodes[source].result)
 

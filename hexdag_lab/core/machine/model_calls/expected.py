@@ -10,11 +10,13 @@ from collections.abc import Hashable
 from fractions import Fraction
 from typing import NamedTuple
 
+from ...base.wording import counted, dollars
 from ...dag.code.source.text_nodes import is_text
 from ...dag.node import SOURCE, NodeSpec
 from ...proposals.proposal import Proposal
 from ...runs.model_calls import FREE
 from ...runs.run import NodeRecord, NodeState
+from ..budget.limits import counts_dollars
 from ..state import RunState
 
 
@@ -63,6 +65,33 @@ def expected_calls(state: RunState, proposal: Proposal) -> ExpectedCalls | None:
     models = state.ledger.models
     may_replay = has_answers and models.replay and models.text and bool(proposal.changeset.nodes)
     return ExpectedCalls(max(round(calls), calls > 0), cost, is_unpriced, untried, may_replay)
+
+
+def money_left(state: RunState) -> Fraction | None:
+    """What the budget has left; None without a limit of money."""
+    if state.budget is None or state.budget.cost is None:
+        return None
+    return max(state.budget.cost - state.spent(), Fraction(0))
+
+
+def calls_text(state: RunState, expected: ExpectedCalls) -> str:
+    """Return "about $0.38 for 50 calls; $1.59 is left", and what that does not count."""
+    untried = f"{counted(expected.untried, 'node')} with code that has not run yet"
+    calls = counted(expected.calls, "call")
+    left = money_left(state)
+    if not expected.calls:
+        parts = [f"not known for {untried}"]
+    elif expected.is_unpriced:
+        parts = [f"about {calls}, at an unknown price"]
+    else:
+        parts = [f"about {dollars(expected.cost)} for {calls}"]
+    if expected.calls and expected.untried:
+        parts[0] += f", not counting {untried}"
+    if expected.may_replay:
+        parts.append("unchanged requests are replayed for free")
+    if left is not None and counts_dollars(state):
+        parts.append(f"{dollars(left)} is left")
+    return "; ".join(parts)
 
 
 def _has_run(rec: NodeRecord) -> bool:

@@ -7,7 +7,7 @@ from hashlib import sha256
 
 from ...dag.keys import KeyedInput, spec_key, under_first_scheme
 from ...dag.wiring import Wire
-from ...runs.inputs import taken
+from ...runs.inputs import taken_by_parameter
 from ...runs.reuse import Part, Recipe, recipe
 from ...runs.run import NodeRecord
 from ...runs.value import Kept
@@ -16,7 +16,8 @@ from ..state import RunState
 
 def given(state: RunState, name: str) -> list[tuple[str, Kept]]:
     """The run's inputs that fill a node's parameters."""
-    return [(key.rpartition(".")[2], state.inputs[key]) for key in taken(state.dag.entries[name], state.inputs)]
+    taken = taken_by_parameter(state.dag.entries[name], state.inputs)
+    return [(param, state.inputs[key]) for param, key in taken.items()]
 
 
 def recipe_of(state: RunState, name: str, *, first: bool = False) -> Recipe:

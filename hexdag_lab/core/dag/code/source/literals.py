@@ -348,7 +348,7 @@ def node_call(
     if params:
         arguments.append(f"params={writer.write(dict(params), depth + 1)}")
     arguments += node_options(spec, options, writer, depth)
-    if upstreams := [wire.up for wire in wires]:
+    if upstreams := [wire.up for wire in wires if (wire.param, wire.up) not in spec.inputs.items()]:
         arguments.append(f"deps={writer.write(upstreams, depth + 1)}")
     return bracketed("hx.NodeSpec(", arguments, ")", depth)
 
@@ -356,6 +356,8 @@ def node_call(
 def node_options(spec: NodeSpec, options: Mapping[str, str], writer: Literals, depth: int = 0) -> list[str]:
     """Return a node's options as keyword arguments, such as "retries=2": see `node_call`."""
     arguments = []
+    if spec.inputs:
+        arguments.append(f"inputs={writer.write(dict(spec.inputs), depth + 1)}")
     for name in _PLAIN_OPTIONS:
         value = getattr(spec, name)
         if value != DEFAULTS[name]:
