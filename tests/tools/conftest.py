@@ -1,10 +1,12 @@
 import itertools
+from contextlib import ExitStack
 
 import pytest
 
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import ScriptedEndpoint
 from tests.tools.desk import ME, Kernel
+from tests.views.screens import Screen
 
 
 @pytest.fixture
@@ -37,3 +39,15 @@ def model():
     numbers = itertools.count(1)
     with ScriptedEndpoint(lambda prompt: f"draft {next(numbers)}") as endpoint:
         yield endpoint
+
+
+@pytest.fixture
+def screen_of(lab):
+    with ExitStack() as stack:
+
+        def open_screen(agent=ME, **place):
+            screen = Screen(lab, agent, **place)
+            stack.callback(screen.bench.stop)
+            return screen
+
+        yield open_screen

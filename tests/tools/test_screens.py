@@ -3,7 +3,6 @@
 import asyncio
 import io
 import json
-from contextlib import ExitStack
 
 import pytest
 
@@ -17,7 +16,6 @@ from hexdag_lab.views.render import terminal
 from hexdag_lab.views.render.proposal import card_pictures
 from hexdag_lab.views.web.api import state_of
 from tests.tools.desk import ME, chat, open_gate, pass_gate, request, requests, result, start, suspended, until
-from tests.views.screens import Screen
 from tests.views.test_answer_api import posted
 
 
@@ -34,18 +32,6 @@ def book_seat(seat):
 @hx.node(each="orders")
 def work(order):
     return str(refund(order))
-
-
-@pytest.fixture
-def screen_of(lab):
-    with ExitStack() as stack:
-
-        def open_screen(agent=ME, **place):
-            screen = Screen(lab, agent, **place)
-            stack.callback(screen.bench.stop)
-            return screen
-
-        yield open_screen
 
 
 def calls_of(lab, count):

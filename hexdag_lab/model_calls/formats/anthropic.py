@@ -177,6 +177,8 @@ def _read_block(index: int, block: Json, answer: ModelAnswer) -> None:
         answer.think(block.get("thinking"))
     elif block.get("type") == "tool_use":
         answer.tools[index] = tool_use(block.get("name"), block.get("input"), block.get("id"))
+    elif block.get("type") in ("server_tool_use", "mcp_tool_use"):
+        answer.provider_tools += (as_text(block.get("name")),)
 
 
 def _add_arguments(index: int, piece: str, answer: ModelAnswer) -> None:

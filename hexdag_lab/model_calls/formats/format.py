@@ -89,6 +89,7 @@ class ModelAnswer:
     Attributes:
         tools: By their index in the answer.
         thoughts: The pieces of its readable thinking.
+        provider_tools: The names of those that the provider has run itself, such as a search.
         side_usages: What is billed besides `usage`, such as a compaction, each with its model if that is another.
         stated_cost: Dollars, if the response says what it has cost.
         tier: The "service_tier" and the "speed" at which it was served, if it says so.
@@ -117,6 +118,7 @@ class ModelAnswer:
     error_kind: str = ""
     error_status: int = 0
     ids: set[str] = field(default_factory=set)
+    provider_tools: tuple[str, ...] = ()
 
     @property
     def text(self) -> str:

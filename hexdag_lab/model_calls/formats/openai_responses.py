@@ -30,6 +30,7 @@ temperature text tool_choice top_logprobs top_p truncation"""
 _PARTS = """message input_text input_image input_file output_text refusal function_call function_call_output reasoning
 summary_text reasoning_text item_reference custom_tool_call custom_tool_call_output direct compaction"""
 _TOOL_CALLS = ("function_call", "custom_tool_call")
+_PROVIDER_CALLS = ("web_search_call", "file_search_call", "code_interpreter_call", "image_generation_call", "mcp_call")
 
 
 class OpenAIResponses(ApiFormat):
@@ -117,6 +118,8 @@ def _read_response(response: Json, answer: ModelAnswer) -> None:
             answer.think(text_of_content(item.get("content") or item.get("summary")))
         elif item.get("type") in _TOOL_CALLS:
             answer.add_tool(item.get("name"), _arguments_of(item), item.get("call_id"))
+        elif item.get("type") in _PROVIDER_CALLS:
+            answer.provider_tools += (as_text(item.get("name")) or item["type"].removesuffix("_call"),)
     answer.ids |= {as_text(each.get("id")) for each in (response, *output)} - {""}
     answer.model = as_text(response.get("model"))
     answer.tier |= tier_in(response)

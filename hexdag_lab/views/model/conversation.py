@@ -32,9 +32,11 @@ class ConversationPage:
         self._room_for_images = MAX_IMAGES
         self.turns: dict[str, TurnData] = {}
 
-    def thread(self, conversation: Conversation, name: str, start: int = 0) -> ThreadData:
-        """Return the turns from `start` on. `name` begins their ids."""
-        listed = [(f"{name}{at}", turn) for at, turn in enumerate(conversation.turns)][start:]
+    def thread(
+        self, conversation: Conversation, name: str, start: int = 0, earlier: tuple[int, ...] = ()
+    ) -> ThreadData:
+        """Return the turns from `start` on, behind some `earlier` ones. `name` begins their ids."""
+        listed = [(f"{name}{at}", turn) for at, turn in enumerate(conversation.turns) if at >= start or at in earlier]
         first, last = dict(listed[: self._first]), dict(listed[self._first :][-PAGE:])
         for id_, turn in (first | last).items():
             self.turns[id_] = self._turn(turn, MAX_WHOLE_TEXT if id_ in self._whole else MAX_TEXT)

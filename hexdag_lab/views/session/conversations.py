@@ -191,9 +191,10 @@ class _Followed:
         record = view.state.trial_records[trial]
         in_trial = reader.read(view, item)
         parting = parting_of(record, in_run, in_trial)
-        thread = page.thread(in_trial, "trial", parting.in_trial if parting else 0)
+        ends = parting or Parting(0, 0)
+        thread = page.thread(in_trial, "trial", ends.in_trial, ends.new_prompts)
         thread["writing"] = self._writing(view, reader, item)
-        shared = page.beginning(in_run, "run", parting.in_run if parting else 0)
+        shared = page.beginning(in_run, "run", ends.in_run)
         return {"id": trial, "shared": shared, "thread": thread, "is_over": view.state.trials[trial].over}, parting
 
     def _writing(self, view: RunView, reader: ConversationReader, item: str | None) -> list[str]:

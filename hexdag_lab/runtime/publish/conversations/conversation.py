@@ -15,7 +15,7 @@ from ....core.runs.model_calls import NO_CALLS, CallTotals
 
 TurnRole = Literal["speaker", "system", "user", "model", "tool", "action", "question"]
 
-MAX_LINES = 12  #: of a message, unless all is asked for
+MAX_LINES = 24  #: of a message, unless all is asked for
 MAX_RESULT_LINES = 3
 MIN_WIDTH, MAX_WIDTH = 20, 120  #: columns
 MARGIN = 13  #: columns for the number of a step and the role

@@ -11,10 +11,13 @@ from .conversation import Conversation
 
 
 class Parting(NamedTuple):
-    """How many of the first turns of each conversation are shared. A new prompt may have more messages."""
+    """How many of the first turns of each conversation are shared.
+
+    `new_prompts` are the places among them where the trial has sent other words."""
 
     in_run: int
     in_trial: int
+    new_prompts: tuple[int, ...] = ()
 
 
 def rewound_in(plan: TrialPlan) -> tuple[str, str | None] | None:
@@ -44,7 +47,10 @@ def parting_of(record: TrialRecord, in_run: Conversation, in_trial: Conversation
     shared = {new: old for new, old in record.rewound.items() if new != edited}
     if not set(record.rewound.values()) <= {turn.step_id for turn in in_run.turns}:
         return None
-    return Parting(_end_of(in_run, set(shared.values())), _end_of(in_trial, shared))
+    end_in_run, end_in_trial = _end_of(in_run, set(shared.values())), _end_of(in_trial, shared)
+    said = {turn.text for turn in in_run.turns[:end_in_run]}
+    new_prompts = (at for at, turn in enumerate(in_trial.turns[:end_in_trial]) if turn.text and turn.text not in said)
+    return Parting(end_in_run, end_in_trial, tuple(new_prompts))
 
 
 def _end_of(conversation: Conversation, steps: Collection[str]) -> int:

@@ -7,7 +7,7 @@ import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import takewhile
 from typing import Any, NamedTuple
@@ -92,7 +92,12 @@ class Transcript:
 
     @property
     def turns(self) -> list[Turn]:
-        return list(self._turns.values())
+        turns = list(self._turns.values())
+        if len(self._speakers) == 1:  # it needs no number, and its cost is that of the whole
+            return [
+                replace(turn, name=self._speaker[0], notes=[]) if turn.role == "speaker" else turn for turn in turns
+            ]
+        return turns
 
     def _add(self, turn: Turn, part: PromptPart | None = None) -> int:
         number = len(self._turns)
@@ -104,7 +109,8 @@ class Transcript:
     def _note(self, part: PromptPart, number: int) -> None:
         self._numbers[self._key_of(part)].append(number)
         if part.id:
-            self._numbers[part.name, part.id].append(number)
+            self._numbers[self._key_of(part), part.id].append(number)
+            self._numbers[part.name, part.id].append(number)  # a framework may mend the arguments
 
     # -- calls of models
 
@@ -124,6 +130,8 @@ class Transcript:
         self._failed = content.parts if step.error else None
         if left_out := self._prompts.get(prompt.follows, set()) - prompt.messages:
             turn.notes.append(f"its prompt drops {counted(len(left_out), 'earlier message')}")
+        if used := content.answer.provider_tools:
+            turn.notes.append(f"the provider has run {', '.join(dict.fromkeys(used))}")
         if receipt.is_cut:
             turn.notes.append("cut off at its token limit")
         if not (text.strip() or content.answer.tools or step.error):
@@ -160,7 +168,7 @@ class Transcript:
             if part.role == "tool_result":
                 self._tell(part, prompt)
                 continue
-            number = self._find(part, prompt, is_history=at <= end_of_history)
+            number = self._find(part, prompt, is_history=at <= end_of_history, is_latest=at == end_of_history)
             is_request = at == len(parts) - 1 and part.role == "user"
             # Without it, the answer would seem to be that to the request in between.
             if number is None or (is_request and number < self._latest_user < known):
@@ -172,9 +180,12 @@ class Transcript:
             if part.role == "tool_call":
                 prompt.calls.append((part.id, number))
 
-    def _find(self, part: PromptPart, prompt: _Prompt, *, is_history: bool) -> int | None:
+    def _find(self, part: PromptPart, prompt: _Prompt, *, is_history: bool, is_latest: bool) -> int | None:
         """Return the message that a part repeats. A second "yes" after the model's latest answer repeats none."""
-        numbers = self._numbers.get((part.name, part.id)) or self._numbers.get(self._key_of(part), [])
+        key, known = self._key_of(part), self._numbers
+        numbers = known.get((key, part.id)) or known.get(key) or known.get((part.name, part.id), [])
+        if is_latest and numbers and numbers[-1] not in prompt.messages:  # a trimmed history may fit earlier too
+            return numbers[-1]
         for at in range(bisect_right(numbers, prompt.cursor), len(numbers)):
             if numbers[at] not in prompt.messages:
                 return numbers[at]
@@ -308,8 +319,11 @@ def _squeezed(text: str) -> str:
 
 
 def _split_thinking(text: str) -> tuple[str, str]:
-    found = _THINKING.match(text)
-    return ("", text) if found is None else (found[2].strip(), text[found.end() :])
+    thoughts, end = [], 0
+    while found := _THINKING.match(text, end):
+        thoughts.append(found[2].strip())
+        end = found.end()
+    return "\n\n".join(thoughts), text[end:]
 
 
 def _parsed(text: str) -> Any:

@@ -51,7 +51,8 @@ export function Turn({ id, turn, host }: Props) {
   const opener = useRef<HTMLElement>();
   if (turn.role === "speaker" || turn.role === "system") return <Speaker id={id} turn={turn} host={host} />;
   const isMessage = turn.role === "user" || turn.role === "model";
-  const isSilent = isMessage && !(turn.text.trim() || turn.thinking || turn.error || turn.warning);
+  const isSilent = isMessage && !(turn.text.trim() || turn.thinking || turn.error || turn.warning || turn.notes.length);
+  if (isSilent && !turn.rewind) return null;
   const button = (kind: RewindKind, label: string) => (
     <button
       type="button"
@@ -81,7 +82,7 @@ export function Turn({ id, turn, host }: Props) {
           </span>
         )}
         {turn.warning && <p class="warn">{turn.warning}</p>}
-        {isSilent && !turn.notes.length && <span class="dim">calls:</span>}
+        {isSilent && <span class="dim">asks for a tool</span>}
         {waits ? <Waiting turn={turn} host={host} /> : <Content id={id} turn={turn} host={host} />}
         {rewind && <RewindForm key={rewind} kind={rewind} turn={turn} host={host} close={close} />}
       </div>
@@ -235,7 +236,7 @@ function RewindForm({ kind, turn, host, close }: Omit<Props, "id"> & { kind: Rew
       )}
       <p class="dim">
         A trial replays the steps above, and {kind === "edit" ? "goes on with this result" : "takes this one afresh"}.
-        It pays for new calls of models, runs no action, and changes no result of the run.
+        It pays for new calls of models, and changes no result of the run. Actions do not run, but the node's other code does.
       </p>
       {unmarked && <p class="warn">{unmarked}.</p>}
       <button type="button" class="leading" disabled={busy || isCut} onClick={() => void start()}>

@@ -1,0 +1,239 @@
+"""The conversation of a node or an item: in Python, on a screen, and beside a rewind."""
+
+import json
+import time
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.base.errors import SchemaError
+from hexdag_lab.runtime.publish.conversations.conversation import Conversation, Turn
+from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
+from hexdag_lab.runtime.publish.conversations.transcript import CallContent
+from hexdag_lab.runtime.publish.run_view import RunView
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
+from hexdag_lab.views.model.conversation import ConversationPage
+from tests.tools import shop
+from tests.tools.desk import (
+    ME,
+    chat,
+    error_of,
+    is_first,
+    open_gate,
+    pass_gate,
+    pay,
+    request,
+    requests,
+    result,
+    start,
+    until,
+)
+from tests.views.screens import Screen
+
+
+@pytest.fixture(scope="module")
+def url():
+    with ScriptedEndpoint(shop.clerk) as endpoint:
+        yield endpoint.url
+
+
+@pytest.fixture
+def waiting(lab, url):
+    run = start(lab, shop.work, tickets={"k": "my kettle"}, url=url)
+    request(lab)
+    return run
+
+
+@pytest.fixture
+def refunded(lab, waiting):
+    request(lab).vote(ME, "approve")
+    result(waiting)
+    return waiting
+
+
+def step_named(opened, name):
+    return next(turn for turn in opened.turns() if turn["name"] == name)
+
+
+def beside(screen, trial):
+    opened = screen.conversation(node="work", item=0, trial=trial)
+    until(lambda: opened.shown["rewind"]["is_over"])
+    return opened, opened.shown["rewind"]["thread"]
+
+
+def test_a_tool_has_its_arguments_its_result_and_who_approved_it(refunded):
+    turns = refunded.conversation("work", "k").turns
+    assert [(turn.name, turn.arguments, turn.result, turn.told, turn.notes) for turn in turns if turn.result] == [
+        ("opening_hours", {}, '"9 to 5"', "", []),
+        ("find_order", {"order": "1017"}, '{"price": 89}', "", []),
+        ("refund", {"amount": 89}, "paid", "", [f"approved by {ME}"]),
+    ]
+    steps = refunded.steps("work", "k")
+    assert {turn.step: turn.step_id for turn in turns if turn.step_id} == dict(enumerate(step.id for step in steps))
+    for item, words in [(None, "choose an item"), ("x", "but not 'x'")]:
+        with pytest.raises(SchemaError, match=words):
+            refunded.conversation("work", item)
+
+
+def test_it_grows_when_its_call_is_decided_and_nothing_is_read_or_sent_twice(waiting, screen_of, monkeypatch):
+    read, content_of = [], CallContent.of
+    monkeypatch.setattr(CallContent, "of", lambda texts: read.append(texts) or content_of(texts))
+    screen = screen_of(run=waiting.id)
+    opened = screen.conversation(node="work", item=0)
+    screen.act("vote_all", proposals=[[step_named(opened, "refund")["vote"]["id"], ""]], reason="fair")
+    until(lambda: "It is **refunded**." in opened.texts("model"))
+    assert step_named(opened, "refund")["notes"] == [f"approved by {ME}", f"{ME}: fair"]
+    assert (len(read), json.dumps(opened.messages).count("my kettle")) == (3, 1)
+
+
+@pytest.mark.parametrize("when", ["waiting", "refunded"])
+def test_an_edit_shows_both_conversations_from_where_they_part(when, screen_of, request):
+    run = request.getfixturevalue(when)
+    screen = screen_of(run=run.id)
+    step = step_named(screen.conversation(node="work", item=0), "find_order")
+    where = {"run": run.id, "node": "work", "item": "k", "step": step["step_id"]}
+    assert "valid JSON" in screen.act("rewind", **where, result="{oops")
+    assert "may not" in screen_of("eve").act("rewind", **where)
+    opened, after = beside(screen, screen.act("rewind", **where, result='{"price": 0}'))
+    assert [turn["result"] or turn["text"] for turn in opened.turns(after)][-2:] == ['{"price": 0}', "It was free."]
+    assert step_named(opened, "find_order")["result"] == '{"price": 89}'
+    assert (opened.texts("user"), after["result"]) == ([], "It was free.")
+
+
+def test_a_rewind_shows_its_new_prompt(refunded, screen_of):
+    @hx.node(each="tickets")
+    def work(ticket, url):
+        return shop.serve(ticket, url, "Be strict")
+
+    trial = refunded.try_out(work, items=["k"], from_step=5)
+    opened, after = beside(screen_of(run=refunded.id), trial.id)
+    assert [turn["text"] for turn in opened.turns(after)] == ["Be strict", "It is **refunded**."]
+    assert trial.conversation().turns[-1].warning == "Replay ends here."
+
+
+def test_a_rewind_into_code_that_takes_other_steps_says_so(refunded, screen_of):
+    @hx.node(each="tickets")
+    def work(ticket, url):
+        return shop.find_order("another")
+
+    _, after = beside(screen_of(run=refunded.id), refunded.try_out(work, items=["k"], from_step=3).id)
+    assert "takes other steps" in after["error"]
+
+
+def test_a_nested_agent_is_indented_and_a_question_is_answered_in_place(lab, model, screen_of):
+    @hx.tool(read_only=True)
+    def expert(url):
+        return chat(url, "inner")
+
+    @hx.node
+    def work(url):
+        expert(url)
+        return chat(url, hx.context().ask("Which colour?"))
+
+    run = start(lab, work, url=model.url)
+    request(lab)
+    screen = screen_of(run=run.id)
+    question = screen.conversation(node="work").turns()[-1]["question"]
+    screen.act("answer", question=question["id"], value="blue", seen=question["seen"])
+    result(run)
+    turns = [turn for turn in run.conversation("work").turns if turn.role != "speaker"]
+    assert [(turn.role, turn.depth) for turn in turns] == [
+        ("tool", 0),
+        ("user", 1),
+        ("model", 1),
+        ("question", 0),
+        ("model", 0),
+    ]
+    trial = run.try_out("work", from_step=2, result="red")
+    assert [turn.result for turn in trial.conversation().turns if turn.notes == ["edited"]] == ["red"]
+
+
+def test_a_call_is_shown_while_it_is_under_way_and_when_it_has_failed(lab, book, screen_of):
+    with ScriptedEndpoint(lambda prompt: pass_gate(book) or Misbehaviour(429)) as model:
+        run = start(lab, hx.NodeSpec("work", lambda url: chat(url, "hello")), url=model.url)
+        opened = screen_of(run=run.id).conversation(node="work")
+        until(lambda: opened.shown["thread"]["writing"])
+        open_gate(book)
+        until(lambda: opened.shown["thread"]["error"])
+    assert opened.turns()[-1]["error"].startswith("HTTP 429")
+    assert opened.shown["thread"]["writing"] == []
+
+
+def test_the_call_at_which_replay_has_ended_shows_the_difference(lab, model, book):
+    @hx.node
+    def work(url, book):
+        chat(url, f"it is {time.time()}")
+        pay(book, 1)
+        assert not is_first(book)
+
+    run = start(lab, work, url=model.url, book=book)
+    error_of(run)
+    run.retry()
+    request(lab)
+    (warning,) = (turn.warning for turn in run.conversation("work").turns if turn.warning)
+    assert "It had 'it is " in warning
+
+
+@pytest.mark.parametrize("why", ["preview=False", "text=False", "agents do not read"])
+def test_text_is_as_private_as_that_of_calls(why, url):
+    @hx.node(preview=why != "preview=False")
+    def work(url):
+        shop.serve("my kettle", url)
+
+    with hx.Lab(pool="inline", store="memory://", owner=ME, models=hx.Models(text=why != "text=False")) as lab:
+        lab.add_agent(hx.Agent("bot", role="observer"))
+        run = start(lab, work, url=url)
+        request(lab).vote(ME, "approve", "the kettle is broken")
+        result(run)
+        screen = Screen(lab, "bot" if "agents" in why else ME, run=run.id)
+        sent = json.dumps(screen.conversation(node="work").messages)
+        screen.bench.stop()
+    assert why in sent
+    assert "find_order" in sent
+    assert [word for word in ("kettle", "Be kind", "amount", "price", "paid", "9 to 5") if word in sent] == []
+
+
+def test_texts_that_are_gone_are_named_once_and_read_when_they_are_back(refunded):
+    def gone(node, fence, kept):
+        raise OSError(f"no blob {kept.sha256}")
+
+    reader = ConversationReader("work")
+    without = reader.read(RunView(refunded.state, gone, ME), "k")
+    assert sum("its text cannot be read" in note for note in without.notes) == 1
+    assert reader.read(refunded.view, "k") == refunded.conversation("work", "k")
+
+
+def test_a_page_gets_both_ends_of_a_long_conversation_and_the_rest_when_it_asks(waiting):
+    turns = [Turn(role="model", text="x" * 1_000_000), *(Turn(role="user", text=str(at)) for at in range(499))]
+    long = Conversation(title="work", turns=turns)
+    page = ConversationPage(waiting.state, ME, {})
+    thread = page.thread(long, "")
+    assert (thread["hidden"], thread["last"][-1], page.turns["0"]["omitted"]) == (350, "499", 992_000)
+    page = ConversationPage(waiting.state, ME, {"pages": 6, "whole": ["0"]})
+    page.thread(long, "")
+    assert [turn["text"] for turn in page.turns.values()] == [turn.text for turn in turns]
+
+
+def test_in_a_terminal_no_text_passes_for_another_turn():
+    text = "\x1b[2Jhi\r  7 action   refund()\n" + "x" * 1_000_000
+    _, first, *others = Conversation(title="work", turns=[Turn(role="user", text=text)]).to_text(width=80).split("\n")
+    assert first == "    user     hi"
+    assert all(line.startswith(" " * 13) and len(line) <= 80 for line in others)
+    assert others[-1].endswith(f"{len(text):,} characters in all")
+
+
+def test_every_decided_call_leads_to_its_conversation(lab, screen_of):
+    @hx.node(each="amounts")
+    def work(amount):
+        return shop.refund(amount)
+
+    run = start(lab, work, amounts=list(range(21)))
+    calls = list(requests(lab, 21))
+    for call in calls:
+        call.vote(ME, "approve")
+    result(run)
+    screen = screen_of(page="Decide")
+    screen.bench.receive({"t": "decided_calls", "n": 1, "run": run.id, "first": 20})
+    ((_, oldest),) = until(lambda: screen.answers.get(1))["calls"]
+    (turn,) = screen.conversation(call=oldest["key"]).turns()
+    assert turn["arguments"] == [("amount", str(calls[0].step.item))]
