@@ -138,7 +138,7 @@ class TrialHandle(Mapping[str, Any]):
 
     @property
     def id(self) -> str:
-        """That of its proposal, or one such as "run-1/t2"."""
+        """That of its proposal, or one such as "run-1/trial2"."""
         return self._proposal
 
     @property
@@ -227,7 +227,7 @@ def start_trial(
 ) -> TrialHandle:
     """Start a trial without a proposal, by default in the name of the lab's owner."""
     feed = connection.feed(run)
-    id_ = f"{run}/t{len(feed.state.trials) + 1}"
+    id_ = f"{run}/trial{len(feed.state.trials) + 1}"  # "t1" is a call of a tool
     connection.surroundings.update(run)
     connection.command(run, ms.TryOut(time.time(), id_, by or connection.owner.id, via, sample=False, plan=plan))
     feed.wait(lambda state: id_ in state.trials, 30)

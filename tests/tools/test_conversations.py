@@ -128,7 +128,7 @@ def test_a_nested_agent_is_indented_and_a_question_is_answered_in_place(lab, mod
     @hx.node
     def work(url):
         expert(url)
-        return chat(url, hx.context().ask("Which colour?"))
+        return chat(url, hx.context().question("Which colour?"))
 
     run = start(lab, work, url=model.url)
     request(lab)
@@ -176,7 +176,7 @@ def test_the_call_at_which_replay_has_ended_shows_the_difference(lab, model, boo
 
 @pytest.mark.parametrize("why", ["preview=False", "text=False", "agents do not read"])
 def test_text_is_as_private_as_that_of_calls(why, url):
-    @hx.node(preview=why != "preview=False")
+    @hx.node(preview=False if why == "preview=False" else None)
     def work(url):
         shop.serve("my kettle", url)
 

@@ -236,7 +236,8 @@ function RewindForm({ kind, turn, host, close }: Omit<Props, "id"> & { kind: Rew
       )}
       <p class="dim">
         A trial replays the steps above, and {kind === "edit" ? "goes on with this result" : "takes this one afresh"}.
-        It pays for new calls of models, and changes no result of the run. Actions do not run, but the node's other code does.
+        It pays for new calls of models, and changes no result of the run. Actions do not run, but the node's other code
+        does.
       </p>
       {unmarked && <p class="warn">{unmarked}.</p>}
       <button type="button" class="leading" disabled={busy || isCut} onClick={() => void start()}>
