@@ -13,6 +13,17 @@ import MARKDOWN from "./text/markdown.css";
 import WAVES from "./waves/cell_waves.css";
 import WORKBENCH from "./workbench/workbench.css";
 
-export const STYLES = [WORKBENCH, RUN, PAGES, REVIEW_STYLE, BOARD, CELL, WAVES, FILE, MARKDOWN, CONVERSATION, ITEMS, ITEM_TABLE].join(
-  "\n",
-);
+export const STYLES = [
+  WORKBENCH,
+  RUN,
+  PAGES,
+  REVIEW_STYLE,
+  BOARD,
+  CELL,
+  WAVES,
+  FILE,
+  MARKDOWN,
+  CONVERSATION,
+  ITEMS,
+  ITEM_TABLE,
+].join("\n");

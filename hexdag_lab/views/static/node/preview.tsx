@@ -138,7 +138,13 @@ function Frame({ text, data: { index, columns, rows } }: { text: string; data: F
   return (
     <>
       <p class="dim">{text}</p>
-      <Table look={isRecords ? "records" : ""} label={text} columns={[...labels, ...values]} rows={[...rows.keys()]} names={labels.length} />
+      <Table
+        look={isRecords ? "records" : ""}
+        label={text}
+        columns={[...labels, ...values]}
+        rows={[...rows.keys()]}
+        names={labels.length}
+      />
     </>
   );
 }

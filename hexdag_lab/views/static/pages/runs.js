@@ -11,7 +11,19 @@ import { Sheet } from "../table/sheet.tsx";
 /** @import { ListedFile, ListedRun, RunsPage, RunWaits } from "../messages" */
 /** @import { Go } from "./actions" */
 
-const HEADS = ["run", "state", "inputs", "objective", "waiting", "version", "nodes done", "cost", "duration", "by", "started"];
+const HEADS = [
+  "run",
+  "state",
+  "inputs",
+  "objective",
+  "waiting",
+  "version",
+  "nodes done",
+  "cost",
+  "duration",
+  "by",
+  "started",
+];
 const FILE_HEADS = ["file", "test score", "verdict", "waiting", "version", "by", "changed"];
 const PAGE_OF = { proposal: "Decide", question: "Decide", study: "Studies", outdated: "Run" };
 

@@ -161,7 +161,15 @@ function Unjudged({ card: { state, ballots, decided_by: by, why } }: { card: Car
   if (state !== "REJECTED" && state !== "EXPIRED") return null;
   const absent = ballots.filter(({ choice }) => choice === "absent");
   const lines = absent.map(({ voter, reason }) => [`${voter} did not answer`, reason].filter(Boolean).join(": "));
-  return <>{(by === "checks" ? [why] : lines).map((line) => <span class="warn sides" key={line}>{line}</span>)}</>;
+  return (
+    <>
+      {(by === "checks" ? [why] : lines).map((line) => (
+        <span class="warn sides" key={line}>
+          {line}
+        </span>
+      ))}
+    </>
+  );
 }
 
 /** A decided proposal is folded to its outcome, its proposer and its votes. */

@@ -115,14 +115,17 @@ export const Reject = ({ deciding }: Pick<Props, "deciding">) => (
 );
 
 export const ProposeAgain = ({ card, deciding }: Props) => (
-<>  <button
-    type="button"
-    disabled={deciding.busy || !card.source}
-    onClick={() => deciding.send({ act: "again", proposal: card.id }, "It is proposed again.")}
-  >
-    Propose again
-  </button>
-{!card.file && <small class="dim"> Nodes that have finished without it would run again.</small>}</>
+  <>
+    {" "}
+    <button
+      type="button"
+      disabled={deciding.busy || !card.source}
+      onClick={() => deciding.send({ act: "again", proposal: card.id }, "It is proposed again.")}
+    >
+      Propose again
+    </button>
+    {!card.file && <small class="dim"> Nodes that have finished without it would run again.</small>}
+  </>
 );
 
 /** The field for a reason, and all buttons of an open proposal. */

@@ -1,0 +1,100 @@
+"""The result comes first, on a run's page and below a cell."""
+
+from contextlib import closing
+
+import pytest
+from playwright.sync_api import expect
+
+import hexdag_lab as hx
+from tests.tools.conftest import model as model
+from tests.tools.desk import until
+
+from .conftest import PHONE, Serving, run_cell
+from .test_jupyter import jupyterlab as jupyterlab
+from .test_jupyter import open_notebook as open_notebook
+from .test_phone import sideways
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(240)]
+
+
+def papers(topic):
+    return [f"{topic} {number}" for number in range(60)]
+
+
+@hx.node(each="papers")
+def read(paper):
+    return {"title": paper, "pages": len(paper), "finding": "It depends on the house. " * 4}
+
+
+def best(read):
+    return read[:3]
+
+
+def report(best):
+    return "# Heat pumps\n\n" + "They cost **$5** or $6, and <b>work</b>.\n\n" * 60
+
+
+def test_a_run_shows_its_report_and_gives_a_map_the_full_width(pages):
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        run = lab.start(hx.Dag.of(papers, read, best, report), inputs={"topic": "frost"})
+        run.wait(60)
+        address = f"{serving.address}?token=t&page=Run&run={run.id}"
+        page = pages.open(address)
+        expect(page.get_by_role("heading", name="Heat pumps")).to_be_in_viewport(timeout=60_000)
+        until(lambda: page.locator(".picture").bounding_box()["height"] < 200)
+        page.get_by_role("application").press("ArrowRight")
+        page.get_by_role("region", name="Node papers").wait_for()
+        page.keyboard.press("ArrowRight")
+        expect(page.get_by_role("button", name="read: succeeded, 60 of 60")).to_be_focused()
+        assert page.locator("aside").bounding_box()["width"] > 1100
+        page.get_by_role("button", name="best: succeeded").click()
+        page.get_by_role("region", name="Node best").get_by_role("columnheader", name="finding").wait_for()
+        page.get_by_role("button", name="Show the graph").click()
+        expect(page.get_by_role("application")).to_be_visible()
+
+        phone = pages.open(address, **PHONE)
+        expect(phone.get_by_role("button", name="report: succeeded")).to_be_in_viewport(timeout=60_000)
+        expect(phone.get_by_role("heading", name="Heat pumps")).to_be_in_viewport()
+        assert sideways(phone) <= 0
+    assert pages.errors == []
+
+
+def test_a_proposal_that_nobody_could_judge_says_why_without_a_click(pages):
+    def vote(context):
+        raise RuntimeError("no credit left")
+
+    with hx.Lab(pool="inline", store="memory://", owner="dana") as lab, closing(Serving(lab, {"t": "dana"})) as serving:
+        lab.add_agent(hx.Agent("critic", vote=vote))
+        run = lab.start(hx.Dag.of(papers), inputs={"topic": "frost"}, policy=hx.Majority())
+        run.propose(run.dag.add_node(read))
+        page = pages.open(f"{serving.address}?token=t&page=Run&run={run.id}")
+        expect(page.locator(".decided > summary")).to_contain_text("no credit left", timeout=60_000)
+
+
+LIVE = """import httpx, hexdag_lab as hx
+lab = hx.Lab(pool="inline", store="memory://", models=hx.Models(prices={"gpt-4o": (0, 50_000)}))
+run = lab.live()"""
+CASES = "@hx.node\ndef cases():\n    return list(range({}))"
+WORK = """@hx.node(each="cases")
+def work(case):
+    print("line\\n" * 10)
+    body = {"model": "gpt-4o", "messages": [{"role": "user", "content": str(case)}]}
+    return httpx.post("URL/chat/completions", json=body, verify=False).json()["choices"][0]["message"]"""
+
+
+def test_the_cell_of_a_map_has_its_buttons_above_its_table_within_one_screen(open_notebook, model):
+    cells = [LIVE, CASES.format(2), WORK.replace("URL", model.url), "run.wait();", CASES.format(80)]
+    page = open_notebook(*cells)
+    for number in range(5):
+        run_cell(page, number)
+    output = page.locator(".jp-Cell").nth(2).locator(".jp-OutputArea")
+    output.get_by_role("button", name="Try 5").click(timeout=90_000)
+    output.get_by_text("item 6:").wait_for()
+    run_all = output.get_by_role("button", name="Run all")
+    assert run_all.bounding_box()["y"] - output.bounding_box()["y"] < 80
+    run_all.click()
+    output.get_by_text("80 of 80 ·").wait_for()
+    expect(output.locator(".hexdag-workbench table")).to_contain_text("assistant")
+    expect(output.locator(".hexdag-result")).to_have_css("display", "none")
+    assert output.bounding_box()["height"] < page.viewport_size["height"]
+    assert len(model.asked) == 80
