@@ -1,8 +1,9 @@
-"""`Agent`: a name, a role, a trust, and up to five plain functions.
+"""`Agent`: a name, a role, a trust, and up to six plain functions.
 
     vote(context)             -> True | False | "approve" | "reject" | "abstain" | "request_changes" | Ballot
     on_event(event, context)  -> Changeset | None
     answer(question)          -> the answer to a question of a node; None: it has none. It can also take the context
+    reply(turn, context)      -> a Changeset to propose, an answer in words, or None
     run(inputs)               -> the result of a node that is assigned to it: `@hx.node(agent="writer")`
     experiment(study)         -> the arguments of `study.submit`; None: it has no idea now
 
@@ -65,6 +66,9 @@ class Agent:
             names the agent, it is called whenever a worker is free; after None, when the next experiment has ended.
         holds: Whether the nodes below a node that has ended wait until `on_event` has returned, and its proposal is
             decided. It can also name the events: `{"NodeSucceeded:research"}`.
+        reply: `reply(turn, context)` returns a `Changeset` to propose, an answer in words, or None. It gets a `Turn`
+            for each message of `Run.tell`, and up to three times when voters ask for changes to its proposal.
+        plans: Whether `reply` is also asked at the start of a run, and after a node has failed for good.
 
     Raises:
         ValueError: If a value is invalid, or `public_key` is combined with `vote`, `on_event` or `answer`.
@@ -90,6 +94,8 @@ class Agent:
     answer: Callable[..., Any] | None = field(default=None, kw_only=True)
     experiment: Callable[..., Any] | None = field(default=None, kw_only=True)
     holds: bool | Iterable[str] = field(default=False, kw_only=True)
+    reply: Callable[..., Any] | None = field(default=None, kw_only=True)
+    plans: bool = field(default=False, kw_only=True)
 
     human = False
 
@@ -107,16 +113,25 @@ class Agent:
         self.capabilities = frozenset(self.capabilities)
         if self.public_key is not None:
             self.public_key = key_of(self.public_key, self.id)
-            if self.vote or self.on_event or self.answer or self.experiment:
+            if self.vote or self.on_event or self.answer or self.experiment or self.reply:
                 text = "with public_key, the lab cannot sign for vote, on_event or answer; leave out one of them"
                 raise ValueError(f"{self.id}: {text}")
         if self.seconds is not None and not 0 < self.seconds < inf:
             raise ValueError(f"{self.id}: seconds must be a number above 0, not {self.seconds!r}")
-        for name in ("vote", "on_event", "run", "answer", "experiment"):
+        for name in ("vote", "on_event", "run", "answer", "experiment", "reply"):
             function = getattr(self, name)
             if function is not None and not callable(function):
                 raise TypeError(f"{self.id}: {name} must be a function, not {function!r}")
         self._check_holds()
+        self._check_plans()
+
+    def _check_plans(self) -> None:
+        if not isinstance(self.plans, bool):
+            raise TypeError(f"{self.id}: plans must be True or False, not {self.plans!r}")
+        if self.plans and self.reply is None:
+            raise ValueError(f"{self.id}: plans needs reply, which returns the plan; add it, or use hx.LLMAgent")
+        if self.plans and self.role is Role.OBSERVER:
+            raise ValueError(f"{self.id}: an observer may not propose, so it cannot plan; choose another role")
 
     def _check_holds(self) -> None:
         if not isinstance(self.holds, bool):

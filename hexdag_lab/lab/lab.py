@@ -68,7 +68,7 @@ from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
 from .file_check import check_files
 from .inbox import InboxList
-from .inputs import check_start
+from .inputs import check_start, checked_goal
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
 from .notebook.defining_file import defining_file, this_notebook
 from .notebook.live_graph import (
@@ -261,7 +261,7 @@ class Lab:
 
     def start(
         self,
-        dag: Dag,
+        dag: Dag | None = None,
         inputs: Mapping[str, Any] | None = None,
         run_id: str | None = None,
         schedule: Schedule = "ready",
@@ -269,19 +269,21 @@ class Lab:
         policy: Policy | Preset | None = None,
         tool_policy: Policy | Preset | None = None,
         budget: Budget | Amount | None = None,
+        goal: str | None = None,
     ) -> Run:
         """Start a run, and return while it works in the background.
 
         It runs the code that the functions have now, even if a helper or a constant has changed since `dag` was made.
 
         Args:
-            dag: The graph.
+            dag: The graph. With a `goal`, it is optional.
             inputs: Values for parameters that no node fills, by "parameter" or "node.parameter".
             run_id: The run's name. Defaults to the next free "run-N".
             schedule: "ready" starts a node when its inputs are ready. "waves" waits for the whole wave before it.
             policy: Whose votes decide. Defaults to the lab's policy.
             tool_policy: Whose votes decide the calls of tools that need approval. Defaults to the lab's.
             budget: Limits of time, money and nodes; a number limits money. At a limit, the run pauses and asks.
+            goal: What the run is for. All agents see it, and those with `plans=True` propose a graph for it.
 
         Returns:
             The run.
@@ -293,10 +295,16 @@ class Lab:
         Example:
             >>> run = lab.start(hx.Dag.of(load, fit), inputs={"path": "cars.csv"})
         """
+        if dag is None:
+            if goal is None:
+                raise TypeError('start takes a Dag or a goal: lab.start(hx.Dag.of(…)), or lab.start(goal="…")')
+            dag = Dag.of()
         if not isinstance(dag, Dag):
             raise TypeError(f"start takes a Dag, not {type(dag).__name__}: hx.Dag.of(…)")
         connection, now, given = self._connection, with_current_code(dag), inputs or {}
-        check_start(now, {composed(name): value for name, value in given.items()}, schedule, {EXECUTOR, *self.agents})
+        is_planned = goal is not None or any(agent.plans for agent in connection.agents.values())
+        by_name = {composed(name): value for name, value in given.items()}
+        check_start(now, by_name, schedule, {EXECUTOR, *self.agents}, is_planned=is_planned)
         file = defining_file(dag)
         for remark in self._dead_defaults(now, file):
             warnings.warn(remark, stacklevel=2)
@@ -309,6 +317,7 @@ class Lab:
             policy=policy,
             tool_policy=tool_policy,
             budget=budget,
+            goal=goal,
         )
         if now is not dag:
             connection.given[id_] = dag
@@ -338,7 +347,7 @@ class Lab:
         Args:
             run_id: The run's name. Defaults to the name of the notebook.
             **start: Arguments of `Lab.start`. `inputs` replace those of an earlier session; `schedule`, `policy`,
-                `tool_policy` and `budget` only apply to a new run.
+                `tool_policy`, `budget` and `goal` only apply to a new run.
 
         Raises:
             Refused: Outside of a notebook, or if another run follows it and has called an action.
@@ -384,6 +393,7 @@ class Lab:
         policy: Policy | Preset | None = None,
         tool_policy: Policy | Preset | None = None,
         budget: Budget | Amount | None = None,
+        goal: str | None = None,
     ) -> str:
         shipping = self._connection.shipping
         self._connection.must_be_led("start a run")
@@ -398,6 +408,7 @@ class Lab:
             policy=shipping.policy(self.policy if policy is None else policy_of(policy)),
             tool_policy=None if for_tools is None else shipping.policy(for_tools),
             budget=budget if budget is None or isinstance(budget, Budget) else Budget(cost=exact(budget, "budget")),
+            goal=checked_goal(goal),
         )
 
     def attach(self, run_id: str) -> Run:

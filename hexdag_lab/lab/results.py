@@ -20,6 +20,7 @@ from ..core.machine import messages as ms
 from ..core.machine.execution.lost_results import lost
 from ..core.machine.execution.pruning import is_pruned
 from ..core.machine.explain.outdated import why_outdated
+from ..core.machine.explain.turns import failed_agents, why_no_plan
 from ..core.machine.state import RunState
 from ..core.runs.run import SETTLED, Failure, NodeState, RunStatus
 from ..core.runs.value import Kept
@@ -83,11 +84,15 @@ def read_result(connection: Connection, run_id: str, name: str, fence: int, resu
 
 def has_all_results(state: RunState) -> bool:
     """Return whether a run that is still active has nothing left to compute, as while a proposal waits for its vote."""
+    if state.lacks_plan:
+        return False
     return not state.resting and state.ending is None and all(record.passed for record in state.nodes.values())
 
 
 def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
     """Return the results of a run that has no work. Raises `RunFailed`, with the results that can be read."""
+    for failure in failed_agents(view.state).values():
+        _warn(f"run {view.id}: {failure}", UserWarning)
     if view.status is RunStatus.SUCCEEDED or has_all_results(view.state):
         for name in view.state.cleanups:
             if (node := view.node(name)).state == "FAILED":
@@ -98,6 +103,8 @@ def outcome(connection: Connection, view: RunView) -> dict[str, Any]:
         return results
     finished = results_of(connection, view, readable=True)
     bad = [f"{name}: {node.failure}" for name, node in view.nodes.items() if node.state == "FAILED"]
+    if view.state.lacks_plan:
+        bad.append(why_no_plan(view.state))
     warn_of_outdated(view, finished)
     text = f"run {view.id} is {view.status}" + (f" ({'; '.join(bad)})" if bad else "")
     error = RunFailed(text + "".join(_finished_items(view.state, name) for name in view.nodes), {})

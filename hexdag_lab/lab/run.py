@@ -81,6 +81,7 @@ from ..worker.maps.source import each_of
 from ..worker.results.preview import Preview
 from ..worker.source import SourceText
 from . import runs
+from .agents.told import TurnHandle, tell
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys
@@ -139,6 +140,11 @@ class Run:
         live, read = live_graph_of(self._connection, self.id), self._connection.client.reader(self.id)
         behind = None if live is None else live.sync.behind
         return RunView(feed.state, read, self._connection.owner.id, feed.measured, behind=behind)
+
+    @property
+    def goal(self) -> str:
+        """What the run is for; empty if it was started without a goal."""
+        return self.state.discussion.goal
 
     @property
     def status(self) -> RunStatus:
@@ -414,7 +420,7 @@ class Run:
             The results by node; a large one is loaded when it is used. If some are outdated, a `StaleWarning` says why.
 
         Raises:
-            RunFailed: If a node has failed, or the run was cancelled.
+            RunFailed: If a node has failed, the run was cancelled, or it has a goal and no plan.
             TimeoutError: After `timeout` seconds.
             WouldBlock: In a cell, if nodes lack results and only a click could let the run continue.
 
@@ -1049,6 +1055,28 @@ class Run:
         return self.proposed(
             by, Changeset.on(self.dag), reason, steers=Move(name, place, float(grace), restart), in_reply_to=in_reply_to
         )
+
+    def tell(self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook") -> TurnHandle:
+        """Send an agent a signed message, also after the run has ended. It answers with a proposal, or in words.
+
+        If the agent has a proposal open, its new one replaces that.
+
+        Args:
+            agent: An `LLMAgent`, or an agent with a `reply` function.
+            text: The message.
+            by: A person. Defaults to the lab's owner.
+            via: How that person was identified, for the audit.
+
+        Returns:
+            A handle whose `wait` returns the answer.
+
+        Raises:
+            Refused: If the agent takes no messages, or `by` is not a person.
+
+        Example:
+            >>> run.tell("planner", "Also cover Daikin").wait()
+        """
+        return tell(self._connection, self.id, name_of(agent), text, name_of(by or self._connection.owner), via)
 
     def pause(self, by: Agent | str | None = None) -> None:
         """Start no more nodes until `resume`. Running nodes finish.

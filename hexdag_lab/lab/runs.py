@@ -54,6 +54,8 @@ def start(
     defined_in: str = "",
     models: Models = DEFAULT_MODELS,
     inherited: tuple[StepEntry, ...] = (),
+    goal: str = "",
+    is_fork: bool = False,
 ) -> str:
     """Start a run of a shipped graph, and return its id.
 
@@ -93,6 +95,8 @@ def start(
             tool_credits=tool_credits,
             earlier_actions=connection.run(actions_of(connection.store)),
             inherited=inherited,
+            goal=goal,
+            is_fork=is_fork,
             operations=connection.catalog.listed,
             known=FrozenDict(known or {}),
             fence=fence,
@@ -151,6 +155,8 @@ def fork(connection: Connection, state: RunState, run_id: str | None) -> str:
         models=state.ledger.models,
         inherited=actions_to_inherit(connection.feed(state.run).state),  # also those since: nothing has undone them
         done=done,
+        goal=state.discussion.goal,
+        is_fork=True,
         known={name: replace(restored(state.nodes[name], 0), result=None) for name in done},
     )
 

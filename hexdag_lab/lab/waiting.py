@@ -186,7 +186,7 @@ def in_deaf_cell() -> bool:
 
 def people_only(state: RunState) -> str:
     """The people without whose ballots the run cannot continue; empty while anything else in it is active."""
-    if state.resting or state.at_work or state.dues:
+    if state.resting or state.at_work or state.dues or state.discussion.open:
         return ""
     if any(upto < state.hookable for upto in state.hooks.values()):
         return ""

@@ -207,6 +207,10 @@ class Remote:
             if wanted.agent in names and (wanted.question, wanted.agent, number) not in known:
                 known.add((wanted.question, wanted.agent, number))
                 self.desk.ask_answer(run, wanted.question, wanted.agent)
+        for turn in state.discussion.current:
+            if turn.agent in names and ("", turn.agent, str(turn.id)) not in known:
+                known.add(("", turn.agent, str(turn.id)))
+                self.desk.ask_reply(run, turn.id, turn.agent)
         hooks = {name: seen for name, seen in state.hooks.items() if name in names}
         if isinstance(events, Past):  # the events that they have not seen; older ones may have to be read first
             past = events

@@ -135,7 +135,7 @@ def substitute(message: Any, error: Exception) -> ms.Message | None:
             return ms.VoterAbsent(now, message.proposal, message.by, f"its ballot {why}")
         case ms.VoterAbsent() | ms.AnswererAbsent():
             return replace(message, at=now, why=f"its error {why}")
-        case ms.HooksReturned():
+        case ms.HooksReturned() | ms.Replied():
             return replace(message, at=now, failure=f"its error {why}")
     return None
 

@@ -18,6 +18,7 @@ from . import effects as ef
 from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
+from .discussion import turns
 from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control
 from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
@@ -72,6 +73,7 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
     if state.resting:
         _wake_if_needed(step)
     if step.events:
+        turns.follow_up(step, state)
         holding.begin_holds(step)
         holding.end_holds(step)
     return step
@@ -80,7 +82,7 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
 def _wake_if_needed(step: Step) -> None:
     """A run that rested may have something to do again. Its pool knows no version any more, and needs all or none."""
     step.effects = [effect for effect in step.effects if not isinstance(effect, ef.Publish)]
-    if step.state.left or step.state.is_trying or step.state.open:
+    if step.state.left or step.state.is_trying or step.state.open or step.state.discussion.open:
         step.emit(ev.RunWoken)
         step.effects[:0] = published(step.state)
         step.effects += late_votes(step.state)  # the process that asked for them may have ended
@@ -97,7 +99,7 @@ def recover(state: RunState) -> list[ef.Effect]:
     Submissions follow from the next `Dispatch`, because after `Attach` nothing counts as submitted."""
     if state.resting or not state.started or state.study is not None:
         return []
-    return [*published(state), *unasked(state), *unanswered(state)]
+    return [*published(state), *unasked(state), *unanswered(state), *turns.awaited_replies(state)]
 
 
 def published(state: RunState) -> list[ef.Effect]:
@@ -124,9 +126,11 @@ def _start(step: Step, m: ms.StartRun) -> None:
         ev.RunStarted, run=m.run, dag=m.dag, inputs=m.inputs, policy=policy, seats=m.seats, owner=m.owner, by=m.by,
         schedule=m.schedule, budget=m.budget, done=m.done, trust=m.trust, operations=m.operations,
         tool_policy=m.tool_policy, tool_credits=m.tool_credits, earlier_actions=m.earlier_actions,
-        known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models,
+        known=m.known, fence=m.fence, defined_in=m.defined_in, models=m.models, goal=m.goal,
     )  # fmt: skip
     inherit(step, m.inherited)
+    if not m.is_fork or step.state.lacks_plan:
+        turns.ask_for_plans(step)
     step.act(ef.Publish(1, step.state.dag))
     return step.reply(m.run)
 
@@ -140,6 +144,7 @@ def _join(step: Step, m: ms.Join) -> None:
         opening.tell_studies(step, m)
         proposals.add_reviewer(step, m.seat)
         holding.take_back_ahead(step, m.seat)
+        turns.ask_late_planner(step, m.seat)
     return step.reply(m.seat.id)
 
 
@@ -243,6 +248,7 @@ def _tick(step: Step, m: ms.Tick) -> None:
 def _dispatch(step: Step, m: ms.Dispatch) -> None:
     land(step)
     if step.events:
+        turns.drop_needless(step)
         holding.end_holds(step)  # before the nodes are chosen: no further step may come
     trials.end_trials(step)
     budget_requests.watch(step)
@@ -265,6 +271,8 @@ _HANDLERS: Mapping[type, Callable[[Step, Any], None]] = {
     ms.Propose: proposals.propose,
     ms.CastBallot: proposals.cast_ballot,
     ms.AnswerQuestion: questions.answer,
+    ms.Tell: turns.tell,
+    ms.Replied: turns.replied,
     ms.TryOut: trials.try_out,
     ms.StartStudy: study.start,
     ms.ProposeFinding: proposals.propose_finding,

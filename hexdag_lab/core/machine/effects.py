@@ -107,6 +107,13 @@ class AskAnswer(NamedTuple):
     agent: str
 
 
+class AskReply(NamedTuple):
+    """Ask an agent for its answer in a turn."""
+
+    turn: int
+    agent: str
+
+
 class Send(NamedTuple):
     """Give another run a message. It is decided in the same commit, so a run and its study never disagree."""
 
@@ -128,4 +135,5 @@ class Reply(NamedTuple):
 
 Effect = (
     Submit | Recall | Hold | Answer | Forget | Publish | LookUp | Index | AskVote | AskAnswer | Send | Discard | Reply
-)
+    | AskReply
+)  # fmt: skip

@@ -33,6 +33,8 @@ from ..votes.credit import ToolCredit
 from ..votes.policy import Policy
 from ..votes.signed import Proof
 from ..votes.trust import Trust
+from .discussion.events import TurnBegan as TurnBegan
+from .discussion.events import TurnEnded as TurnEnded
 from .event import Base as Base
 from .event import Event as Event
 from .model_calls.events import CallRefused as CallRefused
@@ -109,6 +111,7 @@ class RunStarted(Event):
     tool_policy: Policy | None = None
     tool_credits: FrozenDict[ToolCredit] = FrozenDict()
     earlier_actions: FrozenDict[str] = FrozenDict()
+    goal: str = ""
 
 
 @record
@@ -915,14 +918,14 @@ AnyEvent = (
     | NoteWritten | ExperimentFlagged | ExperimentUnflagged | ExperimenterLeft | ColumnDecided | UsesCounted
     | ExperimentEnded | ExperimenterFailed | ExperimenterFinished | StudyEnded | ExperimentChosen | ExperimentProposed
     | EvaluationsDropped | ResultsPruned | ControlEnded | ExperimentDiscarded | ExperimenterPaused | StudyExtended
-    | HoldBegan | HoldAnswered | HoldEnded
+    | HoldBegan | HoldAnswered | HoldEnded | TurnBegan | TurnEnded
     | SpendingAllowed | SpendingHeld | TrialProgressed | VoterAdded
     | CallReferred | RequestAnswered | EvaluationPlaced
 )  # fmt: skip
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    SpendingAllowed, SpendingHeld, TrialProgressed,
+    SpendingAllowed, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,

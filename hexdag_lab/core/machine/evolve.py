@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from ..base.frozen import FrozenDict
+from ..proposals.turn import Discussion
 from ..runs.budget import budget_of
 from ..runs.question import Question
 from ..runs.rank import ranked
@@ -20,6 +21,7 @@ from ..votes.policies.tool_vote import ToolVote
 from . import events as ev
 from .budget.item_costs import expected_cost
 from .budget.limits import charge, clocked
+from .discussion.evolve_turns import TURNS
 from .execution.cleanup import cleanup_ready, cleanups_in, run_ending, without_rest
 from .execution.concurrency import queued, taken_out
 from .execution.evolve_execution import (
@@ -112,6 +114,7 @@ def _run_started(state: RunState, e: ev.RunStarted) -> RunState:
         versions=(Version(1, dag, e.by, "started", None, e.at, inputs=e.inputs),), slots=state.slots,
         lookahead=state.lookahead, capabilities=state.capabilities, cleanups=cleanups_in(dag), fence=e.fence,
         defined_in=e.defined_in, ledger=CallLedger(e.models), steps=StepRecord(earlier_actions=e.earlier_actions),
+        discussion=Discussion(e.goal),
     )  # fmt: skip
     for seat in e.seats:
         state = seated(state, seat, 0)
@@ -502,6 +505,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     **CALLS,
     **STEPS,
     **HOLDS,
+    **TURNS,
     **PROPOSALS,
     ev.QuestionAsked: _asked,
     ev.QuestionAnswered: _answered,

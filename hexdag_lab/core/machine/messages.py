@@ -85,6 +85,18 @@ class StartRun(_Sent):
     tool_credits: FrozenDict[ToolCredit] = FrozenDict()
     earlier_actions: FrozenDict[str] = FrozenDict()
     inherited: tuple[StepEntry, ...] = ()
+    goal: str = ""
+    is_fork: bool = False
+
+
+@record
+class Tell(_Order):
+    """A person's message to an agent. The answer is the id of its turn."""
+
+    agent: str
+    text: str
+    via: str = ""
+    proof: Proof | None = None
 
 
 @record
@@ -143,6 +155,7 @@ class Propose(_Sent):
     notebook     the name of the notebook whose cells it follows;  node  the running node that proposes it
     fix          what it does about the mistakes that `check` has found in a file
     portable     of a node's change: the digest by which a study knows it again
+    turn         the id of the turn that it answers
     """
 
     id: str
@@ -160,6 +173,7 @@ class Propose(_Sent):
     node: str = ""
     fix: FixSummary | None = None
     portable: bytes = b""
+    turn: int = 0
 
 
 @record
@@ -688,6 +702,16 @@ class AnswererAbsent(_Sent):
 
 
 @record
+class Replied(_Sent):
+    """An agent has ended its turn without a proposal: with words, with nothing, or with a failure."""
+
+    agent: str
+    turn: int
+    text: str = ""
+    failure: str = ""
+
+
+@record
 class HooksReturned(_Sent):
     """An agent's `on_event` has seen all events up to a seq. `broke`: the function itself failed, as opposed to a
     refusal of its proposal."""
@@ -748,7 +772,7 @@ Message = (
     | ExperimenterDone | Prune | StopExperiment | DiscardExperiment | ExperimenterIdle | ExtendStudy
     | ReviseFinding | AnswerRequest | FindingDecided | CatchUpStudy
     | PoolChanged | WorkerSeen | Started | Succeeded | Failed | Skipped | Lost | Unbegun | Suspended | Checkpointed
-    | SlotKept
+    | SlotKept | Tell | Replied
     | StopNode | AllowSpending | SetModels | ReserveCall | CallsReported | AskRoom | ChargeStudy
     | ResultKept | PreviewMade | LookedUp | LeaseTaken | LeaseBusy | LeaseLost
     | VoterAbsent | AnswererAbsent | HooksReturned | ChargeExperimenter | Reviewed | Called | Slept | Tick | Dispatch
@@ -757,11 +781,11 @@ Message = (
 check_nested(Ask, Bookmark, Call, Failure, Files, Fingerprint, Kept, Measure, Proof, Stamp)
 
 #: reports of processes that call agents, which may be another process than the leader
-ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed, Called)
+ANSWERS: tuple[Any, ...] = (VoterAbsent, AnswererAbsent, HooksReturned, Reviewed, Called, Replied)
 #: what people send: it can wait until a process leads
 DECISIONS: tuple[Any, ...] = (CastBallot, AnswerQuestion)
 COMMANDS: tuple[Any, ...] = (
-    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending,
+    ChargeExperimenter, SetModels, ReserveCall, StopNode, AllowSpending, Tell,
     StartRun, Join, Propose, CastBallot, AnswerQuestion, TryOut, Judge, Withdraw, Pause, Resume, Finish, Want, Attach,
     Leave, MarkFiles, SubmitExperiment, EndStudy, ExperimenterAbsent, ExperimenterDone, StopExperiment,
     DiscardExperiment, ExperimenterIdle, WriteNote, FlagExperiment, UnflagExperiment, LeaveStudy, DecideColumn,

@@ -14,6 +14,7 @@ from ..dag.catalog import Listed
 from ..dag.dag import Dag
 from ..dag.node import NodeSpec
 from ..proposals.proposal import Proposal, ProposalState
+from ..proposals.turn import Discussion
 from ..runs.agent_calls import Usage
 from ..runs.attempt import Spending
 from ..runs.budget import Budget
@@ -154,6 +155,7 @@ class RunState(NamedTuple):
     fence        the number after which the attempts of its nodes count;  produced  the bytes of all their results
     defined_in   the path of the script, module or notebook that defines its graph; empty if it is not known
     ledger       its calls of language models;  steps  what its scopes have done, and what they wait for
+    discussion   its goal, and what agents were asked and have answered
     """
 
     run: str = ""
@@ -219,6 +221,7 @@ class RunState(NamedTuple):
     ledger: CallLedger = CallLedger()
     steps: StepRecord = StepRecord()
     trial_records: FrozenDict[TrialRecord] = FrozenDict()
+    discussion: Discussion = Discussion()
 
     @property
     def started(self) -> bool:
@@ -228,6 +231,11 @@ class RunState(NamedTuple):
     def resting(self) -> bool:
         """Whether nothing is left to do. It wakes when something changes, unless it is `finished`."""
         return self.status in RESTING
+
+    @property
+    def lacks_plan(self) -> bool:
+        """Whether it has a goal, and no graph to reach it."""
+        return bool(self.discussion.goal) and not len(self.dag)
 
     @property
     def at_work(self) -> int:
@@ -296,13 +304,17 @@ class RunState(NamedTuple):
         """The proposals whose decision a hold waits for."""
         return [self.proposals[id_] for id_ in hold.proposals if id_ in self.open]
 
+    def is_under_review(self, hold: AgentHold) -> bool:
+        """Whether a hold waits for the decision on a proposal, or for its revision."""
+        return bool(self.undecided(hold)) or self.discussion.is_revising(hold.proposals)
+
     def has_seen(self, hold: AgentHold) -> bool:
         """Whether the agent of a hold has returned from its event."""
         return self.hooks.get(hold.agent, 0) >= hold.event
 
     def due_of(self, hold: AgentHold) -> float | None:
         """When a hold ends without an answer, in unix seconds; None while it waits for a decision."""
-        return None if self.undecided(hold) else hold.since + hold.seconds
+        return None if self.is_under_review(hold) else hold.since + hold.seconds
 
     def version_of(self, digest: bytes) -> Version | None:
         """The latest version with this content."""

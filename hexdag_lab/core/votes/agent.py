@@ -91,6 +91,8 @@ class Seat:
     holds         the events after which the nodes below their node wait for it, as patterns: "NodeSucceeded:fit_*"
     votes_by      identifies the models and the goal of its `vote` function, or its source, in any process
     goal          that of a language model, for people to read
+    replies       the stored code of its `reply` function, like `votes`
+    plans         that function is also asked at the start, and after a node has failed
     """
 
     id: str
@@ -118,6 +120,8 @@ class Seat:
     holds: tuple[str, ...] = ()
     votes_by: str = field(default="", repr=False)
     goal: str = field(default="", repr=False)
+    replies: str | None = field(default=None, repr=False)
+    plans: bool = field(default=False, repr=False)
 
     @property
     def limits(self) -> Caps:

@@ -29,6 +29,7 @@ LIFETIME = 3600  #: seconds until a signature expires, by default
 BALLOT = "hexdag-lab ballot 1"
 PROPOSAL = "hexdag-lab proposal 1"
 ANSWER = "hexdag-lab answer 1"
+MESSAGE = "hexdag-lab message 1"
 TRIAL = "hexdag-lab trial 1"
 EXPERIMENT = "hexdag-lab experiment 1"
 

@@ -43,7 +43,7 @@ def seated(connection: Connection, agent: Agent) -> Seat:
     keep_app_globals()
     seat = seat_of(agent, connection.shipping, connection.keys, connection.client.desk_id)
     connection.agents[agent.id] = agent
-    connection.register(agent.id, Functions(agent.vote, agent.on_event, agent.seconds, agent.answer))
+    connection.register(agent.id, Functions(agent.vote, agent.on_event, agent.seconds, agent.answer, agent.reply))
     if agent.experiment is not None:
         connection.run(connection.client.presence())  # while this process lives, the leader does not call it
     return seat
@@ -51,6 +51,7 @@ def seated(connection: Connection, agent: Agent) -> Seat:
 
 def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Seat:
     """The seat of an agent that was added. `desk`: the process that calls its functions, see `Seat`."""
+    is_called = agent.vote or agent.on_event or agent.answer or agent.experiment or agent.reply
     return Seat(
         agent.id, Role(agent.role), weight_of(agent.trust), agent.family, frozenset(agent.capabilities), agent.human,
         votes=stored_function(agent.vote, agent.id, shipping),
@@ -62,7 +63,8 @@ def seat_of(agent: Agent, shipping: Shipping, keys: Keys, desk: str = "") -> Sea
         only_if_named=getattr(agent.experiment, "only_if_named", False) is True,
         no_foreign_code=getattr(agent.experiment, "no_foreign_code", False) is True,
         holds=agent.held_events, votes_by=_votes_by(agent.vote), goal=_goal_of(agent),
-        desk=desk if agent.vote or agent.on_event or agent.answer or agent.experiment else "", **_silence(agent),
+        replies=stored_function(agent.reply, agent.id, shipping), plans=agent.plans,
+        desk=desk if is_called else "", **_silence(agent),
     )  # fmt: skip
 
 

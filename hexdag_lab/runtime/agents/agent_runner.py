@@ -21,7 +21,9 @@ from typing import Any, NamedTuple, TypeVar
 
 from ...core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavailable
 from ...core.base.field_types import builtin, checked, checked_as, encodable
-from ...core.base.limits import long_reason
+from ...core.base.limits import MOST_REASON, long_reason
+from ...core.base.wording import shortened
+from ...core.proposals.turn import Turn
 from ...core.dag.catalog import Catalog
 from ...core.dag.changeset import Changeset
 from ...core.machine import messages as ms
@@ -61,6 +63,7 @@ class Functions(NamedTuple):
     on_event: Callable[..., Any] | None = None
     seconds: float | None = None
     answer: Callable[..., Any] | None = None
+    reply: Callable[..., Any] | None = None
 
 
 class Context(NamedTuple):
@@ -140,10 +143,10 @@ class AgentRunner:
             return Functions()
         if seat.desk == self.id and seat.id in self._functions:
             return self._functions[seat.id]
-        key = (seat.votes, seat.hooks, seat.seconds, seat.answers)
+        key = (seat.votes, seat.hooks, seat.seconds, seat.answers, seat.replies)
         if key not in self._shipped:
-            loaded = [self._loaded(reference) for reference in (seat.votes, seat.hooks, seat.answers)]
-            self._shipped[key] = Functions(loaded[0], loaded[1], seat.seconds, loaded[2])
+            loaded = [self._loaded(reference) for reference in (seat.votes, seat.hooks, seat.answers, seat.replies)]
+            self._shipped[key] = Functions(loaded[0], loaded[1], seat.seconds, loaded[2], loaded[3])
         return self._shipped[key]
 
     def _seat(self, run: str, agent: str) -> Seat | None:
@@ -250,6 +253,47 @@ class AgentRunner:
         except Exception as error:  # an agent's own code
             self._door.put(run, ms.AnswererAbsent(time.time(), question, agent, _text(error)))
 
+    # -- turns
+
+    def ask_reply(self, run: str, turn: int, agent: str) -> None:
+        """Give an agent its turn; the answer comes as a proposal, or as a message."""
+        started(self._ask_reply(run, turn, agent), self._tasks)
+
+    async def _ask_reply(self, run: str, id_: int, agent: str) -> None:
+        own = await self._ours(run, agent, lambda state: state.discussion.open_turn(id_, agent) is None)
+        view = self._door.view(run).seen_by(agent)
+        turn = view.state.discussion.open_turn(id_, agent)
+        if own is None or turn is None:
+            return
+        words = failure = ""
+        try:
+            answer = await self._call_reply(own, turn, view)
+            if isinstance(answer, str):
+                words = encodable(shortened(answer, MOST_REASON))
+            else:
+                failure = await self._send_proposal(run, agent, id_, answer, turn.node, turn=id_)
+        except Exception as error:  # an agent's own code
+            failure = encodable(_text(error))
+        self._door.put(run, ms.Replied(time.time(), agent, id_, words, failure))  # ignored after its proposal
+
+    async def _call_reply(self, own: Functions, turn: Turn, view: RunView) -> Changeset | str:
+        if own.reply is None:
+            raise _Silent(NOT_HERE)
+        replaced = view.state.proposals.get(turn.proposal)
+        if replaced is not None and replaced.version is not None:  # it was applied while the message waited
+            replaced = None
+            turn = turn._replace(proposal="", requests=())
+        shown = None if replaced is None else ProposalView(replaced, view.state, turn.agent)
+        context = self.context(view.id, turn.agent, view, shown)
+        answer = await self._call(own.reply, own.seconds or HOOK_SECONDS, turn, context)
+        if answer is None or isinstance(answer, str):
+            return str(answer or "")
+        if not isinstance(answer, Changeset):
+            raise _Silent(f"reply returned {type(answer).__name__}; it must return a Changeset, a text or None")
+        if answer.empty:
+            return str(answer.reason or "")
+        return answer.because(answer.reason, answer.in_reply_to or turn.proposal)
+
     # -- hooks
 
     def saw(self, run: str, agents: Mapping[str, int], events: Iterable[AnyEvent]) -> None:
@@ -341,14 +385,19 @@ class AgentRunner:
             return _Seen(_text(error), True)
 
     async def _propose(self, run: str, agent: str, event: AnyEvent, answer: Changeset) -> str:
-        await asyncio.to_thread(check_printable, answer)
-        changeset = await asyncio.to_thread(self._shipping.changeset, answer)
         about = event.proposal
         cause = event.node or (about.id if isinstance(about, Proposal) else about) or ""
         cause = REST if isinstance(event, RunFinished) else cause
-        id_, reason = f"{run}/{agent}-{event.seq}", encodable(checked_as(str, answer.reason or "", "the reason"))
+        return await self._send_proposal(run, agent, event.seq, answer, cause)
+
+    async def _send_proposal(self, run: str, agent: str, seq: int, answer: Changeset, cause: str, turn: int = 0) -> str:
+        """Propose an agent's answer to the event `seq`. Returns why that was refused, if it was."""
+        await asyncio.to_thread(check_printable, answer)
+        changeset = await asyncio.to_thread(self._shipping.changeset, answer)
+        replaces = answer.in_reply_to or ""
+        id_, reason = f"{run}/{agent}-{seq}", encodable(checked_as(str, answer.reason or "", "the reason"))
         message = checked(
-            ms.Propose(time.time(), id_, changeset, agent, reason, in_reply_to=answer.in_reply_to or "", cause=cause)
+            ms.Propose(time.time(), id_, changeset, agent, reason, in_reply_to=replaces, cause=cause, turn=turn)
         )
         said = await _once_there(lambda: asyncio.wrap_future(self._door.command(run, message)))
         if not isinstance(said, Refused) or said.rule == "id-taken":  # it was sent before, perhaps with another change

@@ -67,6 +67,8 @@ class EffectHandlers:
                 self._desk.ask(run, effect.proposal, effect.agent)
             elif isinstance(effect, ef.AskAnswer):
                 self._desk.ask_answer(run, effect.question, effect.agent)
+            elif isinstance(effect, ef.AskReply):
+                self._desk.ask_reply(run, effect.turn, effect.agent)
             else:
                 self.queues.add(run, partial(self._perform, run, effect))
         if state.resting and events:

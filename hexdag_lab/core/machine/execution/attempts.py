@@ -63,7 +63,7 @@ def outcome(state: RunState) -> RunStatus:
     if state.ending is not None:
         return state.ending.status
     found = {rec.state for rec in state.nodes.values() if rec.state in FAULTS and not rec.excused}
-    if NodeState.FAILED in found:
+    if NodeState.FAILED in found or state.lacks_plan:
         return RunStatus.FAILED
     return RunStatus.CANCELLED if found else RunStatus.SUCCEEDED
 
@@ -300,7 +300,9 @@ def _given(state: RunState, name: str) -> list[Input]:
 def _complete(state: RunState) -> bool:
     if state.left or state.open or state.holds or not state.started or state.status is not RunStatus.RUNNING:
         return False
-    return not state.is_trying and all(upto >= state.hookable for upto in state.hooks.values())
+    if state.is_trying or state.discussion.open:
+        return False
+    return all(upto >= state.hookable for upto in state.hooks.values())
 
 
 # -- reports

@@ -54,6 +54,8 @@ def end_run(step: Step, by: str, status: RunStatus, why: str) -> None:
     clean-up itself is ended."""
     for id_ in step.state.open:
         step.emit(ev.ProposalWithdrawn, proposal=id_, why=why, by=by)
+    for turn in step.state.discussion.open:
+        step.emit(ev.TurnEnded, agent=turn.agent, turn=turn.id, state="dropped", why=why)
     kept = () if step.state.ending else to_clean_up(step.state)
     step.recall(sorted(set(step.state.nodes).difference(kept)))
     step.emit(ev.RunEnding if kept else ev.RunFinished, status=status, by=by)

@@ -19,6 +19,7 @@ from ...runs.region import clock
 from .. import events as ev
 from ..proposals.tool_voters import visible_to
 from ..state import RunState
+from .turns import about_turn
 from .step_story import StepEvent, about_step
 
 SHORT = 8  #: hexadecimal digits of a code hash in a sentence
@@ -70,6 +71,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return ""
     if isinstance(event, ev.ModelCalled):  # `run.calls` has the others
         return safe_line(_about_lost_call(event)) if event.is_lost else ""
+    if isinstance(event, ev.TurnBegan | ev.TurnEnded):
+        return safe_line(about_turn(event))
     if isinstance(event, StepEvent):
         return safe_line(about_step(event))
     if isinstance(event, ev.CallRefused):

@@ -91,6 +91,8 @@ def _held_by_agent(state: RunState, node: str, rec: NodeRecord) -> str:
         return ""
     undecided = state.undecided(hold)
     doing = _undecided(state, undecided[-1].id) if undecided else "may propose a change"
+    if state.discussion.is_revising(hold.proposals):
+        doing = "is revising its proposal"
     return f"held after {hold.node} by {hold.agent}, which {doing}"
 
 

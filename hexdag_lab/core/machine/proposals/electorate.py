@@ -8,6 +8,7 @@ from fractions import Fraction
 from ...dag.catalog import HIGH, operation_of
 from ...dag.code.source.text_nodes import is_text
 from ...proposals.proposal import Proposal
+from ...runs.run import SETTLED
 from ...votes.agent import Role, Seat
 from ...votes.policy import Electorate, Verdict
 from ...votes.trust import Earned
@@ -85,4 +86,23 @@ def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     risky = {name: listed for name, listed in state.operations.items() if listed.risk == HIGH}
     new = proposal.changeset.new_specs
     names = {name for name, spec in new.items() if is_text(spec) or operation_of(risky, spec) is not None}
+    if proposer is not None and proposer.plans:
+        names |= _repeated_effects(state, proposal)
     return tuple(sorted(names.union(proposal.changeset.repeats_actions)))
+
+
+def _repeated_effects(state: RunState, proposal: Proposal) -> set[str]:
+    """The nodes with side effects that a change may run for a second time."""
+    change = proposal.changeset
+    acting = {name for name, spec in state.dag.nodes.items() if spec.effects or name in state.steps.actors}
+    begun = {name for name in acting if state.nodes[name].started or state.nodes[name].result is not None}
+    verbs = {} if proposal.effect is None else proposal.effect.verbs()
+    again = {name for name in begun if verbs.get(name, "cancel") != "cancel"}
+
+    # These have not run yet, but may have when the vote ends.
+    redone = [name for name in change.handling if name in state.dag]
+    again |= {name for name in acting & {*redone, *state.dag.below(*redone)} if state.nodes[name].state not in SETTLED}
+
+    # The same operation under a new name.
+    codes = {state.dag.nodes[name].code.digest for name in begun}
+    return again | {name for name, spec in change.new_specs.items() if spec.code.digest in codes}

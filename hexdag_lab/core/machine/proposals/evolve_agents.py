@@ -6,10 +6,12 @@ from collections.abc import Callable
 from typing import Any
 
 from ...base.frozen import FrozenDict
+from ...proposals.turn import AgentFailure
 from ...runs.agent_calls import Usage
 from ...votes.agent import Seat
 from ...votes.ballot import Ballot, Choice
 from .. import events as ev
+from ..discussion.evolve_turns import with_failure, without_failure
 from ..execution.concurrency import requeued
 from ..execution.holds import with_new_time
 from ..model_calls.evolve_calls import book_agent_call
@@ -30,12 +32,14 @@ def seated(state: RunState, seat: Seat, seen: int) -> RunState:
 def _seat_taken(state: RunState, e: ev.SeatTaken) -> RunState:
     """An agent that is added again starts without earlier failures."""
     after = _without_failures(seated(state, e.seat, state.seq), e.seat.id)
+    after = without_failure(after, e.seat.id)
     was_serial = e.seat.id in state.seats and state.seats[e.seat.id].serial
     return after if e.seat.serial == was_serial else requeued(after, e.seat.id)
 
 
 def _seat_left(state: RunState, e: ev.SeatLeft) -> RunState:
     after = without_agent(_without_failures(state, e.agent), e.agent)
+    after = without_failure(after, e.agent)
     after = after._replace(seats=state.seats.without([e.agent]), hooks=state.hooks.without([e.agent]))
     return requeued(after, e.agent) if e.agent in state.seats and state.seats[e.agent].serial else after
 
@@ -45,12 +49,18 @@ def _hooks_seen(state: RunState, e: ev.HooksSeen) -> RunState:
         return state
     state = state._replace(hooks=FrozenDict({**state.hooks, e.agent: e.upto}))
     state = with_new_time(state, e.at, e.agent)
+    if e.broke:
+        state = with_failure(state, e.agent, AgentFailure("propose", e.failure))
     return state if e.failure and not e.broke else _counted(state, e.agent, e.broke)
 
 
 def voted(state: RunState, ballot: Ballot) -> RunState:
     """Count the answers of agents that were asked. A vote that a person casts by hand is not such an answer."""
     failed = ballot.choice is Choice.ABSENT
+    if failed:
+        state = with_failure(state, ballot.voter, AgentFailure("vote", ballot.reason))
+    else:
+        state = without_failure(state, ballot.voter, "vote")
     return _counted(state, ballot.voter, failed) if failed or ballot.via == BY_THE_DESK else state
 
 

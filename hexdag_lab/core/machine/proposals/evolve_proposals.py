@@ -12,6 +12,7 @@ from ...proposals.proposal import TERMINAL, Proposal, ProposalState
 from ...votes.ballot import Ballot, Choice
 from ...votes.signed import Proof
 from .. import events as ev
+from ..discussion.evolve_turns import without_failure
 from ..state import RunState
 from .evolve_agents import voted
 
@@ -21,6 +22,8 @@ _NUMBERED = re.compile("(.+)-([1-9][0-9]{0,8})")
 def proposal_made(state: RunState, e: ev.ProposalMade) -> RunState:
     proposal = e.proposal
     state = signature_used(state, proposal.by, proposal.proof)
+    if proposal.changes_graph:
+        state = without_failure(state, proposal.by, "propose")
     if proposal.call is not None:
         state = state._replace(tools=state.tools.with_call(proposal))
     elif numbered := _NUMBERED.fullmatch(proposal.id):

@@ -1,7 +1,7 @@
 """When the nodes below a node begin to wait for an agent with `holds=`, and when they go on.
 
 A hold begins in the same step as its event, so nothing is submitted in between. It lasts until the agent has seen the
-event, and what it has proposed is decided. `execution/holds` says which nodes it covers.
+event, and what it has proposed or revised is decided. `execution/holds` says which nodes it covers.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def take_back_ahead(step: Step, seat: Seat) -> None:
 def note_answer(step: Step, m: ms.Propose) -> None:
     """Let the holds that a new proposal answers last until it is decided."""
     for hold in step.state.holds:
-        is_for_event = not step.state.has_seen(hold) and m.cause in ("", hold.node)
+        is_for_event = not m.turn and not step.state.has_seen(hold) and m.cause in ("", hold.node)
         if hold.agent == m.by and (is_for_event or m.in_reply_to in hold.proposals):
             step.emit(ev.HoldAnswered, proposal=m.id, **_about(step.state, hold))
 
@@ -73,7 +73,7 @@ def _why_over(step: Step, hold: AgentHold) -> str:
         return f"{hold.node} was removed"
     if not state.seats[hold.agent].holds:
         return "it was added again without holds"
-    if state.undecided(hold):
+    if state.is_under_review(hold):
         return ""
     if hold.agent in state.hooks and not state.has_seen(hold):
         return ""

@@ -13,6 +13,7 @@ from ...base.limits import large_graph, long_reason, many_open
 from ...proposals.proposal import Proposal, ProposalState
 from ...proposals.steer import End, Move
 from ...proposals.tool_call import only_by_its_node
+from ...proposals.turn import Turn
 from ...runs.budget import Budget
 from ...studies.terms import StudyExtension, StudyTerms
 from ...votes.agent import Role, Seat
@@ -86,12 +87,22 @@ def propose(step: Step, m: ms.Propose) -> None:
     )  # fmt: skip
     ended = m.steers is None and (idle or state.ending is not None)
     wakes = not seat.human and (ended or m.cause == REST)
+    if (turn := state.discussion.open_turn(m.turn, m.by)) is not None:
+        wakes = _wakes_in_turn(state, turn)
     _check_and_open(step, proposal, seat, wakes)
+    if turn is not None:
+        step.emit(ev.TurnEnded, agent=m.by, turn=turn.id, state="proposed", proposed=m.id)
     note_answer(step, m)
     if m.in_reply_to and step.state.proposals[m.id].state in _STANDS:
         _take_place(step, m.in_reply_to, m.id, m.by)
     step.reply(m.id)
     return None
+
+
+def _wakes_in_turn(state: RunState, turn: Turn) -> bool:
+    """An agent that was asked does not restart the run on its own, unless it revises a proposal that did."""
+    electorate = state.proposals[turn.proposal].electorate if turn.proposal else None
+    return electorate is not None and electorate.wakes
 
 
 def propose_finding(step: Step, m: ms.ProposeFinding) -> None:
@@ -151,12 +162,16 @@ def _is_idle(state: RunState) -> bool:
         return False
     if any(trial.was_resting and trial.version == state.version for trial in state.trial_records.values()):
         return True
+    if state.discussion.woken_at == state.version:
+        return True
     heard = all(upto >= state.hookable for upto in state.hooks.values())
     return (heard and bool(state.open)) or any(p.idle_at == state.version for p in state.proposals.values())
 
 
 def _unfit(state: RunState, m: ms.Propose) -> Refused | None:
     """Why this cannot be a proposal at all; None if it can."""
+    if m.turn and state.discussion.open_turn(m.turn, m.by) is None:
+        return AlreadyDecided(f"the turn of {m.by} is over", rule="decided", fix="wait for the next one")
     size = len(state.dag) + len(m.changeset.added) - len(m.changeset.removed)
     if (beyond := long_reason(m.reason) or many_open(state.open_changes) or large_graph(size)) is not None:
         return beyond

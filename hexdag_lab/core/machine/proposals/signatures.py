@@ -16,11 +16,11 @@ from ...base.wording import shortened
 from ...dag.changeset import Changeset
 from ...proposals.proposal import Proposal, effect_digest
 from ...votes.agent import Seat
-from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, PROPOSAL, TRIAL, Claims, Proof
+from ...votes.signed import ANSWER, BALLOT, EXPERIMENT, MESSAGE, PROPOSAL, TRIAL, Claims, Proof
 from .. import messages as ms
 from ..state import RunState
 
-Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment
+Signable = ms.Propose | ms.CastBallot | ms.AnswerQuestion | ms.TryOut | ms.SubmitExperiment | ms.Tell
 
 _ELSEWHERE = "sign it for this run and this proposal"
 _EDITED = "sign what you mean, and send just that"
@@ -71,6 +71,8 @@ def claims(state: RunState, m: Signable) -> Claims:
         question = state.questions[m.question]
         digest = hash_of((question.id, question.number, signable(question.ask))).hex()
         return {"type": ANSWER, **who, "question": m.question, "digest": digest, "value": m.value, "via": m.via}
+    if isinstance(m, ms.Tell):
+        return {"type": MESSAGE, **who, "to": m.agent, "text": m.text, "via": m.via}
     if isinstance(m, ms.TryOut):
         return {"type": TRIAL, **who, "proposal": m.proposal, "via": m.via, **_tried(state, m)}
     digest = voted_on(state.proposals[m.proposal])

@@ -1,0 +1,1 @@
+"""Agents plan, repair, revise and answer people, in turns."""

@@ -1,0 +1,209 @@
+"""When an agent gets a turn, and when that ends.
+
+A turn begins in the same step as its cause, so the run cannot end in between, and neither can a hold.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ...base.errors import NotAllowed, Refused
+from ...base.limits import MOST_REASON
+from ...base.speedups import last_answer
+from ...proposals.proposal import Proposal, ProposalState
+from ...proposals.turn import MAX_REPAIRS, MAX_REVISIONS, Turn
+from ...runs.run import NodeState
+from ...votes.agent import Role, Seat
+from ...votes.ballot import Choice
+from .. import effects as ef
+from .. import events as ev
+from .. import messages as ms
+from ..proposals import signatures
+from ..proposals.apply_proposal import missing_votes
+from ..proposals.proposals import at_rest
+from ..state import RunState
+from ..step import Step
+
+_ACCEPTED = (ProposalState.APPROVED, ProposalState.APPLIED)
+
+
+@last_answer
+def repliers(seats: Mapping[str, Seat]) -> tuple[str, ...]:
+    """The agents that can be given a turn, the planners first."""
+    found = [seat for seat in seats.values() if seat.replies is not None]
+    return tuple(seat.id for seat in sorted(found, key=lambda seat: (not seat.plans, seat.hooks is None, seat.id)))
+
+
+def planners(state: RunState) -> list[str]:
+    return [name for name in repliers(state.seats) if state.seats[name].plans]
+
+
+def awaited_replies(state: RunState) -> list[ef.AskReply]:
+    return [ef.AskReply(turn.id, turn.agent) for turn in state.discussion.current]
+
+
+def ask_for_plans(step: Step) -> None:
+    for name in planners(step.state):
+        step.emit(ev.TurnBegan, agent=name, occasion="plan")
+
+
+def ask_late_planner(step: Step, seat: Seat) -> None:
+    """Ask a planner that joins a run whose goal no planner has seen."""
+    state = step.state
+    if seat.plans and state.lacks_plan and not state.discussion.turns and state.ending is None:
+        step.emit(ev.TurnBegan, agent=seat.id, occasion="plan")
+
+
+def tell(step: Step, m: ms.Tell) -> None:
+    refused = _why_not_told(step.state, m) or signatures.refused(step.state, m, step.at)
+    if refused is not None:
+        return step.reply(refused)
+    replaces = _unfinished_proposal(step.state, m.agent)
+    said = {"by": m.by, "text": m.text, "via": m.via, "proof": m.proof}
+    step.emit(ev.TurnBegan, agent=m.agent, occasion="message", replaces=replaces, **said)
+    return step.reply(step.state.seq)
+
+
+def may_tell(state: RunState, name: str) -> bool:
+    """Only people may, because a model takes the message as an instruction."""
+    seat = state.seats.get(name)
+    return seat is not None and seat.human and seat.role is not Role.OBSERVER
+
+
+def _why_not_told(state: RunState, m: ms.Tell) -> Refused | None:
+    if not may_tell(state, m.by):
+        text = f"only a person who may propose can tell an agent what to do, not {m.by}"
+        return NotAllowed(text, rule="person", fix=f"ask {state.owner} to do it")
+    if state.finished:
+        return at_rest(state)
+    if state.ending is not None:
+        return Refused(f"run {state.run} is cleaning up", rule="run-over", fix="send the message when it has ended")
+    if m.agent not in (names := repliers(state.seats)):
+        problem = "takes no messages" if m.agent in state.seats else f"is not a member of run {state.run}"
+        fix = f"choose one of {', '.join(names)}" if names else "add an LLMAgent, or an Agent with a reply function"
+        return Refused(f"{m.agent!r} {problem}", rule="no-reply", fix=fix)
+    if not m.text.strip():
+        return Refused("the message is empty", rule="not-text", fix="say in words what you want")
+    if len(m.text) > MOST_REASON:
+        text = f"the message has {len(m.text):,} characters; the limit is {MOST_REASON:,}"
+        return Refused(text, rule="too-long", fix="shorten it")
+    return None
+
+
+def _unfinished_proposal(state: RunState, agent: str) -> str:
+    """An agent's latest proposal, if that is open, or was rejected with requests for changes."""
+    own = [p for p in state.proposals.values() if p.by == agent and is_revisable(p)]
+    replaced = {p.in_reply_to for p in own}
+    candidates = [p for p in own if p.state is ProposalState.OPEN] or [p for p in own if p.id not in replaced]
+    latest = max(candidates, key=lambda p: (p.at, p.id), default=None)
+    if latest is None or _why_settled(latest):
+        return ""
+    return latest.id if latest.state is ProposalState.OPEN or latest.requests else ""
+
+
+def replied(step: Step, m: ms.Replied) -> None:
+    if step.state.discussion.open_turn(m.turn, m.agent) is not None:
+        state = "failed" if m.failure else "answered"
+        step.emit(ev.TurnEnded, agent=m.agent, turn=m.turn, state=state, answer=m.text, why=m.failure)
+
+
+def follow_up(step: Step, before: RunState) -> None:
+    """Begin and drop turns after the events of a step, and call the agents whose turn has come."""
+    if not repliers(step.state.seats) and not step.state.discussion.turns:
+        return
+    if not step.state.resting and step.state.ending is None:
+        for event in list(step.events):
+            if isinstance(event, ev.NodeFailed):
+                _ask_for_repairs(step, event.node)
+            elif isinstance(event, ev.BallotCast | ev.ProposalRejected):
+                _ask_for_revision(step, step.state.proposals[event.proposal])
+    drop_needless(step)
+    if step.state.discussion.turns is not before.discussion.turns:
+        asked = awaited_replies(before)
+        step.effects += [ask for ask in awaited_replies(step.state) if ask not in asked]
+
+
+def _ask_for_repairs(step: Step, node: str) -> None:
+    if not _has_failed(step.state, node):
+        return
+    for name in planners(step.state):
+        repairs = _repairs_since_message(step.state, name)
+        if repairs and repairs[-1].state == "over limit":  # a hundred nodes may fail at once
+            continue
+        step.emit(ev.TurnBegan, agent=name, occasion="repair", failed=node)
+        if len(repairs) >= MAX_REPAIRS:
+            _end_over_limit(step, name, f"it was asked for {MAX_REPAIRS} repairs already")
+
+
+def _repairs_since_message(state: RunState, agent: str) -> list[Turn]:
+    own = [turn for turn in state.discussion.turns if turn.agent == agent]
+    told = max((turn.id for turn in own if turn.occasion == "message"), default=0)
+    return [turn for turn in own if turn.occasion == "repair" and turn.id > told]
+
+
+def _has_failed(state: RunState, node: str) -> bool:
+    rec = state.nodes.get(node)
+    return rec is not None and rec.state is NodeState.FAILED and not rec.excused
+
+
+def is_revisable(proposal: Proposal) -> bool:
+    """Whether its proposer has written it as a change of the graph. Nodes and studies answer requests themselves."""
+    return proposal.changes_graph and not proposal.node and proposal.evidence is None and proposal.fix is None
+
+
+def _ask_for_revision(step: Step, proposal: Proposal) -> None:
+    state = step.state
+    if proposal.by not in repliers(state.seats) or not is_revisable(proposal) or _why_settled(proposal):
+        return
+    if missing_votes(proposal):  # one revision answers all reviewers
+        return
+    earlier = state.discussion.revisions_of(proposal.id)
+    heard = {request for turn in earlier for request in turn.requests}
+    if heard.issuperset(proposal.requests):
+        return
+    count = _count_revisions(state, proposal)
+    step.emit(ev.TurnBegan, agent=proposal.by, occasion="revision", replaces=proposal.id)
+    if count >= MAX_REVISIONS:
+        _end_over_limit(step, proposal.by, f"it was asked for {MAX_REVISIONS} revisions already")
+
+
+def _count_revisions(state: RunState, proposal: Proposal) -> int:
+    """How often an agent was asked to revise a proposal and its forerunners, since a person's message."""
+    told = {turn.proposed for turn in state.discussion.turns if turn.occasion == "message"}
+    count = len(state.discussion.revisions_of(proposal.id))
+    while proposal.in_reply_to and proposal.id not in told:
+        proposal = state.proposals[proposal.in_reply_to]
+        count += len(state.discussion.revisions_of(proposal.id))
+    return count
+
+
+def _end_over_limit(step: Step, agent: str, why: str) -> None:
+    """End the turn that has just begun. It is recorded, so that people see why nobody answers."""
+    step.emit(ev.TurnEnded, agent=agent, turn=step.state.seq, state="over limit", why=why)
+
+
+def drop_needless(step: Step) -> None:
+    """End the turns whose answers nobody needs any more."""
+    for turn in step.state.discussion.open:
+        if why := _why_needless(step.state, turn):
+            step.emit(ev.TurnEnded, agent=turn.agent, turn=turn.id, state="dropped", why=why)
+
+
+def _why_needless(state: RunState, turn: Turn) -> str:
+    if turn.agent not in repliers(state.seats):
+        return "it was removed"
+    if turn.occasion == "repair" and not _has_failed(state, turn.node):
+        return f"{turn.node} no longer needs a repair"
+    if turn.occasion == "revision":
+        return _why_settled(state.proposals[turn.proposal])
+    return ""
+
+
+def _why_settled(proposal: Proposal) -> str:
+    """Why a proposal needs no revision, whatever was requested; empty if it may."""
+    if proposal.state in (*_ACCEPTED, ProposalState.WITHDRAWN, ProposalState.SUPERSEDED):
+        return f"its proposal is {proposal.state.lower()}"
+    choices = {ballot.choice for ballot in proposal.ballots_of_people}
+    if proposal.terminal and Choice.REJECT in choices and Choice.REQUEST_CHANGES not in choices:
+        return "a person has rejected its proposal"
+    return ""

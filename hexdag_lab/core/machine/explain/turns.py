@@ -1,0 +1,66 @@
+"""Sentences about turns, a missing plan, and agents that have failed."""
+
+from __future__ import annotations
+
+from ...base.safe_text import safe_line
+from ...base.wording import shortened
+from ...proposals.turn import Turn
+from ..discussion.events import TurnBegan, TurnEnded
+from ..state import RunState
+
+MAX_QUOTED = 400  #: characters of an agent's words or error in a sentence
+
+
+def about_turn(event: TurnBegan | TurnEnded) -> str:
+    if isinstance(event, TurnEnded):
+        if event.why:
+            return f"{event.agent} gives no answer: {_quoted(event.why)}"
+        return f"{event.agent} answers: {event.proposed or _quoted(event.answer) or 'no change'}"
+    if event.occasion == "message":
+        return f"{event.by} tells {event.agent}: {_quoted(event.text)}"
+    subject = event.failed or event.replaces
+    return f"{event.agent} is asked for a {event.occasion}" + (f" of {subject}" if subject else "")
+
+
+def activity(turn: Turn) -> str:
+    """What the agent of an open turn is doing."""
+    return {
+        "plan": "is planning",
+        "repair": f"is looking for a way round {turn.node}",
+        "revision": "is revising its proposal",
+        "message": f"is answering {turn.by}",
+    }[turn.occasion]
+
+
+def failed_agents(state: RunState) -> dict[str, str]:
+    """A sentence for each agent whose latest vote or proposal has failed."""
+    failures = sorted(state.discussion.failures.items())
+    return {name: f"{name} failed to {failure.task}: {_quoted(failure.why)}" for name, failure in failures}
+
+
+def why_no_plan(state: RunState) -> str:
+    """Why a run with a goal has no graph, and what to do; empty if it has one."""
+    if not state.lacks_plan:
+        return ""
+    latest = {turn.agent: turn for turn in state.discussion.turns}
+    if not latest:
+        return "there is no plan, because no agent plans; add one with plans=True"
+    outcomes = "; ".join(_outcome(state, turn).rstrip(".") for turn in latest.values())
+    return f"there is no plan: {outcomes}. To go on, tell {next(iter(latest))} what to do"
+
+
+def _outcome(state: RunState, turn: Turn) -> str:
+    if turn.is_open:
+        return f"{turn.agent} {activity(turn)}"
+    if turn.proposed:
+        proposal = state.proposals[turn.proposed]
+        return f"the proposal of {turn.agent} is {proposal.state.lower()} ({_quoted(proposal.why)})"
+    if turn.state == "failed":
+        return f"{turn.agent} has failed ({_quoted(turn.why)})"
+    if turn.why:
+        return f"{turn.agent} has stopped, because {turn.why}"
+    return f'{turn.agent} says "{_quoted(turn.answer)}"' if turn.answer else f"{turn.agent} proposes nothing"
+
+
+def _quoted(text: str) -> str:
+    return safe_line(shortened(" ".join(text.split()), MAX_QUOTED))

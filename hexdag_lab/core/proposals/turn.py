@@ -1,0 +1,102 @@
+"""`Turn`: an agent is asked for a change, and answers with a proposal or in words. `Discussion`: all turns of a run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Literal, NamedTuple
+
+from ..base.frozen import FrozenDict
+from .proposal import Request
+
+MAX_REVISIONS = 3  #: of one proposal
+MAX_REPAIRS = 3  #: by one planner, since a person last told it something
+
+Occasion = Literal["plan", "repair", "revision", "message"]
+TurnState = Literal["open", "proposed", "answered", "failed", "dropped", "over limit"]
+
+
+class Turn(NamedTuple):
+    """What an agent's `reply` is asked, and later what it has answered.
+
+    Attributes:
+        id: The position in the journal at which it began.
+        agent: Who is asked.
+        occasion: "plan" at the start, "repair" after a node has failed, "revision" after a request for changes,
+            or "message" from a person.
+        at: When it began, in unix seconds.
+        node: The node that has failed.
+        proposal: The id of the agent's own proposal that a change would replace.
+        requests: The requests for changes to that proposal.
+        by: The person who has sent the message.
+        text: The message.
+        state: "open", "proposed", "answered" (in words), "failed", "dropped" (no longer needed) or "over limit".
+        answer: The agent's words.
+        proposed: The id of the proposal with which it has answered.
+        why: Why there is no answer.
+        ended_at: When it ended, in unix seconds.
+    """
+
+    id: int
+    agent: str
+    occasion: Occasion
+    at: float = 0.0
+    node: str = ""
+    proposal: str = ""
+    requests: tuple[Request, ...] = ()
+    by: str = ""
+    text: str = ""
+    state: TurnState = "open"
+    answer: str = ""
+    proposed: str = ""
+    why: str = ""
+    ended_at: float = 0.0
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the agent has yet to answer."""
+        return self.state == "open"
+
+
+class AgentFailure(NamedTuple):
+    """The latest error of an agent. It stands until the agent succeeds at the same task, or is added again."""
+
+    task: Literal["vote", "propose"]
+    why: str
+
+
+class Discussion(NamedTuple):
+    """A run's goal, its turns in order, and the agents that have failed.
+
+    woken_at  the latest version at which the run rested when a turn began
+    """
+
+    goal: str = ""
+    turns: tuple[Turn, ...] = ()
+    failures: FrozenDict[AgentFailure] = FrozenDict()
+    woken_at: int = 0
+
+    @property
+    def open(self) -> list[Turn]:
+        return [turn for turn in self.turns if turn.is_open]
+
+    @property
+    def current(self) -> list[Turn]:
+        """The oldest open turn of each agent. It answers one at a time, so that each answer builds on the last."""
+        oldest: dict[str, Turn] = {}
+        for turn in self.open:
+            oldest.setdefault(turn.agent, turn)
+        return list(oldest.values())
+
+    def open_turn(self, id_: int, agent: str) -> Turn | None:
+        return next((turn for turn in self.open if (turn.id, turn.agent) == (id_, agent)), None)
+
+    def revisions_of(self, proposal: object) -> list[Turn]:
+        """The turns that requests for changes to a proposal have begun."""
+        return [turn for turn in self.turns if turn.occasion == "revision" and turn.proposal == proposal]
+
+    def was_asked_to_revise(self, proposal: object) -> bool:
+        return any(turn.state != "over limit" for turn in self.revisions_of(proposal))
+
+    def is_revising(self, proposals: Iterable[str]) -> bool:
+        """Whether an agent is asked for a change that would replace one of these proposals."""
+        return not {turn.proposal for turn in self.open}.isdisjoint(proposals)
