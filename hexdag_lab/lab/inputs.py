@@ -7,7 +7,7 @@ from typing import Any
 
 from ..core.base.encoding import composed
 from ..core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
-from ..core.base.limits import large_graph
+from ..core.base.limits import MOST_REASON, large_graph
 from ..core.dag.dag import Dag, unbound_params
 from ..core.dag.formats.untyped import argument, fitted
 from ..core.dag.node import NodeSpec
@@ -16,13 +16,28 @@ from ..core.runs.value import Kept
 from ..runtime.publish.run_view import RunView
 
 
-def check_start(dag: Dag, given: Mapping[str, Any], schedule: str, agents: Container[str]) -> None:
+def checked_goal(goal: object) -> str:
+    """The goal of a run; empty for None."""
+    if goal is None:
+        return ""
+    if not isinstance(goal, str):
+        raise TypeError(f"goal must be text, not {type(goal).__name__}")
+    if not goal.strip():
+        raise ValueError("the goal is empty; say in words what the run is for")
+    if len(goal) > MOST_REASON:
+        raise ValueError(f"the goal has {len(goal):,} characters; the limit is {MOST_REASON:,}. Pass data as inputs=")
+    return goal.strip()
+
+
+def check_start(
+    dag: Dag, given: Mapping[str, Any], schedule: str, agents: Container[str], *, is_planned: bool = False
+) -> None:
     """Raise an error for invalid arguments of `lab.start`."""
     if schedule not in ("ready", "waves"):
         raise ValueError(f'schedule must be "ready" or "waves", not {schedule!r}')
     if (refused := large_graph(len(dag))) is not None:
         raise refused
-    check_inputs(dag, given)
+    check_inputs(dag, given, is_planned=is_planned)
     for name, spec in dag.nodes.items():
         if spec.agent is not None and spec.agent not in agents:
             fix = f"lab.add_agent(hx.Agent({spec.agent!r}, role='executor'))"
@@ -30,9 +45,9 @@ def check_start(dag: Dag, given: Mapping[str, Any], schedule: str, agents: Conta
             raise NotAllowed(text, rule="agent", fix=fix)
 
 
-def check_inputs(dag: Dag, inputs: Mapping[str, Any]) -> None:
+def check_inputs(dag: Dag, inputs: Mapping[str, Any], *, is_planned: bool = False) -> None:
     """Raise `UnboundParameter` for inputs that match nothing, and for required parameters that get no value."""
-    if inputs:
+    if inputs and not is_planned:  # else they may be for nodes that agents will add
         _check_names(dag, inputs)
     missing = [(name, param) for name, entry in dag.entries.items() for param in unbound_params(entry, inputs)]
     if missing:

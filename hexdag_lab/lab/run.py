@@ -1056,7 +1056,9 @@ class Run:
             by, Changeset.on(self.dag), reason, steers=Move(name, place, float(grace), restart), in_reply_to=in_reply_to
         )
 
-    def tell(self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook") -> TurnHandle:
+    def tell(
+        self, agent: Agent | str, text: str, *, by: Agent | str | None = None, via: str = "notebook"
+    ) -> TurnHandle:
         """Send an agent a signed message, also after the run has ended. It answers with a proposal, or in words.
 
         If the agent has a proposal open, its new one replaces that.

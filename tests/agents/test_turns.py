@@ -26,9 +26,9 @@ def broken(attempt: int = 0) -> None:
 
 def plan(turn, context):
     """Answer each turn with another number of words."""
-    spec = hx.NodeSpec.of(write, params={"words": len(context.run.proposals) + 1})
+    spec = hx.NodeSpec("write", write, params={"words": len(context.run.proposals) + 1})
     if "write" in context.dag:
-        return context.change().replace_node(spec, finished="rerun")
+        return context.change().replace_node(spec.name, spec, finished="rerun")
     return context.change().add_node(spec).because(f"my {turn.occasion}")
 
 
@@ -89,7 +89,7 @@ def test_a_hold_lasts_until_the_revision_is_decided(lab):
     gate = threading.Event()
 
     def check(context, words):
-        spec = hx.NodeSpec.of(write, name="check", params={"words": words})
+        spec = hx.NodeSpec("check", write, params={"words": words})
         return context.change().add_node(spec).add_edge("check", "publish")
 
     def watch(event, context):
@@ -140,8 +140,8 @@ def test_a_message_sent_while_the_planner_thinks_revises_its_plan(lab):
 
 def test_a_repair_that_fails_again_is_tried_three_times(lab):
     def repair(turn, context):
-        spec = hx.NodeSpec.of(broken, params={"attempt": turn.id})
-        return context.change().replace_node(spec) if turn.node else context.change().add_node(spec)
+        spec = hx.NodeSpec("broken", broken, params={"attempt": turn.id})
+        return context.change().replace_node(spec.name, spec) if turn.node else context.change().add_node(spec)
 
     lab.add_agent(hx.Agent("reviewer", vote=lambda context: True))
     run = start(lab, repair, policy=hx.Majority())
@@ -195,7 +195,7 @@ def test_waiting_warns_of_an_agent_that_has_failed(lab, agent):
 @pytest.mark.parametrize(("effects", "state"), [(False, "APPLIED"), (True, "OPEN")])
 def test_after_the_end_a_message_reruns_nodes_but_side_effects_need_a_person(lab, effects, state):
     lab.add_agent(hx.Agent("reviewer", vote=lambda context: True))
-    dag = hx.Dag.of(write, hx.NodeSpec.of(publish, effects=effects))
+    dag = hx.Dag.of(write, hx.NodeSpec("publish", publish, effects=effects))
     run = start(lab, lambda turn, context: turn.text and plan(turn, context), dag=dag, policy=hx.Majority())
     run.wait(20)
     answer = run.tell("planner", "shorter").wait(20)
@@ -226,8 +226,12 @@ def test_messages_are_signed_by_people_and_go_to_agents_that_can_answer(lab):
             run.tell(agent, text, by=by)
         assert refused.value.rule == rule
     run.tell("planner", "hello").wait(20)
-    proof = [event for event in run.events if event.kind == "TurnBegan"][-1].proof
-    for text, given, rule in [("hello", None, "unsigned"), ("bye", proof, "signed-edited"), ("hello", proof, "replayed")]:
+    proof = [event for event in run.events() if event.kind == "TurnBegan"][-1].proof
+    for text, given, rule in [
+        ("hello", None, "unsigned"),
+        ("bye", proof, "signed-edited"),
+        ("hello", proof, "replayed"),
+    ]:
         _, effects = decide(run.state, ms.Tell(run.state.at, lab.owner.id, "planner", text, "notebook", given))
         assert effects[0].value.rule == rule
 

@@ -261,7 +261,7 @@ class Connection:
     def register(self, agent: str, functions: Functions) -> None:
         """Call an agent's functions in this process while it is alive, whether it leads or not."""
         self._functions[agent] = functions
-        if functions.vote or functions.on_event or functions.answer:
+        if functions.vote or functions.on_event or functions.answer or functions.reply:
             self.run(self.client.register(agent, functions))
 
     def command(self, run: str, message: Message) -> Any:

@@ -23,7 +23,6 @@ from ...core.base.errors import HexdagError, InvalidAnswer, Refused, StoreUnavai
 from ...core.base.field_types import builtin, checked, checked_as, encodable
 from ...core.base.limits import MOST_REASON, long_reason
 from ...core.base.wording import shortened
-from ...core.proposals.turn import Turn
 from ...core.dag.catalog import Catalog
 from ...core.dag.changeset import Changeset
 from ...core.machine import messages as ms
@@ -35,6 +34,7 @@ from ...core.machine.proposals.advice import reviewer_seats
 from ...core.machine.proposals.proposals import REST, takes_ballot
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal, Request
+from ...core.proposals.turn import Turn
 from ...core.runs.agent_calls import Call
 from ...core.runs.model_calls import CallIntent
 from ...core.runs.value import Kept

@@ -437,6 +437,11 @@ class RunView:
         return self.state.run
 
     @property
+    def goal(self) -> str:
+        """What the run is for; empty if it was started without a goal."""
+        return self.state.discussion.goal
+
+    @property
     def status(self) -> RunStatus:
         """The run's status: RUNNING, PAUSED, SUCCEEDED, FAILED or CANCELLED."""
         return self.state.status

@@ -19,8 +19,8 @@ from ...runs.region import clock
 from .. import events as ev
 from ..proposals.tool_voters import visible_to
 from ..state import RunState
-from .turns import about_turn
 from .step_story import StepEvent, about_step
+from .turns import about_turn
 
 SHORT = 8  #: hexadecimal digits of a code hash in a sentence
 LONGEST_TEXT = 200  #: characters of a question or an answer in a sentence
