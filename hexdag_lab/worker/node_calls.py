@@ -38,10 +38,14 @@ class _Link:
         fit = "" if task.confined is None else task.confined.fit
         assert answers is not None
 
-        def say() -> None:
-            self._say(CallsReported(time.time(), task.node, task.fence, number, report, self._world.worker, fit))
+        def message() -> CallsReported:
+            return CallsReported(time.time(), task.node, task.fence, number, report, self._world.worker, fit)
 
-        grants = answers.ask(task.id, number, say, Grants)
+        # The first report must not overtake the attempt's start, nor a wait what the attempt has printed before it.
+        ask_directly = self._world.ask_directly if number and not report.steps.is_idle else None
+        if ask_directly is not None and (reply := ask_directly(task.run, message())) is not None:
+            return reply
+        grants = answers.ask(task.id, number, lambda: self._say(message()), Grants)
         return grants if isinstance(grants, Grants) else None
 
     def store(self, data: bytes) -> Kept:

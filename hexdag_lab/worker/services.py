@@ -6,7 +6,9 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from ..core.dag.dag import Dag
+from ..core.machine.messages import CallsReported
 from ..core.runs.attempt import Task
+from ..core.runs.model_calls import Grants
 from ..model_calls.recorder import Recorder
 from .process.slots import SlotClaim
 from .process.thread_limits import ThreadLimits
@@ -47,3 +49,4 @@ class Services(NamedTuple):
     seat: SlotClaim | None = None
     withdrawal: Withdrawal | None = None
     broker: Recorder | None = None
+    ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`

@@ -37,6 +37,7 @@ from ..versions import OVER, Versions, VersionWanted
 from . import internals
 from .attempt_runner import AttemptRunner
 from .board import Trail
+from .direct_line import DirectLine, LineAddress
 from .fetching import BlobFetcher
 from .lab_worker import LabWorker, executing, is_wanted, pause, slots_of
 from .outbox import Outbox
@@ -149,8 +150,13 @@ def picked(outcome: AttemptOutcome | Outcomes, node: str, fence: int) -> Attempt
     return outcome.made.get((node, fence), NOTHING) if isinstance(outcome, Outcomes) else outcome
 
 
-def hear_answers(received: list[tuple[str, str, int, int, LeaderAnswer]]) -> None:
+def hear_answers(
+    topic: str, received: list[tuple[str, str, int, int, LeaderAnswer]], address: LineAddress | None
+) -> None:
     """Called on a worker with the lab's answers to safe points: (run, node, fence, number, whether to continue)."""
+    for reporter in list(_reporters.values()):
+        if reporter.topic == topic:
+            reporter.line.address = address
     for run, node, fence, number, go_on in received:
         answers.give((run, node, fence), number, go_on)
 
@@ -217,6 +223,7 @@ class _Reporter:
         blobs = _blobs_at(blobs_url, is_labs_own=bool(folder))
         self._source = blobs or BlobFetcher(topic, worker, partial(self.outbox.say, ""))
         self._plugin = f"{topic}-{id(self)}"  # a plugin of the same name would close this one
+        self.line = DirectLine()
         self.world = Services(
             worker=str(worker.name),
             fetch=self._source.get,
@@ -224,6 +231,7 @@ class _Reporter:
             dag=self._dag,
             later=self._later,
             answers=answers,
+            ask_directly=self.line.ask if folder and blobs else None,  # else a report could overtake its blobs
             stray=self._stray,
             recent=_recent(SHARE * (worker.memory_manager.memory_limit or MEMORY_LIMIT)),
         )

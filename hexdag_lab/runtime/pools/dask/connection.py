@@ -179,6 +179,11 @@ class DaskConnection:
         return client is not None and client.status == "running" and client.scheduler_comm is self._stream
 
     @property
+    def folder(self) -> Path | None:
+        """The folder of the lab's own cluster."""
+        return None if self._own is None else self._own.folder
+
+    @property
     def private_folder(self) -> Path | None:
         """The folder of the lab's own cluster, if each of its workers runs one attempt at a time."""
         return self._own.folder if self._own is not None and self._own.threads == 1 else None

@@ -54,6 +54,7 @@ from ..priority import Priorities
 from .attempts import AttemptRecord, Attempts, DaskTask
 from .blob_sender import BlobSender
 from .connection import DaskConnection
+from .line_server import LineServer
 from .tasks import Bundler, PoolSurroundings, TaskBuilder
 from .worker_commands import GraphVersions, WorkerCommands
 from .worker_table import Holders, WorkerTable
@@ -83,7 +84,8 @@ class DaskPool:
         self._surroundings = PoolSurroundings(self._connection)
         self._builder = TaskBuilder(self._topic, self._connection, self._surroundings)
         self._priorities = Priorities()  # Dask's own `priority` would also overtake the tasks of other users
-        self._commands = WorkerCommands(self._connection, self._table, self._topic)
+        self._line = LineServer(lambda run, report: self._put(run, report))
+        self._commands = WorkerCommands(self._connection, self._table, self._topic, self._line)
         self._up = False
         self._attempts = Attempts()
         self._holders = Holders()
@@ -123,6 +125,7 @@ class DaskPool:
         if self._watching is not None:
             await cancelled([self._watching, *self._commands.under_way])
         self._up = False
+        self._line.close()
         if self._connection.alive and not self.reaches_blobs:
             with suppress(OSError):  # that worker removes them when it ends
                 await self._commands.remove_fetched()
@@ -138,6 +141,8 @@ class DaskPool:
 
     async def _scheduler_up(self) -> None:
         """The scheduler is reachable: submit all waiting attempts."""
+        if (folder := self._connection.folder) is not None:
+            await self._line.open(folder)
         self._up = True
         await self._look_at_workers()
         for task, code in self._attempts.taken_to_submit():

@@ -30,6 +30,7 @@ from ....worker.sandbox.confine import obstacle
 from ....worker.versions import OVER
 from ...thread import started
 from .connection import DaskConnection
+from .line_server import LineServer
 from .packages import FIX, distributions_of
 from .worker_table import WorkerTable
 
@@ -42,14 +43,16 @@ _log = logging.getLogger(__name__)
 class WorkerCommands:
     """Sends the commands of one lab, which its topic identifies."""
 
-    def __init__(self, connection: DaskConnection, table: WorkerTable, topic: str) -> None:
-        self._connection, self._table, self._topic = connection, table, topic
+    def __init__(self, connection: DaskConnection, table: WorkerTable, topic: str, line: LineServer) -> None:
+        self._connection, self._table, self._topic, self._line = connection, table, topic, line
         self._answers: dict[str, list[tuple[str, str, int, int, LeaderAnswer]]] = {}  # worker -> answers to send next
         self._answering: set[str] = set()
         self.under_way: set[asyncio.Task[Any]] = set()  #: commands that are being sent
 
     def answer(self, run: str, answer: Answer) -> None:
         """Tell an attempt whether to continue from its safe point. It asks again if the answer is lost."""
+        if self._line.reply(run, answer):
+            return
         said = (run, answer.node, answer.fence, answer.number, answer.content)
         self._answers.setdefault(answer.worker, []).append(said)
         if answer.worker not in self._answering:  # otherwise the next message to that worker includes it
@@ -60,7 +63,7 @@ class WorkerCommands:
         try:
             while said := self._answers.pop(worker, None):
                 if address := self._table.address(worker):
-                    await self._tell(partial(hear_answers, said), [address])
+                    await self._tell(partial(hear_answers, self._topic, said, self._line.address), [address])
         finally:
             self._answering.discard(worker)
 
