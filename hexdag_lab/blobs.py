@@ -90,7 +90,8 @@ class FileBlobs:
         sha256 = hashlib.sha256(data).hexdigest()
         path = self._path(sha256)
         with suppress(Exception):  # it does not exist, or cannot be read: then write it
-            if self._local and self._read(path) == data and self.renew(sha256):  # a remote one is not downloaded
+            is_there = self._local and os.access(path, os.F_OK)  # a remote one is not downloaded
+            if is_there and self._read(path) == data and self.renew(sha256):
                 return sha256
         fix = "free some space, or make it writable" if self._local else "check its name and your access, then retry"
         with self._failing(f"cannot write {len(data):,} bytes", fix, "to"):
@@ -270,8 +271,9 @@ class FileBlobs:
         if self._local:
             # Create the folder only once. When a lab in memory is closed, its folder is deleted and must stay so, even
             # if a write is still in progress.
-            Path(self._root).mkdir(parents=not self._made, exist_ok=True)
-            self._made = True
+            if not self._made:
+                Path(self._root).mkdir(parents=True, exist_ok=True)
+                self._made = True
             _write_durably(Path(path), data)
         else:
             if self.url.rpartition("::")[2].partition("://")[0] not in _BUCKETS:
@@ -286,7 +288,9 @@ def _write_durably(path: Path, data: bytes) -> None:
     """Write to a temporary file, sync, rename, sync the directory: a crash or power cut leaves no partial file."""
     folder = path.parent
     new_folder = not folder.is_dir()
-    folder.mkdir(exist_ok=True)
+    if new_folder:
+        folder.parent.mkdir(exist_ok=True)
+        folder.mkdir(exist_ok=True)
     temporary = folder / f".{secrets.token_hex(8)}.part"
     try:
         with temporary.open("xb") as file:
@@ -295,8 +299,9 @@ def _write_durably(path: Path, data: bytes) -> None:
             os.fsync(file.fileno())
         with _locked(folder):
             temporary.replace(path)
-    finally:
+    except BaseException:
         temporary.unlink(missing_ok=True)
+        raise
     _sync_folder(folder)
     if new_folder:
         _sync_folder(folder.parent)

@@ -40,6 +40,7 @@ from ..core.runs.model_calls import (
 )
 from ..core.runs.steps import NO_STEPS, StepPlace
 from ..core.runs.value import Kept
+from .exchange import waking_together
 from .receipts import intent_for, name_for_journal, receipt_for
 from .recorder import CallEnd, MadeResponse, RetriesStopped, detached, done_future
 from .request import ModelRequest, schema_order
@@ -166,7 +167,7 @@ class AttemptTicket(Ticket):
     def end(self, end: CallEnd | None) -> Future[None]:
         if self.decision.done() and (self.decision.exception() or self.decision.result()):  # a replay or a refusal
             return done_future(None)
-        if end is None and self.decision.is_delayed.done():  # its caller goes on without an answer
+        if end is None and self.decision.is_delayed:  # its caller goes on without an answer
             self.scope.refusal = self.scope.refusal or ABANDONED
         if self.shown_at:
             self.scope.attempt.show(self, "")
@@ -294,7 +295,8 @@ class AttemptCalls:
     def _keep_reporting(self) -> None:
         while (news := self._take_news()) is not None:
             try:
-                self._report(news)
+                with waking_together():
+                    self._report(news)
             except Exception as error:
                 _log.debug("calls of a model could not be reported", exc_info=True)
                 self._give_up(news, error)
@@ -309,8 +311,8 @@ class AttemptCalls:
         is_urgent = bool(self._waiting) or (self._has_steps and self.waits.is_urgent)
         with suppress(Empty):
             news.append(self._news.get(timeout=POLL_INTERVAL if is_urgent else IDLE_SECONDS))
-            while True:
-                news.append(self._news.get_nowait())
+            while not self._news.empty():
+                news.append(self._news.get())
         news[:0], self._waiting = self._waiting, []
         with self._lock:
             self._is_reporting = bool(news or self.waits.parked) or is_urgent or not self._news.empty()
@@ -454,8 +456,8 @@ class AttemptCalls:
         self._news.put(_Replayed(ticket, receipt, response))
 
     def _receipts_for(self, ended: list[_Ended]) -> list[CallReceipt]:
-        receipts = list[CallReceipt]()
-        texts = list[CallTexts]()
+        receipts: list[tuple[CallReceipt, bool]] = []
+        texts: list[CallTexts] = []
         for ticket, end, seconds, _ in ended:
             receipt = (
                 None if end is None else receipt_for(ticket.id, ticket.request, end, self.settings.models, seconds)
@@ -471,11 +473,14 @@ class AttemptCalls:
                 receipt = replace(receipt, tools=tuple(names))
             texts.append(CallTexts.of(ticket.request, end.response))
             is_whole = end.response is not None and texts[-1].response.encode() == end.response.content
-            receipts.append(replace(receipt, is_replayable=is_whole and not receipt.error, is_private=self.is_private))
+            receipts.append((receipt, is_whole and not receipt.error))
         batch = self._store(texts)
         if batch is None:
-            return [replace(receipt, is_replayable=False) for receipt in receipts]
-        return [replace(receipt, text=CallText(batch, position)) for position, receipt in enumerate(receipts)]
+            return [replace(receipt, is_private=self.is_private) for receipt, _ in receipts]
+        return [
+            replace(receipt, text=CallText(batch, position), is_replayable=is_replayable, is_private=self.is_private)
+            for position, (receipt, is_replayable) in enumerate(receipts)
+        ]
 
     def _note_price(self, scope: CallScope, receipt: CallReceipt) -> None:
         """Only an answer tells whether the name of a deployment has a price."""

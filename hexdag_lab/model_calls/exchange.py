@@ -6,10 +6,12 @@ Whatever goes wrong in here, the user's call goes on. It raises only what it wou
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
-from concurrent import futures
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from functools import partial
+from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, TypeVar
 
 from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, done_future
@@ -149,12 +151,18 @@ def _first_argument(error: object) -> object:
 
 
 def wait(future: Future[T]) -> T:
-    is_delayed = future.is_delayed if isinstance(future, Decision) else future
-    either: set[Future[Any]] = {future, is_delayed}
-    while not (future.done() or is_delayed.done()):
-        futures.wait(either, POLL_INTERVAL, futures.FIRST_COMPLETED)
-    if isinstance(future, Decision) and is_delayed.done():
-        future.wait_in_place(future)
+    decision = future if isinstance(future, Decision) else None
+    woken = SimpleQueue[object]()
+    future.add_done_callback(lambda _: woken.put(None))
+    if decision is not None:
+        decision.on_delay = partial(woken.put, None)
+    while not (decision is not None and decision.is_delayed):
+        with suppress(Empty):
+            woken.get(timeout=POLL_INTERVAL)
+        if future.done():
+            break
+    if decision is not None and decision.is_delayed:
+        decision.wait_in_place(decision)
     return future.result()
 
 
@@ -223,8 +231,48 @@ async def wait_async(future: Future[T]) -> T:
         loop = asyncio.get_running_loop()
     except RuntimeError:  # trio
         return wait(future)
-    # Shielded, so that a cancelled caller does not cancel the recorder's own future.
-    return await asyncio.shield(asyncio.wrap_future(future, loop=loop))
+    woken = loop.create_future()  # its own, so that a cancelled caller does not cancel the recorder's future
+    future.add_done_callback(lambda _: _wake_soon(woken))
+    await woken
+    return future.result()
+
+
+class _Wakeups(threading.local):
+    """The tasks that this thread has yet to wake, by their loops; None outside of `waking_together`."""
+
+    by_loop: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] | None = None
+
+
+_wakeups = _Wakeups()
+
+
+@contextmanager
+def waking_together() -> Iterator[None]:
+    """Wake each loop once, at the end of this block. At each wake, this thread would lose Python's lock to it."""
+    _wakeups.by_loop = {}
+    try:
+        yield
+    finally:
+        by_loop, _wakeups.by_loop = _wakeups.by_loop, None
+        for waiting in by_loop.values():
+            _wake_all(waiting)
+
+
+def _wake_soon(woken: asyncio.Future[None]) -> None:
+    if _wakeups.by_loop is None:
+        _wake_all([woken])
+    else:
+        _wakeups.by_loop.setdefault(woken.get_loop(), []).append(woken)
+
+
+def _wake_all(waiting: list[asyncio.Future[None]]) -> None:
+    def wake() -> None:
+        for woken in waiting:
+            if not woken.done():
+                woken.set_result(None)
+
+    with suppress(RuntimeError):  # the loop is closed, so its callers have gone
+        waiting[0].get_loop().call_soon_threadsafe(wake)
 
 
 async def exchange_async(call: TappedCall, send: Callable[[bytes | None], Awaitable[AsyncResponse]]) -> AsyncResponse:

@@ -96,9 +96,13 @@ def is_sold_by(provider: str, model: str) -> bool:
     return listed is not None and listed[0].id == provider
 
 
-def price_at(rates: tuple[Fraction, Fraction], usage: TokenUsage) -> Fraction:
+def price_at(rates: tuple[Fraction | Decimal, Fraction | Decimal], usage: TokenUsage) -> Fraction:
     """Return what some tokens cost at these rates for a million, in and out."""
-    return (usage.input_tokens * rates[0] + usage.output_tokens * rates[1]) / MILLION
+    # In whole numbers, because each operation on fractions reduces its result.
+    dollars_in, parts_in = rates[0].as_integer_ratio()
+    dollars_out, parts_out = rates[1].as_integer_ratio()
+    total = usage.input_tokens * dollars_in * parts_out + usage.output_tokens * dollars_out * parts_in
+    return Fraction(total, parts_in * parts_out * MILLION)
 
 
 @lru_cache(maxsize=256)
@@ -123,8 +127,6 @@ def _find_public(address: str, model: str) -> tuple[Provider, ModelInfo] | None:
 
 
 def _public_price(provider: Provider, model: ModelInfo, usage: TokenUsage, tier: Mapping[str, str]) -> Fraction | None:
-    from genai_prices import Usage
-
     if usage.cache_read_tokens + usage.cache_write_tokens > usage.input_tokens:  # the server counts in another way
         usage = TokenUsage(usage.input_tokens, usage.output_tokens)
     has_variant = bool(tier and model.price_variants)
@@ -134,6 +136,8 @@ def _public_price(provider: Provider, model: ModelInfo, usage: TokenUsage, tier:
         and (rates := _flat_rates(model))
     ):
         return price_at(rates, usage)
+    from genai_prices import Usage
+
     counts = {name: count for name, count in usage._asdict().items() if count}
     try:
         return Fraction(model.calc_price(Usage(**counts), provider, price_context=dict(tier)).total_price)
@@ -141,13 +145,13 @@ def _public_price(provider: Provider, model: ModelInfo, usage: TokenUsage, tier:
         return None
 
 
-def _flat_rates(model: ModelInfo) -> tuple[Fraction, Fraction] | None:
+def _flat_rates(model: ModelInfo) -> tuple[Decimal, Decimal] | None:
     """Return a model's rates, unless it has tiers or a fee for each request. `calc_price` takes a millisecond."""
     listed = vars(model.get_prices(datetime.now(UTC)))
     rate_in = listed.get("input_mtok")
     rate_out = listed.get("output_mtok")
     if isinstance(rate_in, Decimal) and isinstance(rate_out, Decimal) and not listed.get("requests_kcount"):
-        return Fraction(rate_in), Fraction(rate_out)
+        return rate_in, rate_out
     return None
 
 

@@ -8,7 +8,7 @@ import zlib
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from hashlib import sha256
 from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlsplit
 
@@ -24,6 +24,7 @@ MIN_SECRET_LENGTH = 8  #: a shorter key is a stand-in such as "none", and maskin
 #: Gateways and proxies have headers and parameters of their own for keys.
 _NAME_OF_SECRET = re.compile("auth|key|password|secret|sig|token", re.IGNORECASE)
 _WORD = re.compile("[A-Za-z][a-z]{,11}|[A-Z]{,12}|token-abc123")  # the last is from vLLM's manual
+_SORTED_JSON = json.JSONEncoder(sort_keys=True, check_circular=False)
 _GZIP = b"\x1f\x8b"
 MAX_UNPACKED_BYTES = 100_000_000  #: of a compressed request; no provider takes more
 ATTACHMENT_TOKENS = 5000  #: reserved for an image or a file
@@ -83,7 +84,7 @@ class ModelRequest:
         """With the port, and without a login."""
         return self._parts.netloc.rpartition("@")[2]
 
-    @property
+    @cached_property
     def address(self) -> str:
         """The URL without login and query."""
         return f"{self._parts.scheme}://{self.host}{self.path}"
@@ -101,7 +102,7 @@ class ModelRequest:
         """Those of the query, without a key."""
         return [(name, value) for name, value in self._query if name not in KEY_PARAMETERS]
 
-    @property
+    @cached_property
     def option_headers(self) -> dict[str, str]:
         return {name: value for name, value in self.headers.items() if name.startswith(OPTION_HEADERS)}
 
@@ -119,7 +120,7 @@ class ModelRequest:
     @cached_property
     def secrets_in_errors(self) -> list[str]:
         """Also what looks like a stand-in. It may be a weak key, and a mask does no harm to an error."""
-        values = [value for name, value in (*self.headers.items(), *self._query) if _NAME_OF_SECRET.search(name)]
+        values = [value for name, value in (*self.headers.items(), *self._query) if _is_name_of_secret(name)]
         secrets = [value.strip().rpartition(" ")[2] for value in values]  # without a scheme, such as "Bearer"
         secrets.append(unquote(self._parts.password or ""))
         return [form for secret in secrets if len(secret) >= MIN_SECRET_LENGTH for form in _spellings_of(secret)]
@@ -141,13 +142,22 @@ class ModelRequest:
     def unordered_digest(self) -> str:
         """Return a digest that is the same for any order of the keys."""
         parts = [self.address, self.parameters, self.option_headers, self.body]
-        return sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
+        return sha256(_SORTED_JSON.encode(parts).encode()).hexdigest()
 
     def most_usage(self) -> TokenUsage:
         """Return the tokens to reserve. A token has at least one byte."""
+        return self._most_usage
+
+    @cached_property
+    def _most_usage(self) -> TokenUsage:
         without_attachments, attachments = _ATTACHMENT.subn(b"", self.content)
         input_tokens = len(without_attachments) + attachments * ATTACHMENT_TOKENS
         return TokenUsage(input_tokens, self.format.token_limit(self.body))
+
+
+@lru_cache(maxsize=256)
+def _is_name_of_secret(name: str) -> bool:
+    return bool(_NAME_OF_SECRET.search(name))
 
 
 def is_stand_in(key: str) -> bool:

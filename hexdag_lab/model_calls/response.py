@@ -77,8 +77,9 @@ class ResponseReader:
         if not self.is_stream and not self._read_whole(self.content):
             for line in self.content.split(b"\n"):  # a stream under another content type
                 self._read_line(line)
-        self._read_whole(b"".join(self._stray_lines))
-        self._stray_lines.clear()
+        if self._stray_lines:
+            self._read_whole(b"".join(self._stray_lines))
+            self._stray_lines.clear()
         if not self._hides_usage or not is_shown:
             return b""
         self._passed.append(rest)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import secrets
+import os
+import random
 import threading
 import time
 from collections import defaultdict
@@ -17,23 +18,35 @@ T = TypeVar("T")
 
 WaitReason = Literal["", "people", "money"]
 
+# Each call of `os.urandom` would let another thread take Python's lock, and users seed the global generator.
+_ids = random.Random()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_ids.seed)
+
+
+def new_id(size: int) -> str:
+    """Return some random bytes in hexadecimal. They are unique, but no secret."""
+    return _ids.randbytes(size).hex()
+
 
 class Decision(Future[T]):
     """What the lab says to a step. That takes milliseconds, or days.
 
     Attributes:
-        is_delayed: Done once it is clear that the caller has to wait long.
+        is_delayed: Whether the caller has to wait long. `on_delay` is called when that becomes clear.
         wait_in_place: Blocks for such a wait, and lets other work go on meanwhile.
     """
 
     def __init__(self, wait_in_place: Callable[[Future[Any]], None]) -> None:
         super().__init__()
-        self.is_delayed = Future[None]()
+        self.is_delayed = False
+        self.on_delay: Callable[[], None] = lambda: None
         self.wait_in_place = wait_in_place
 
     def delay(self) -> None:
-        if not self.is_delayed.done():
-            self.is_delayed.set_result(None)
+        if not self.is_delayed:
+            self.is_delayed = True
+            self.on_delay()
 
 
 class WaitListener(Protocol):
@@ -66,6 +79,7 @@ class Activity:
         self.why_ended = self._refusal = ""
         self.saved_keys = frozenset[str]()  #: those before the checkpoint from which it continues
         self._counts = defaultdict[str, set[int]](set)
+        self._with_gaps = set[str]()  # the digests of which a count was freed
         self._lock = threading.Lock()
         self._clock: tuple[float, float | None] = 0.0, None  # seconds of waits that are over, and the start of one
 
@@ -82,7 +96,8 @@ class Activity:
         """Return which one among equal steps this is. Each has its own result, or repeats would be copies."""
         with self._lock:
             taken = self._counts[digest]
-            free = (number for number in count() if number not in taken)
+            start = 0 if digest in self._with_gaps else len(taken)
+            free = (number for number in count(start) if number not in taken)
             while True:
                 taken.add(number := next(free))
                 if not self.saved_keys or key_of(number) not in self.saved_keys:
@@ -92,6 +107,7 @@ class Activity:
         """A step has come to nothing, and the next equal one takes its place."""
         with self._lock:
             self._counts[digest].discard(number)
+            self._with_gaps.add(digest)
 
     def wait_kind(self) -> WaitReason:
         """Return what all its steps wait for; empty if one does not wait."""
@@ -121,7 +137,7 @@ class Ticket:
 
     def __init__(self, activity: Activity, id_: str = "") -> None:
         self.activity = activity
-        self.id = id_ or secrets.token_hex(8)
+        self.id = id_ or new_id(8)
         self.waits_for: WaitReason = ""
         self.inside: Activity | None = None
         activity.tickets.add(self)

@@ -30,7 +30,13 @@ class FrozenDict(dict[str, V]):
 
     def without(self, keys: Collection[str]) -> FrozenDict[V]:
         """The same without some keys, which it need not have."""
-        return FrozenDict({key: value for key, value in self.items() if key not in keys}) if self else self
+        if not self:
+            return self
+        new: FrozenDict[V] = FrozenDict()
+        dict.update(new, self)
+        for key in keys if len(keys) < len(self) else [key for key in self if key in keys]:
+            dict.pop(new, key, None)
+        return new
 
     def __hash__(self) -> int:  # type: ignore[override]  # a dict has no hash
         return hash(hash_of(self))

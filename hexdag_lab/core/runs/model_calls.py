@@ -357,9 +357,10 @@ class CallTotals(NamedTuple):
 
     def plus(self, receipt: CallReceipt, times: int = 1) -> CallTotals:
         """Return the sums with a call. With `times=-1` it is taken out."""
+        cost = receipt.cost or FREE
         return CallTotals(
             self.calls + times,
-            self.cost + times * (receipt.cost or 0),
+            self.cost + (cost if times == 1 else times * cost),
             self.unpriced + times * (receipt.cost is None),
             self.estimated + times * (receipt.is_estimate and not receipt.replayed),
             self.replayed + times * receipt.replayed,

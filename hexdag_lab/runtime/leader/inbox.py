@@ -55,6 +55,9 @@ class Inbox:
     def wake(self) -> None:
         """Let `take` return, though there may be nothing; from any thread."""
         self._woken = True
+        if asyncio._get_running_loop() is self._loop:
+            self._there.set()
+            return
         with suppress(RuntimeError):  # the loop is closed, so nobody takes messages any more
             self._loop.call_soon_threadsafe(self._there.set)
 

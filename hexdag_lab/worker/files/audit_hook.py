@@ -36,8 +36,9 @@ _LOADERS = (
     "linecache", "pkgutil", "pkg_resources",
 )  # fmt: skip
 _WORKERS = ("hexdag_lab", "distributed")  #: packages whose background threads read nothing for a node
+_REPORTER = "hexdag-calls"
 #: an attempt may start them, but they work for others, or for the lab
-_SHARED_THREADS = ("hexdag-node", "hexdag-loop", "hexdag-calls")
+_SHARED_THREADS = ("hexdag-node", "hexdag-loop", _REPORTER)
 LARGEST = 2**20  #: bytes; a larger pickle holds data, and reading it would slow the node down
 
 
@@ -200,8 +201,13 @@ def _install() -> None:
 
 
 def _hook(event: str, arguments: tuple[Any, ...]) -> None:
-    if event in _HANDLERS and _active:
+    if event in _HANDLERS and _active and not _is_reporter():
         _observe(_HANDLERS[event], arguments)
+
+
+def _is_reporter() -> bool:
+    """Whether this thread stores the texts of calls. Those are no files of the node."""
+    return _current.get() is None and threading.current_thread().name == _REPORTER
 
 
 def _wrap(cls: type, name: str, handler: Callable[..., None]) -> None:

@@ -41,6 +41,7 @@ MAX_STEP = 1.0 - POLL_INTERVAL  #: seconds after which a step blocks the loop; `
 MAX_SAMPLE = 0.25  #: seconds that one look can count; after a longer gap, the whole process has stood still
 MAX_WAIT = 10.0  #: seconds of one step, after which new attempts no longer wait for the loop
 MAX_STEPS = 16  #: in one handover
+MAX_UNPOLLED = 0.002  #: seconds for which a call's steps may follow each other before the loop looks at its sockets
 OVERTAKE_AFTER = 1.5  #: seconds of blocking; SQLite waits five for a lock
 OVERTAKE_NEXT_AFTER = 0.25  #: the same, while an overtaken step is still blocked
 _LOOP_HAS_CURRENT_TASK = sys.version_info < (3, 14)  #: since then, each thread has its own
@@ -98,6 +99,7 @@ class _Handover(NamedTuple):
 
 class _Loop(asyncio.SelectorEventLoop):
     _ready: deque[asyncio.Handle]
+    _scheduled: list[asyncio.TimerHandle]
 
     def __init__(self) -> None:
         self.overtaken: dict[int | None, _Carrier] = {}  #: by the id of their thread
@@ -136,7 +138,7 @@ class _Loop(asyncio.SelectorEventLoop):
 
     def __hash__(self) -> int:
         self.wait_for_turn()  # asyncio looks up the current task by its loop, also at the end of each step
-        return id(self)
+        return object.__hash__(self)  # `id` would call the hook that watches files
 
     def get_debug(self) -> bool:
         self.wait_for_turn()  # each new future, task and callback asks this
@@ -184,6 +186,20 @@ class _Loop(asyncio.SelectorEventLoop):
         steps = deque[TaskStep]([step])
         self._last = _Handover(call, steps, super().call_soon(self._hand_over, call, steps))
         return self._last.handle
+
+    def take_next_turn(self, call: LoopCall, steps: deque[TaskStep], end: float) -> bool:
+        """Add to a running handover the steps of the next one, if nothing else is due. Return whether it has.
+
+        HTTP clients yield a dozen times in a request, and each turn of the loop would change threads twice."""
+        last = self._last
+        if last is None or last.call is not call or not last.steps or len(self._ready) != 1:
+            return False
+        now = self.time()
+        if now >= end or (self._scheduled and self._scheduled[0].when() <= now):
+            return False
+        steps.extend(last.steps)
+        last.steps.clear()
+        return True
 
     def _hand_over(self, call: LoopCall, steps: deque[TaskStep]) -> None:
         if self._last is not None and self._last.steps is steps:
@@ -249,7 +265,7 @@ class LoopCall:
         self._returned = SimpleQueue[None]()  # to the loop's thread: it may go on
         self._postponed: list[deque[TaskStep]] = []
         self._first_step = threading.Lock()  # taken by the thread that decides whether the call begins
-        self._has_begun = self._is_over = False
+        self._has_begun = self._is_over = self._has_left_a_step = False
         self._overtaking = threading.RLock()  # held while the loop decides that
         self._seeds = caller.seeds()
         self._random_states: list[Callable[[], object]] = []  # see `set_aside_states`
@@ -338,13 +354,20 @@ class LoopCall:
             self._run_steps(steps)
 
     def _run_steps(self, steps: deque[TaskStep]) -> None:
+        end = self._loop.time() + MAX_UNPOLLED
         self._run_in_order(steps)
+        while self._may_go_on() and self._loop.take_next_turn(self, steps, end):
+            self._run_in_order(steps)
         if self._main is not None and self._main.done():
             self._is_over = True
             self._loop.calls.discard(self)
             for carrier in self.carriers.values():
                 carrier.steps.put(None)
         self._returned.put(None)
+
+    def _may_go_on(self) -> bool:
+        """Whether this thread has all steps of the call, which is so until the loop leaves one in its middle."""
+        return not self._has_left_a_step and self._main is not None and not self._main.done()
 
     def _run_in_order(self, steps: deque[TaskStep]) -> None:
         """Run the steps of one handover. If the loop leaves one of them, it takes the rest."""
@@ -407,6 +430,7 @@ class LoopCall:
             self._take_generators()
 
     def _leave(self, carrier: _Carrier, *, pauses_tasks: bool) -> None:
+        self._has_left_a_step = True
         self._away.add(carrier)
         if pauses_tasks:
             self._pausing.add(carrier)

@@ -5,7 +5,9 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Mapping
 from functools import partial
+from types import CodeType, FunctionType
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 from ...core.base.errors import SchemaError
 from .arguments import Undescribable, describe, digest_of, is_injected
@@ -70,6 +72,19 @@ def owner_of(function: Callable[..., Any]) -> Any:
     return None if inspect.ismodule(owner) else owner
 
 
+_signatures = WeakKeyDictionary[FunctionType, tuple[CodeType, inspect.Signature]]()
+
+
+def _signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """That of a plain function is read once, and again if a reload has replaced its code."""
+    if not isinstance(function, FunctionType):
+        return inspect.signature(function)
+    known = _signatures.get(function)
+    if known is None or known[0] is not function.__code__:
+        known = _signatures[function] = function.__code__, inspect.signature(function)
+    return known[1]
+
+
 class BoundCall:
     """Raises the `TypeError` of a call with wrong arguments."""
 
@@ -88,7 +103,7 @@ class BoundCall:
             args, kwargs = (*function.args, *args), {**function.keywords, **kwargs}
             function = function.func
         self.function = function
-        signature = inspect.signature(function)
+        signature = _signature_of(function)
         try:
             bound = signature.bind(*args, **kwargs)
         except TypeError as error:

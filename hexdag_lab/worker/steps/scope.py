@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import secrets
 import threading
 import time
 from collections import Counter
@@ -21,7 +20,7 @@ from ...core.runs.steps import EarlierSteps, StepGrant, StepIntent, StepOutcome
 from ...model_calls.attempt_calls import ABANDONED, AttemptCalls, CallScope
 from ...model_calls.exchange import wait
 from ...model_calls.recorder import Recorder, current_steps, in_scope
-from ...model_calls.tickets import Decision, StepTicket
+from ...model_calls.tickets import Decision, StepTicket, new_id
 from ...model_calls.waits import Abandoned
 from ...pickling.pickler import Classes
 from ..process.withdrawal import Withdrawal
@@ -254,7 +253,7 @@ class StepScope:
         calls = self.calls
         assert calls is not None
         assert calls.place is not None
-        intent = StepIntent(secrets.token_hex(16), calls.place, is_private=self.attempt.is_private, **fields)
+        intent = StepIntent(new_id(16), calls.place, is_private=self.attempt.is_private, **fields)
         ticket = StepTicket(calls, intent, Decision(calls.attempt.link.wait_in_place), withheld or intent.arguments)
         calls.attempt.put(ticket)
         return ticket

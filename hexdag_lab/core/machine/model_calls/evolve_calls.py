@@ -32,8 +32,16 @@ def _with_account(state: RunState, name: str, new: CallAccount) -> RunState:
     """Replace an account, and let the run's sums follow."""
     ledger = state.ledger
     old = ledger.account(name)
-    ledger = ledger._replace(accounts=ledger.accounts.set(name, new), held=ledger.held + new.held - old.held)
-    return state._replace(ledger=ledger, paid=state.paid + new.charged - old.charged)
+    held = _follow(ledger.held, old.held, new.held)
+    ledger = ledger._replace(accounts=ledger.accounts.set(name, new), held=held)
+    return state._replace(ledger=ledger, paid=_follow(state.paid, old.charged, new.charged))
+
+
+def _follow(total: Fraction, old: Fraction, new: Fraction) -> Fraction:
+    """Return a sum after one of its parts has changed. Fractions are slow, and often the part is the whole."""
+    if new is old:
+        return total
+    return new if total is old else total + new - old
 
 
 def _add_reserved(state: RunState, source: CallSource, amount: Fraction) -> RunState:
@@ -43,11 +51,17 @@ def _add_reserved(state: RunState, source: CallSource, amount: Fraction) -> RunS
     return _with_account(state, source.account, account._replace(reserved=account.reserved + amount))
 
 
-def reserve(state: RunState, reservation: CallReservation) -> RunState:
-    """Return the state with a reservation, in place of an earlier one of the same call."""
-    state = _release(state, reservation.id)
-    state = _add_reserved(state, reservation.source, reservation.amount or FREE)
-    return state._replace(ledger=state.ledger._replace(open=state.ledger.open.updated({reservation.id: reservation})))
+def reserve(state: RunState, *reservations: CallReservation) -> RunState:
+    """Return the state with some reservations, each in place of an earlier one of the same call."""
+    by_id = {reservation.id: reservation for reservation in reservations}
+    for id_, reservation in by_id.items():
+        state = _add_reserved(_release(state, id_), reservation.source, reservation.amount or FREE)
+    return state._replace(ledger=state.ledger._replace(open=state.ledger.open.updated(by_id)))
+
+
+def held_with(state: RunState, reservation: CallReservation) -> Fraction:
+    """Return all money that would be set aside after `reserve`."""
+    return _add_reserved(_release(state, reservation.id), reservation.source, reservation.amount or FREE).ledger.held
 
 
 def _release(state: RunState, id_: str) -> RunState:
@@ -91,8 +105,7 @@ def reservation_of(state: RunState, id_: str) -> CallReservation | None:
 def _calls_reserved(state: RunState, e: ev.CallsReserved) -> RunState:
     for id_ in e.released:
         state = _forget(state, id_)
-    for reservation in e.reservations:
-        state = reserve(state, reservation)
+    state = reserve(state, *e.reservations)
     if not e.routes:
         return state
     routes = state.ledger.routes.updated({route.name: route for route in e.routes})
@@ -149,7 +162,7 @@ def _add_to_pass(state: RunState, source: CallSource, receipt: CallReceipt) -> R
     rec = state.nodes.get(source.node)
     if rec is None or rec.fence != source.fence or receipt.error:
         return state
-    as_sent = CallReceipt(receipt.id, receipt.model, price=receipt.price, is_estimate=receipt.is_estimate)
+    as_sent = replace(receipt, replayed=False) if receipt.replayed else receipt
     return state._replace(nodes=state.nodes.set(source.node, rec._replace(calls=rec.calls.plus(as_sent))))
 
 

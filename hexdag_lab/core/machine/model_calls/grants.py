@@ -40,7 +40,7 @@ from ..steps.replay_rules import RULES, RestartCounts, restart_between
 from ..trials.rewind import RewoundPass
 from .amounts import amount_of, rest_for, unreserved_beside
 from .cost_guard import question_for, why_held
-from .evolve_calls import reservation_of, reserve
+from .evolve_calls import held_with, reservation_of, reserve
 from .ledger import RecordedAnswer
 
 MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
@@ -77,10 +77,12 @@ def limit_of(state: RunState, node: str = "") -> CallLimit | None:
 
 def decide_report(step: Step, m: ms.CallsReported) -> list[CallGrant]:
     """Decide the report of an attempt in a run. Calls of one that no longer counts are still billed, so they count."""
+    record_ends(step, m.report)
+    if not (m.report.intents or m.report.routes):
+        return []
     rec = step.record(m.node)
     source = CallSource(m.node, m.fence, 0 if rec is None else rec.started, m.worker)
-    record_ends(step, m.report)
-    limit = limit_of(step.state, m.node) if m.report.intents else None
+    limit = limit_of(step.state, m.node)
     held = _held_back(step, m, source)
     free = replace(m.report, intents=tuple(intent for intent in m.report.intents if intent.id not in held))
     grants = grant_all(step, free, source, limit)
@@ -179,7 +181,8 @@ def grant_all(step: Step, report: CallReport, source: CallSource, limit: CallLim
         if isinstance(fitted, CallGrant):
             grants.append(fitted)
             continue
-        state = reserve(state, fitted)
+        if limit is not None or intent.agent or source.fence < 0:  # else no later intent depends on it
+            state = reserve(state, fitted)
         reservations.append(fitted)
         grants.append(_grant_for(state, fitted))
     routes = _new_routes(state, report.routes)
@@ -222,7 +225,7 @@ def _fit(
     state: RunState, intent: CallIntent, wanted: CallReservation, limit: CallLimit, now: float
 ) -> CallReservation | CallGrant:
     """Return what a call reserves within a limit, or else the grant that holds it back."""
-    held = reserve(state, wanted).ledger.held
+    held = held_with(state, wanted)
     unreserved = unreserved_beside(state.ledger, wanted, now)
     needs_nothing = held <= state.ledger.held  # a replay, a free model, or paid by the node's `cost=`
     if needs_nothing or state.paid + held + unreserved <= limit.amount:

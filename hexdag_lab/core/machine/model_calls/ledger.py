@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
+from ...base.speedups import wide
 from ...runs.model_calls import (
     DEFAULT_MODELS,
     FREE,
@@ -52,6 +53,7 @@ class RecordedAnswer(NamedTuple):
     origin: str
 
 
+@wide
 class CallAccount(NamedTuple):
     """The calls of one node, or of one run of an experiment.
 
@@ -71,11 +73,13 @@ class CallAccount(NamedTuple):
     @property
     def charged(self) -> Fraction:
         """A node is charged its calls, or its `cost=` if that is more."""
-        return max(self.totals.cost, self.declared)
+        return max(self.totals.cost, self.declared) if self.declared else self.totals.cost
 
     @property
     def held(self) -> Fraction:
         """The part of its reservations that its `cost=` has not paid for."""
+        if not self.declared:
+            return self.reserved
         return max(self.totals.cost + self.reserved, self.declared) - self.charged
 
 
@@ -90,6 +94,7 @@ class SpendingHold(NamedTuple):
     stopped_by: str = ""
 
 
+@wide
 class CallLedger(NamedTuple):
     """All calls of a run.
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import lru_cache
 from hashlib import sha256
 from typing import NamedTuple
 
@@ -19,7 +20,18 @@ def short_digest(*parts: str | int) -> str:
 
 def code_of(state: RunState, node: str) -> str:
     """Identify the code and the parameters of a node's latest attempt."""
-    return short_digest(state.nodes[node].code, state.dag.nodes[node].digest.hex())
+    return _code_digest(state.nodes[node].code, state.dag.nodes[node].digest)
+
+
+@lru_cache(maxsize=256)
+def _code_digest(code: str, spec: bytes) -> str:
+    return short_digest(code, spec.hex())
+
+
+@lru_cache(maxsize=256)
+def _shared_stamp(of_node: RestartCounts, code: str, item_failures: int) -> RestartCounts:
+    """All items of a map have the same object."""
+    return replace(of_node, code=code, failures=(of_node.failures[0], item_failures))
 
 
 def pass_id_of(state: RunState, node: str, place: StepPlace) -> PassId:
@@ -29,7 +41,7 @@ def pass_id_of(state: RunState, node: str, place: StepPlace) -> PassId:
 
 def stamp_of(state: RunState, node: str, place: StepPlace) -> RestartCounts:
     steps = state.steps.of_node(node)
-    stamp = replace(steps.stamp, code=code_of(state, node), failures=(steps.stamp.failures[0], place.failures))
+    stamp = _shared_stamp(steps.stamp, code_of(state, node), place.failures)
     if not steps.item_reruns or (own := steps.item_reruns.get(place.root)) is None:
         return stamp
     return replace(stamp, reruns=stamp.reruns + own.reruns, action_reruns=stamp.action_reruns + own.action_reruns)

@@ -7,6 +7,7 @@ from typing import Any, Literal, NamedTuple
 from ...base.codec import record
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
+from ...base.speedups import wide
 from ...runs.steps import StepIntent, StepOutcome
 from .replay_rules import RestartCounts
 
@@ -70,6 +71,7 @@ class StepEntry:
         return self.intent.kind == "action" and self.state in MAY_HAVE_ACTED
 
 
+@wide
 class PassProgress(NamedTuple):
     """How far a pass has come.
 
@@ -91,6 +93,7 @@ class PassProgress(NamedTuple):
     asked_tools: tuple[str, ...] = ()
 
 
+@wide
 class ScopeRecord(NamedTuple):
     """One scope, and its latest pass.
 
@@ -120,6 +123,7 @@ class ScopeRecord(NamedTuple):
     expected_calls: tuple[str, ...] = ()
 
 
+@wide
 class NodeSteps(NamedTuple):
     """The steps of one node.
 
@@ -146,6 +150,7 @@ NEW_NODE = NodeSteps()
 NEW_SCOPE = ScopeRecord()
 
 
+@wide
 class StepRecord(NamedTuple):
     """All steps of a run.
 
