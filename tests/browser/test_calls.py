@@ -44,7 +44,7 @@ def test_a_failed_item_shows_what_it_asked_and_what_came_back(pages: Pages) -> N
         page.get_by_role("table", name="Items of read").locator("tbody tr").first.click()
         conversation = page.get_by_role("region", name="Conversation")
         expect(conversation).to_contain_text("Rate <b>paper 1</b>")
-        expect(conversation.get_by_text(MARKUP)).to_be_in_viewport()
+        expect(conversation.get_by_text(MARKUP, exact=True)).to_be_in_viewport()
 
         page.get_by_role("tab", name="All calls").click()
         calls = page.get_by_role("list", name="Calls of the run")

@@ -4,6 +4,7 @@ import csv
 import io
 import json
 from dataclasses import dataclass
+from random import Random
 
 import numpy as np
 import pytest
@@ -174,7 +175,7 @@ def test_what_has_no_preview_is_not_shown_found_or_exported_also_after_a_restart
 
 def test_values_that_cannot_be_loaded_give_way_to_previews_and_a_file_says_so(lab, monkeypatch):
     monkeypatch.setattr(shown_items, "MAX_BYTES", 5000)
-    parts = screen_of(lab, cases=["word " * 2000]).parts(csv=1)
+    parts = screen_of(lab, cases=["word word " + Random(0).randbytes(10_000).hex()]).parts(csv=1)
     assert parts["item_table"]["rows"][0]["cells"]["result"].startswith("word word")
     assert len(parts["item_table"]["notes"]) == 2
     assert "Only the beginnings of the results" in parts["items_csv"]["remark"]

@@ -108,6 +108,21 @@ def test_a_selection_reaches_python_other_pages_and_references(widgets: Any, run
     until(lambda: "has no node 'fti'. It has fit, load, score." in result.parts["notice"])
 
 
+def test_items_shows_the_first_map_and_says_why_another_node_has_none(widgets: Any, run: hx.Run, show: Any) -> None:
+    @hx.node(each="words")
+    def shout(word: str) -> str:
+        return word.upper()
+
+    page = show(widgets.Items(run))
+    until(lambda: "This run has no items" in page.parts.get("notice", ""))
+    run.propose(hx.Changeset.on(run.dag).add_node(shout.spec.but(params={"words": ["yes", "no"]}))).wait(30)
+    run.wait(30)
+    page.say(t="go", items={"node": "shout", "opened": 1})
+    until(lambda: (page.parts["opened_item"] or {}).get("result") == [{"name": "", "text": "NO", "before": None}])
+    page.widget.node = "fit"
+    until(lambda: "fit has no items" in page.parts["notice"])
+
+
 def test_result_id_changes_with_the_result_of_the_selected_node(widgets: Any, run: hx.Run, show: Any) -> None:
     pages = show(widgets.Waves(run, selected="score")), show(widgets.NodeResult(run, "score"))
     until(lambda: all(page.parts.get("result_id") for page in pages))

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
-from heapq import nsmallest
 from typing import Any, NamedTuple
 
 from ...core.base.errors import HexdagError, NotFinished, StoreUnavailable
@@ -27,7 +26,7 @@ from .run_view import RunView, hides_result, items_in, reader_of, shows_results
 from .step_reader import StepReader
 
 MAX_BYTES = 200_000_000  #: of the items, or of the results, that a screen loads
-SAMPLED_BATCHES = 2  #: of reports, which mostly tell whether values may be shown
+SAMPLED_BATCHES = 3  #: of reports, which mostly tell whether values may be shown
 TOO_LARGE = f"they have over {MAX_BYTES // 10**6} MB"
 _RANKS = {state: rank for rank, state in enumerate(FIRST)}
 
@@ -138,12 +137,16 @@ class ShownItems:
     def _shows_values(self) -> bool:
         """Under a `preview` option, a worker reports no previews. A spec from the journal lacks that option."""
         rec = self._rec
+        if self._view.dag.nodes[self.node].preview not in (None, True):
+            return False
         if rec.items.total is None:
             return not hides_result(self._view, self.node)
-        smallest = tuple(nsmallest(SAMPLED_BATCHES, rec.items.rows, key=lambda batch: batch.size))
-        sample = ItemReader()
-        sample.update(rec._replace(items=rec.items._replace(rows=smallest)), self._read_own)
-        return any(row.item or row.result for row in sample.rows.values()) or any(row.result for row in self._list)
+        for batch in sorted(rec.items.rows, key=lambda batch: batch.size)[:SAMPLED_BATCHES]:
+            sample = ItemReader()
+            sample.update(rec._replace(items=rec.items._replace(rows=(batch,))), self._read_own)
+            if any(row.item or row.result for row in sample.rows.values()):
+                return True
+        return any(row.result for row in self._list)
 
     def _read_results(self) -> None:
         rec = self._rec
@@ -184,7 +187,7 @@ class ShownItems:
             self._note_fault("results", error)
 
     def _result_of(self, row: ItemRow) -> Any:
-        if row.state not in WITH_RESULT:
+        if row.state not in WITH_RESULT or not self._is_public:
             return ABSENT
         ids = self._reader.ids.get(row.position)
         if ids is not None and ids.content in self._outcomes:
