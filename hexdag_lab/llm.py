@@ -14,14 +14,16 @@ import re
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from functools import partial
-from typing import Any, ClassVar, Literal, NamedTuple, get_type_hints
+from typing import Any, ClassVar, Literal, NamedTuple, get_args, get_type_hints
 
 from .agent_tools.model_experimenter import Experiments
 from .agent_tools.outcome import thread_text
 from .agents.agent import Agent
-from .agents.answers import MAX_STEPS, BallotAnswer, change_form, change_of, objections
+from .agents.answers import MAX_STEPS, MAX_STEPS_IN_PLAN, BallotAnswer, WordsAnswer, change_form
+from .agents.change_steps import change_of, in_own_names, new_names, objections
 from .agents.model_config import (
     ANSWER,
     SECONDS,
@@ -35,6 +37,7 @@ from .agents.model_config import (
     check_extra,
 )
 from .agents.prompt_context import (
+    PREVIEW,
     added_operations,
     brief,
     code_of,
@@ -48,18 +51,27 @@ from .agents.prompt_context import (
     proposal_text,
     tool_call_text,
 )
+from .agents.recordings import REVISION, NotRecorded
+from .agents.review_text import messages_text, own_proposal_text, words_of
+from .agents.run_inputs import RunInput, describe_inputs, inputs_text
+from .agents.signatures import operation_text
 from .agents.whole_inputs import WholeInputs
 from .core.base.errors import HexdagError, SchemaError
-from .core.base.wording import and_more, natural
+from .core.base.secrets import masked_text
+from .core.base.wording import and_more, dollars, natural
+from .core.dag.catalog import MAX_SHOWN, Operation, operation_of
 from .core.dag.changeset import Changeset
+from .core.dag.code.secrets import masked
+from .core.dag.code.source.text_nodes import own_params
 from .core.dag.dag import Dag
 from .core.dag.node import Node, NodeSpec
-from .core.machine.events import AnyEvent
+from .core.machine.events import UNHOOKED, AnyEvent, BallotCast, ProposalRejected
 from .core.machine.execution.holds import is_about_nodes
 from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
 from .core.proposals.proposal import Proposal
+from .core.proposals.turn import Turn
 from .core.runs.agent_calls import Call, CallOutcome
 from .core.runs.attempt import Spending
 from .core.runs.run import NodeState
@@ -69,7 +81,7 @@ from .lab import Run
 from .model_calls.agent_link import AgentLink
 from .runtime.agents.agent_runner import Context
 from .runtime.publish.call_context import conversation_before, why_call_is_private
-from .runtime.publish.run_view import ProposalView, RunView, has_no_preview
+from .runtime.publish.run_view import ProposalView, RunView, has_no_preview, read_input
 from .worker.context import context as node_context
 from .worker.results.preview import Preview, parts_of
 from .worker.surroundings.notices import warn_user
@@ -79,6 +91,8 @@ _log = logging.getLogger(__name__)
 GRACE = 5.0  #: seconds that the lab waits longer than the agent's own timeout
 THREAD_TOKENS = 8000  #: of the earlier revisions of a proposal, with their requests and the changes since
 MAX_EARLIER = 5  #: of an agent's own proposals in a prompt, and of the requests for changes to them
+MAX_OPERATIONS_IN_PLAN = 50  #: of a larger catalog, a planner sees those that match its goal best
+_RESULT_EVENTS = ("NodeSucceeded", "NodeReused")
 _WORD = re.compile(r"[\w-]+")
 
 RULES = """You take part in a lab where a graph of functions is changed by vote while it runs.
@@ -99,6 +113,24 @@ SUGGEST = f"""{RULES}
 A person who takes part asks you for one change of the graph, built from the operations of the form. Make just what is
 asked for. If these operations cannot make it, answer with no steps, and say in the reason what is missing. Nodes that
 run or have finished cannot be removed."""
+PLAN = f"""{RULES}
+You plan the graph. You may propose one change of it, built from the operations of the form, which others then review.
+Use as few nodes as meet the whole goal within the budget. If the operations cannot meet it, do not pretend: answer with
+no steps, and say in the reason what is missing. Nodes that run or have finished cannot be removed."""
+# The instructions above are in the keys of recordings. What explains the form is in the prompt, where it can change.
+HOW_TO_ADD = """How to write steps:
+- {"do": "add OPERATION", "name": "new1", "inputs": {"PARAMETER": "SOURCE"}, "params": {"PARAMETER": VALUE}} adds a
+  node. Call new nodes new1, new2 and so on. A SOURCE is the name of an input of the run, of a node, or of a new node,
+  and its type must fit. "params" are literal values, never names. Each parameter without a default needs one of the
+  two. A parameter written **name takes a list of nodes. "after" lists further nodes to wait for."""
+HOW_TO_EDIT = """
+- add_edge hands a result to an existing node that has a **parameter, or just one unfilled parameter."""
+HOW_TO_REPLAN = """
+- set_param gives a parameter of an existing node a literal value, and set_input gives it another source. That node and
+  all below it then run again by themselves. rerun runs a failed or finished node again unchanged, and all below it.
+- To replace a failed node, add the new one, point the nodes below at it with set_input, and remove the failed one."""
+HOW_TO_OVERRIDE = """
+- You cannot change the run's inputs. To use another value or list, write it out in full as a literal value."""
 RUN = f"""{RULES}
 You do the work of one step. Answer with its result and nothing else."""
 
@@ -118,10 +150,15 @@ class LLMAgent(Agent):
         goal: The goal of the lab, by which the agent judges and proposes.
         votes: Whether it votes.
         proposes: The events after which it may propose, such as `{"NodeFailed", "NodeSucceeded:fit_*"}`.
-        holds: Whether the nodes below such an event's node wait until it has answered, and its proposal is decided.
+        plans: Whether it proposes the graph for a run's goal, and a repair after a node has failed for good. It can
+            then also set parameters and have finished nodes run again, and it sees short values of the run's inputs.
+        watches: The nodes after whose success it may propose. It reads their results, the nodes below them wait for
+            it, and it sees short values of the run's inputs. "research" also stands for a planned `research_1`.
+        holds: Whether the nodes below an event's node wait until it has answered, and its proposal is decided.
         reads: The nodes whose results it gets whole when it proposes or votes, such as `{"research", "fit_*"}`. Of
             other results it sees 60 characters at most. A node with `preview=False` is refused. When it votes on
             a call of a tool, it gets no results, but the conversation, if the calling node is among these.
+            It can also name inputs of the run.
         runs: Whether it runs the nodes that are assigned to it.
         may: "add" only adds nodes of the catalog. "edit" also removes nodes, and adds or removes edges.
         seconds: The timeout for one question with all retries, after which the agent counts as absent. Defaults
@@ -169,6 +206,7 @@ class LLMAgent(Agent):
     record: str | None = None
     rehearse: str | None = None
     reads: Iterable[Any] = field(default=(), kw_only=True)
+    watches: Any = field(default=(), kw_only=True)
     catalogued: bool = field(default=True, init=False)
     mind: Mind = field(init=False, repr=False)
 
@@ -189,17 +227,13 @@ class LLMAgent(Agent):
             tuple(each for each in (first, second) if each is not None), self.goal, seconds, self.retries, looks,
             self.answer_tokens, self.context_tokens, self.temperature, self.tokens, self.cost,
             None if self.record is None else str(self.record), None if self.rehearse is None else str(self.rehearse),
-            _node_names(self.reads),
+            _node_names(self.reads), self.plans, _node_names(self.watches or ()),
         )  # fmt: skip
         self._check_access()
         self.seconds = seconds + GRACE
         if self.votes and self.vote is None:
             self.vote = Votes(mind)
-        if self.proposes and self.on_event is None:
-            kinds = frozenset([self.proposes] if isinstance(self.proposes, str) else self.proposes)
-            self.on_event = Proposes(mind, kinds, self.may == "edit")
-        if self.holds:
-            self.holds = self._events_to_hold()
+        self._set_up_proposing()
         if self.runs and self.run is None:
             self.run = Runs(mind)
         if self.experiment is None and self.public_key is None:
@@ -209,12 +243,30 @@ class LLMAgent(Agent):
         self.capabilities = frozenset({*self.capabilities, "llm"})
         super(LLMAgent, self).__post_init__()  # `dataclass(slots=True)` replaces the class, so name it
 
+    def _set_up_proposing(self) -> None:
+        mind, edits = self.mind, self.may == "edit"
+        if mind.watches and self.on_event is not None:
+            raise SchemaError(f"{self.id}: watches and on_event both say when it proposes; leave out one of them")
+        if self.reply is None and self.public_key is None and (self.on_event is None or self.plans):
+            self.reply = Replies(mind, edits)
+        if (self.proposes or mind.watches) and self.on_event is None:
+            kinds = frozenset([self.proposes] if isinstance(self.proposes, str) else self.proposes or ())
+            _warn_of_unknown_events(self.id, kinds)
+            self.on_event = Proposes(mind, kinds, edits)
+        if self.holds:
+            self.holds = self._events_to_hold()
+        if mind.watches:
+            given: Any = [self.holds] if isinstance(self.holds, str) else self.holds or ()
+            nodes = [*mind.watches, *map(_as_planned, mind.watches)]
+            self.holds = [*given, *(f"{kind}:{node}" for kind in _RESULT_EVENTS for node in nodes)]
+
     def _events_to_hold(self) -> bool | Iterable[str]:
         """For `holds=True`, the events about nodes after which the model is asked."""
         if self.on_event is not None and not (self.holds is True and isinstance(self.on_event, Proposes)):
             return self.holds
         asked_after = self.on_event.at if isinstance(self.on_event, Proposes) else ()
-        if events := [each for each in asked_after if is_about_nodes(each)]:
+        events = [each for each in asked_after if is_about_nodes(each)]
+        if events or self.mind.watches:
             return events
         raise SchemaError(f"{self.id}: holds needs an event about a node; add proposes={{'NodeSucceeded:NAME'}}")
 
@@ -223,7 +275,8 @@ class LLMAgent(Agent):
         if self.rehearse is not None:
             return
         problems = [problem for endpoint in self.mind.endpoints if (problem := _problem_with(endpoint)) is not None]
-        if len(problems) == len(self.mind.endpoints) and (self.votes or self.proposes or not self.runs):
+        proposes = self.proposes or self.plans or self.watches
+        if len(problems) == len(self.mind.endpoints) and (self.votes or proposes or not self.runs):
             raise problems[0]
         for problem in problems:
             warnings.warn(f"{self.id}: {problem}", stacklevel=4)
@@ -232,9 +285,13 @@ class LLMAgent(Agent):
         """Refuse a graph in which it would read a hidden result.
 
         :meta private:"""
-        for name in _matching(self.mind.reads, dag):
+        for name in _nodes_read(self.mind, dag):
             if dag.entries[name].spec.preview is False:
                 raise SchemaError(_may_not_read(self.id, name))
+        for name in self.mind.watches:
+            # Only a likely typo: the node may yet be planned, or belong to another graph of this lab.
+            if not _watched([name], dag) and (near := get_close_matches(name, list(dag), 1, 0.8)):
+                warnings.warn(f"{self.id} watches {name!r}, which is no node; did you mean {near[0]!r}?", stacklevel=4)
 
     async def suggest(self, request: str, run: Run | None = None) -> Changeset:
         """Draft a change that a person describes in words, without proposing it.
@@ -281,16 +338,55 @@ def _matching(patterns: Sequence[str], dag: Dag) -> list[str]:
     return [name for name in dag.entries if name in patterns or any(fnmatchcase(name, each) for each in patterns)]
 
 
+def _as_planned(name: str) -> str:
+    """The pattern for the nodes that models make of an operation."""
+    return f"{name}_[1-9]*"
+
+
+def _watched(watches: Sequence[str], dag: Dag) -> list[str]:
+    return [node for name in watches for node in _matching([name], dag) or _matching([_as_planned(name)], dag)]
+
+
+def _nodes_read(mind: Mind, dag: Dag) -> list[str]:
+    return sorted({*_matching(mind.reads, dag), *_watched(mind.watches, dag)}, key=natural)
+
+
+def _warn_of_unknown_events(agent: str, patterns: Iterable[str]) -> None:
+    known = sorted(kind.__name__ for kind in get_args(AnyEvent) if kind not in UNHOOKED)
+    for kind in sorted({pattern.partition(":")[0] for pattern in patterns}):
+        if any(fnmatchcase(name, kind) for name in known):
+            continue
+        (near,) = get_close_matches(kind, known, 1, 0)
+        text = f"{agent}: proposes has {kind!r}, but agents get no such event; the nearest is {near!r}"
+        if "change" in kind.lower():
+            text += ". Requests for changes reach the agent without any event"
+        warnings.warn(text, stacklevel=5)
+
+
+def _goal_text(mind: Mind, state: RunState) -> str:
+    if not state.discussion.goal:
+        return f"Goal: {mind.goal or 'none was given'}"
+    own = f"\nYour own part in it: {mind.goal}" if mind.goal else ""
+    return f"Goal: {state.discussion.goal}{own}"
+
+
+def _inputs_of(run: RunView) -> dict[str, RunInput]:
+    return describe_inputs(run.state.inputs, partial(read_input, run))
+
+
 def _may_not_read(agent: str, node: str) -> str:
-    return f"{agent} may not read {node}, because it has preview=False; take it out of reads=, or remove that option"
+    fix = "take it out of reads= or watches=, or remove that option"
+    return f"{agent} may not read {node}, because it has preview=False; {fix}"
 
 
 def _results_read(context: Context, mind: Mind) -> tuple[dict[str, Any], list[str]]:
     """The results that an agent reads, by node, and the part of the prompt that says which ones are missing."""
     run = context.run
-    values = dict[str, Any]()
-    missing = [f"{each} is not in the graph" for each in mind.reads if not _matching([each], run.state.dag)]
-    for name in sorted(_matching(mind.reads, run.state.dag), key=natural):
+    others = [each for each in mind.reads if not _matching([each], run.state.dag)]
+    # An input is read only by its exact name, so that reads="*" shows no more than it did.
+    values = {name: masked(name, read_input(run, name)) for name in others if name in run.state.inputs}
+    missing = [f"{each} is not in the graph" for each in others if each not in values]
+    for name in _nodes_read(mind, run.state.dag):
         if _is_hidden(run, name):
             raise NoAnswer(CallOutcome.REFUSED, _may_not_read(context.agent, name))
         state = run.state.nodes[name].state
@@ -365,11 +461,13 @@ class Votes:
         read = WholeInputs(results)
         described = proposal_text(proposal, state, whole=True, evidence=_evidence(context.proposal))
         prompt = [
-            f"Goal: {self.mind.goal or 'none was given'}",
+            _goal_text(self.mind, state),
+            *inputs_text(_inputs_of(context.run), values=self.mind.sees_inputs),
             brief(state, change.touches, half, _previews(context.run)),
             *_surroundings(context.run, touched, 1, self.mind, added_operations(state, change)),
             *_read_whole(read),
             *missing,
+            *messages_text(state, proposal.by),
             described + thread_text(state, proposal, context.agent, THREAD_TOKENS, values=True),
             *_terms(proposal),
         ]
@@ -391,8 +489,8 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
     if why := why_call_is_private(context.run, proposal):
         return Ballot("abstain", f"a model may not read this call, because {why}")
     parts = {"the call": tool_call_text(call)}
-    prompt = [f"Goal: {mind.goal or 'none was given'}"]
-    if call.node in _matching(mind.reads, state.dag):
+    prompt = [_goal_text(mind, state)]
+    if call.node in _nodes_read(mind, state.dag):
         messages = conversation_before(context.run, proposal)
         parts["the conversation"] = "\n".join(framed_whole(one["content"], one["role"]) for one in messages)
         prompt.append(f"The conversation that has led to the call:\n{parts['the conversation'] or 'none is recorded'}")
@@ -462,7 +560,7 @@ class Proposes:
     takes_past: ClassVar[bool] = True  #: what happened before it joined comes as one list, for one call of the model
 
     async def __call__(self, event: AnyEvent, context: Context) -> Changeset | None:
-        events = [each for each in (event if isinstance(event, list) else [event]) if self._matches(each)]
+        events = [each for each in (event if isinstance(event, list) else [event]) if self._matches(each, context)]
         if not events:
             return None
         event = events[-1]
@@ -472,8 +570,60 @@ class Proposes:
         change = await _drafted(self.mind, context, occasion, self.edits)
         return None if change.empty else change.because(change.reason, _revised(context, event, change))
 
-    def _matches(self, event: AnyEvent) -> bool:
+    def _matches(self, event: AnyEvent, context: Context) -> bool:
+        state = context.run.state
+        # `Replies` is asked for these.
+        if isinstance(event, ProposalRejected | BallotCast):
+            is_own = state.proposals[event.proposal].by == context.agent
+            if is_own and state.discussion.was_asked_to_revise(event.proposal):
+                return False
+        if self.mind.plans and event.kind in ("RunStarted", "NodeFailed"):
+            return False
+        if event.kind in _RESULT_EVENTS and event.node in _watched(self.mind.watches, state.dag):
+            return True
         return any(fnmatchcase(f"{event.kind}:{event.node or ''}", each) for each in event_patterns(self.at))
+
+
+@dataclass(frozen=True)
+class Replies:
+    """The `reply` function of an `LLMAgent`: a plan, a repair, a revision, or the answer to a message."""
+
+    mind: Mind
+    edits: bool = True
+
+    async def __call__(self, turn: Turn, context: Context) -> Changeset | None:
+        state = context.run.state
+        text, line = _task(turn, state)
+        focus = [turn.node, *_WORD.findall(turn.text)]
+        if (own := state.proposals.get(turn.proposal)) is not None:
+            again = "New steps replace that proposal, so repeat all of its steps that should stay."
+            line = f"{own_proposal_text(state, own)}\n\n{line}\n{again}"
+            focus += [*own.changeset.touches, *(up for up, _ in own.changeset.edges)]
+        instructions = PLAN if self.mind.plans else PROPOSE
+        nodes = tuple(name for name in dict.fromkeys(focus) if name in state.nodes)
+        occasion = _Occasion(instructions, turn.node or turn.occasion, context.agent, text, line, nodes, turn)
+        try:
+            return await _drafted(self.mind, context, occasion, self.edits)
+        except NotRecorded:
+            if turn.occasion == "revision":  # earlier releases did not ask for one
+                return None
+            raise
+
+
+def _task(turn: Turn, state: RunState) -> tuple[str, str]:
+    """What a turn asks for: as it stands in a recording, and in the prompt."""
+    match turn.occasion:
+        case "plan":
+            return "a plan", "Your task: propose all the nodes that the goal still needs."
+        case "revision":
+            return REVISION, "Your task: revise your proposal. If you cannot, answer with no steps and say why."
+        case "repair":
+            rec = state.nodes.get(turn.node)
+            error = framed(masked_text(str(rec and rec.failure)), f"error of {turn.node}")
+            task = "Your task: repair the graph, so that it meets the goal and no failed node remains."
+            return f"{turn.node} has failed", f"{turn.node} has failed for good: {error}\n{task}"
+    task = "Your task: make the change that it asks for. If it needs none, give no steps, and answer it in the reason."
+    return f"a message: {turn.text}", f"A message from {words_of(state, turn.by, turn.text)}\n{task}"
 
 
 def _revised(context: Context, event: AnyEvent, change: Changeset) -> str:
@@ -505,44 +655,112 @@ class _Occasion(NamedTuple):
     text: str
     line: str
     focus: tuple[str, ...] = ()
+    turn: Turn | None = None
 
 
 async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: bool) -> Changeset:
     """A model's change of the head version; empty if it has none."""
     state, asked = context.run.state, _feedback(context)
-    operations = context.catalog.relevant(f"{mind.goal} {occasion.text} {asked} {' '.join(occasion.focus)}")
+    goal = _goal_text(mind, state)
+    operations = _operations_for(mind, context, occasion)
+    inputs = _inputs_of(context.run)
     results, missing = _results_read(context, mind)
     read = WholeInputs(results)
     prompt = [
-        f"Goal: {mind.goal or 'none was given'}",
-        "Operations: "
-        + "; ".join(f"{o.name}: {operation_doc(o) or 'no description'} (risk {o.risk})" for o in operations),
+        goal,
+        _catalog_text(operations, context),
+        _how_to(mind, edits and bool(state.nodes)),
+        *inputs_text(inputs, values=mind.sees_inputs),
         brief(state, occasion.focus, mind.context_tokens, _previews(context.run)),
+        *(_long_params(state, mind) if mind.plans else ()),
         *_surroundings(context.run, occasion.focus, None, mind),
         *_read_whole(read),
         *missing,
         f"Your proposals so far: {_own(context) or 'none'}",
+        *messages_text(state, context.agent),
+        *_requests_text(context, occasion.turn),
         occasion.line,
-        *([f"What voters ask of you: {asked}"] if asked else []),
     ]
-    form = change_form(operations, sorted(state.dag.entries), edits, _most_steps(state, context.agent))
+    form: Any = WordsAnswer
+    is_message = occasion.turn is not None and occasion.turn.occasion == "message"
+    if operations or (edits and state.nodes) or not is_message:
+        most = _most_steps(state, context.agent, mind)
+        form = change_form(operations, sorted(state.dag.entries), edits, most, inputs=list(inputs), plans=mind.plans)
+
+    def change_for(answer: Any) -> Changeset | list[str]:
+        known = context.catalog.operations  # also those that are not shown: they limit the parameters of their nodes
+        return change_of(answer, state.dag, known, inputs=inputs, replans=state if mind.plans else None)
+
+    def errors_in(answer: Any) -> list[str]:
+        made = change_for(answer)
+        if isinstance(made, Changeset):
+            made = [] if made.empty else objections(made, state, occasion.by)
+        return [in_own_names(error, new_names(answer, state.dag, inputs)) for error in made]
+
+    # Recordings of all releases have the catalog in these words.
+    listed = "; ".join(f"{o.name}: {operation_doc(o) or 'no description'} (risk {o.risk})" for o in operations)
     question = ModelQuestion(
-        "propose", occasion.about, occasion.instructions, "\n\n".join(prompt), form,
+        "propose",
+        occasion.about,
+        occasion.instructions,
+        "\n\n".join(prompt),
+        form,
         partial(state.spending, context.agent),
-        objections=lambda answer: _wrong(answer, state, operations, occasion.by),
-        called=context.called, look=_look(state, mind),
-        matter="\n".join([*prompt[:2], occasion.text, asked]) + read.recording_key, link=_link_of(context),
-    )  # fmt: skip
-    change = change_of(await _ask_about(mind, question, read, _log.warning), state.dag, operations)
+        objections=errors_in,
+        called=context.called,
+        look=_look(state, mind),
+        matter="\n".join([goal, f"Operations: {listed}", occasion.text, asked]) + read.recording_key,
+        link=_link_of(context),
+    )
+    change = change_for(await _ask_about(mind, question, read, _log.warning))
     assert isinstance(change, Changeset)
     return change
 
 
-def _wrong(answer: Any, state: RunState, operations: Any, by: str) -> list[str]:
-    made = change_of(answer, state.dag, operations)
-    if isinstance(made, list):
-        return made
-    return [] if made.empty else objections(made, state, by)
+def _operations_for(mind: Mind, context: Context, occasion: _Occasion) -> tuple[Operation, ...]:
+    """The operations that match an occasion best, and those of a proposal that is revised."""
+    state, catalog = context.run.state, context.catalog
+    words = " ".join([state.discussion.goal, mind.goal, occasion.text, _feedback(context), *occasion.focus])
+    shown: set[str | None] = {
+        one.name for one in catalog.relevant(words, MAX_OPERATIONS_IN_PLAN if mind.plans else MAX_SHOWN)
+    }
+    if occasion.turn is not None and (own := state.proposals.get(occasion.turn.proposal)) is not None:
+        shown.update(operation_of(state.operations, spec) for spec in own.changeset.new_specs.values())
+    return tuple(one for one in catalog.operations if one.name in shown)
+
+
+def _catalog_text(operations: Sequence[Operation], context: Context) -> str:
+    state = context.run.state
+    ran = {}
+    for name, rec in state.nodes.items():
+        if rec.calls.cost and (operation := operation_of(state.operations, state.dag.nodes[name])):
+            ran[operation] = f"; as {name}, its calls of models cost {dollars(rec.calls.cost)}"
+    lines = [operation_text(operation, ran) for operation in operations] or ["none"]
+    if hidden := len(context.catalog) - len(operations):
+        lines.append(f"{hidden} more match the task less, and are left out.")
+    return "\n".join(["Operations:", *lines])
+
+
+def _how_to(mind: Mind, edits: bool) -> str:
+    """Explain the steps that the form has."""
+    text = HOW_TO_ADD
+    if edits:
+        text += HOW_TO_EDIT
+    if edits and mind.plans:
+        text += HOW_TO_REPLAN
+    if mind.plans:
+        text += HOW_TO_OVERRIDE
+    return text
+
+
+def _long_params(state: RunState, mind: Mind) -> list[str]:
+    """The part of a prompt with the values that a node's line cuts. A planner can only extend a list that it sees."""
+    lines = []
+    for name, spec in sorted(state.dag.nodes.items()):
+        values = {param: repr(masked(param, value)) for param, value in own_params(spec).items()}
+        lines += [f"{name}: {param}={text}" for param, text in values.items() if len(text) > PREVIEW]
+    text = framed_lines("\n".join(lines), "parameters", mind.context_tokens)
+    return [f"Long parameters:\n{text}"] if lines else []
 
 
 @dataclass(frozen=True)
@@ -600,9 +818,10 @@ def _returns(ctx: Any) -> Any:
     return str if kind in (Any, object, type(None)) else kind
 
 
-def _most_steps(state: RunState, agent: str) -> int:
+def _most_steps(state: RunState, agent: str, mind: Mind) -> int:
+    most = MAX_STEPS_IN_PLAN if mind.plans else MAX_STEPS
     caps = state.seats[agent].limits.nodes
-    return MAX_STEPS if caps is None else max(1, min(MAX_STEPS, caps))
+    return most if caps is None else max(1, min(most, caps))
 
 
 def _look(state: RunState, mind: Mind) -> Callable[[str, int], str]:
@@ -634,7 +853,17 @@ def _own(context: Context) -> str:
     return "; ".join(_latest([f"{p.summary}: {p.state.value.lower()}" for p in mine]))
 
 
+def _requests_text(context: Context, turn: Turn | None) -> list[str]:
+    """The part of a prompt with requests for changes, unless it has the whole review of a proposal."""
+    asked = [request for requests in context.feedback.values() for request in requests]
+    if not asked or (turn is not None and turn.proposal):
+        return []
+    lines = _latest([f"- {words_of(context.run.state, request.by, request.text)}" for request in asked])
+    return ["\n".join(["What voters ask of you:", *lines])]
+
+
 def _feedback(context: Context) -> str:
+    """The requests for changes, as recordings have them."""
     asked = [request for requests in context.feedback.values() for request in requests]
     return " ".join(_latest([framed(request.text, request.by, len(request.text)) for request in asked]))
 

@@ -1,4 +1,4 @@
-"""The schemas of a language model's answers, made for each question, and their conversion to ballots and changes.
+"""The schemas of a language model's answers, made for each question.
 
 A ballot has one of four decisions. A change is a list of steps. The field `do` is the type of a step: one for each
 operation of the catalog, with the operation's parameters, and those to remove nodes and to add or remove edges. The lab
@@ -9,26 +9,27 @@ nor a node that is not in the catalog, nor text in a name.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
-from itertools import count
 from typing import Annotated, Any, Literal, Union
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, create_model, model_validator
+from typing_extensions import TypeAliasType
 
 from ..core.base.errors import DagError
 from ..core.dag.catalog import Operation
-from ..core.dag.changeset import Changeset
-from ..core.dag.conflict import Conflict
-from ..core.dag.dag import Dag
-from ..core.machine.proposals.checks import cap_checks, examine
-from ..core.machine.state import RunState
-from ..core.proposals.proposal import Proposal
+from ..core.dag.code.signature.annotations import is_open
 from ..core.votes.ballot import Ballot, Choice, plain_word
+from .change_steps import ADD as ADD
+from .change_steps import change_of as change_of
+from .signatures import input_names, wanted_type
 
 MAX_STEPS = 12
+MAX_NEW = 8
+MAX_STEPS_IN_PLAN = 30
+MAX_NEW_IN_PLAN = 20
 MAX_NAMED = 60  #: up to this many nodes, the schema lists their names, so that the model cannot use others
-NEW = tuple(f"new{number}" for number in range(1, 9))
-ADD = "add "  #: before the name of an operation, in `do`
+MAX_REASON = 1500  #: characters; it is also the answer to a question in words
+
+_Scalar = str | int | float | bool
 
 
 class _Form(BaseModel):
@@ -47,98 +48,113 @@ class BallotAnswer(_Form):
 
 
 def change_form(
-    operations: Iterable[Operation], names: Sequence[str], removes: bool = True, most: int = MAX_STEPS
+    operations: Iterable[Operation],
+    names: Sequence[str],
+    removes: bool = True,
+    most: int = MAX_STEPS,
+    *,
+    inputs: Sequence[str] = (),
+    plans: bool = False,
 ) -> type[BaseModel]:
     """The schema for a change of a graph with nodes `names`, made of these operations, in at most `most` steps.
 
-    `removes`: whether it may also remove nodes, and add or remove edges."""
-    there: Any = Literal[tuple(names)] if 0 < len(names) <= MAX_NAMED else str
-    near: Any = Literal[(*names, *NEW)] if 0 < len(names) <= MAX_NAMED else str
-    ups: Any = Annotated[list[near], Field(max_length=8)]
-    steps: list[Any] = []
-    new: Any = Literal[NEW]
-    for operation in operations:
-        do: Any = Literal[f"{ADD}{operation.name}"]
-        steps.append(
-            create_model(
-                f"add_{operation.name}",
-                __base__=_Form,
-                __doc__=operation.doc or None,
-                do=(do, ...),
-                name=(new, Field(description="what this answer calls the new node")),
-                after=(ups, Field(default_factory=list, description="the nodes whose results it gets")),
-                params=(operation.model, Field(default_factory=operation.model) if _optional(operation) else ...),
-            )
-        )
-    if removes and names:
-        gone: Any = Literal["remove_node"]
-        steps.append(create_model("remove_node", __base__=_Form, do=(gone, ...), name=(there, ...)))
-        for verb in ("add_edge", "remove_edge"):
-            edge: Any = Literal[verb]
-            steps.append(create_model(verb, __base__=_Form, do=(edge, ...), up=(near, ...), down=(near, ...)))
-    if not steps:
+    removes  whether it may also remove nodes, and add or remove edges
+    inputs   the names of the run's inputs
+    plans    whether it may add more nodes and, with `removes`, set parameters and run nodes again
+    """
+    operations = tuple(operations)
+    if not operations and not (removes and names):
         raise DagError("the lab's catalog is empty, so no nodes can be added; use hx.Lab(catalog=hx.Catalog(…))")
+    labels = [f"new{number + 1}" for number in range(MAX_NEW_IN_PLAN if plans else MAX_NEW)]
+    parts = [part for operation in operations for part in operation.spec.outputs]
+    new = _one_of("NewNode", [], labels)
+    node = _one_of("Node", [*names, *parts], labels)
+    source = _one_of("Source", [*names, *parts, *inputs], labels)
+    steps = [_add_step(operation, new, node, source, plans) for operation in operations]
+    if removes and names:
+        there = _one_of("ExistingNode", names, [])
+        steps.append(_step("remove_node", name=there))
+        steps += [_step(verb, up=node, down=node) for verb in ("add_edge", "remove_edge")]
+        if plans:
+            steps.append(_step("set_param", name=node, param=str, value=_Scalar | list[_Scalar]))
+            steps.append(_step("set_input", name=node, param=str, source=source))
+            steps.append(_step("rerun", name=there))
     step: Any = Annotated[Union[tuple(steps)], Field(discriminator="do")] if len(steps) > 1 else steps[0]  # noqa: UP007
     return create_model(
         "Change",
         __base__=_Form,
-        reason=(str, Field(max_length=400, description="why, in a sentence or two")),
-        steps=(list[step], Field(max_length=min(most, MAX_STEPS), description="no steps: change nothing")),
+        reason=(str, Field(max_length=MAX_REASON, description="why, in a sentence or two")),
+        steps=(list[step], Field(max_length=most, description="no steps: change nothing")),
     )
 
 
-def _optional(operation: Operation) -> bool:
-    return not any(field.is_required() for field in operation.model.model_fields.values())
+class WordsAnswer(_Form):
+    """An answer in words. No change can be made."""
+
+    reason: str = Field(max_length=MAX_REASON)
+    steps: list[str] = Field(max_length=0)
 
 
-def change_of(answer: Any, dag: Dag, operations: Iterable[Operation]) -> Changeset | list[str]:
-    """The change for an answer, or a list of errors, one for each invalid step."""
-    known = {operation.name: operation for operation in operations}
-    named = _names(answer, dag)
-    change, wrong = Changeset.on(dag), list[str]()
-    for number, step in enumerate(answer.steps, 1):
-        try:
-            change = _with(change, step, known, named)
-        except DagError as error:
-            wrong.append(f"steps[{number}] ({step.do}): {error}")
-    return wrong or change.because(answer.reason)
+def _one_of(title: str, names: Sequence[str], labels: Sequence[str]) -> Any:
+    """A type with a name, so that the schema lists its values once. OpenAI takes 1,000 of them in all."""
+    if len(names) > MAX_NAMED:
+        return str
+    alias: Any = TypeAliasType
+    return alias(title, Literal[(*names, *labels)])
 
 
-def _names(answer: Any, dag: Dag) -> dict[str, str]:
-    """new1 -> the name of the new node: that of its operation with the first free number."""
-    found: dict[str, str] = {}
-    for step in answer.steps:
-        if step.do.startswith(ADD) and step.name not in found:
-            kind = step.do.removeprefix(ADD)
-            taken = {*dag.entries, *found.values()}
-            found[step.name] = next(name for n in count(1) if (name := f"{kind}_{n}") not in taken)
-    return found
+def _step(verb: str, **kinds: Any) -> type[BaseModel]:
+    fields: dict[str, Any] = {name: (kind, ...) for name, kind in kinds.items()}
+    return create_model(verb, __base__=_Form, do=(Literal[verb], ...), **fields)
 
 
-def _with(change: Changeset, step: Any, known: dict[str, Operation], named: dict[str, str]) -> Changeset:
-    if step.do.startswith(ADD):
-        operation = known[step.do.removeprefix(ADD)]
-        if named[step.name] in change.added:
-            raise DagError(f"{step.name} is already used for another new node; use {_next(step.name)}")
-        after = [named.get(up, up) for up in dict.fromkeys(step.after)]
-        params = step.params.model_dump(exclude_unset=True)
-        return change.add_node(operation.node(named[step.name], params, after))
-    if step.do == "remove_node":
-        return change.remove_node(step.name)
-    up, down = named.get(step.up, step.up), named.get(step.down, step.down)
-    return change.add_edge(up, down) if step.do == "add_edge" else change.remove_edge(up, down)
+def _add_step(operation: Operation, new: Any, node: Any, source: Any, plans: bool) -> type[BaseModel]:
+    kinds = dict.fromkeys(input_names(operation), source)
+    if collector := operation.spec.code.collector:
+        kinds[collector] = Annotated[list[node], BeforeValidator(_as_list)]
+    fields: dict[str, Any] = {"do": (Literal[f"{ADD}{operation.name}"], ...), "name": (new, ...)}
+    if kinds:  # Gemini refuses an object without properties
+        # By alias, because a parameter may have a name that pydantic reserves, such as `copy` or `_rows`.
+        sources: dict[str, Any] = {
+            f"source_{name}": (kind | None, Field(None, alias=name)) for name, kind in kinds.items()
+        }
+        model = create_model(f"{operation.name}_inputs", __base__=_Form, **sources)
+        fields["inputs"] = model, Field(default_factory=model)
+    fields["after"] = list[node], Field(default_factory=list, max_length=MAX_NEW_IN_PLAN if plans else MAX_NEW)
+    params = _planned_params(operation) if plans else operation.model
+    is_needed = any(field.is_required() for field in params.model_fields.values())
+    if params.model_fields:
+        fields["params"] = params, ... if is_needed else Field(default_factory=params)
+    return create_model(f"add_{operation.name}", __base__=_AddStep, __doc__=operation.doc or None, **fields)
 
 
-def _next(name: str) -> str:
-    return NEW[(NEW.index(name) + 1) % len(NEW)]
+class _AddStep(_Form):
+    @model_validator(mode="before")
+    @classmethod
+    def _without_empty_parts(cls, data: Any) -> Any:
+        """Models write null or {} for what they have nothing to say about."""
+        if not isinstance(data, dict):
+            return data
+        return {key: part for key, part in data.items() if part or key not in ("inputs", "after", "params")}
 
 
-def objections(change: Changeset, state: RunState, by: str) -> list[str]:
-    """The checks that would fail if a change were proposed now, as sentences."""
-    rebased = change.rebase(state.dag)
-    if isinstance(rebased, Conflict):
-        return [f"the graph has moved on: {rebased}"]
-    proposal = Proposal("", by, rebased, state.version, change.reason)
-    effect, checks = examine(state, rebased, "", state.at)
-    found = [*checks, *cap_checks(state, state.seats[by], replace(proposal, checks=checks, effect=effect))]
-    return [f"{check.message}; {check.fix}" for check in found if not check.ok]
+def _as_list(value: Any) -> Any:
+    return [value] if isinstance(value, str) else value
+
+
+def _planned_params(operation: Operation) -> Any:
+    """A planner may also write out the list of a map, and values for parameters that have no type."""
+    if operation.params is not None:
+        return operation.params
+    more: dict[str, Any] = {}
+    for name in input_names(operation):
+        if name in operation.model.model_fields or name.startswith("_") or hasattr(BaseModel, name):
+            continue
+        wanted = wanted_type(operation.spec, name)
+        if is_open(wanted):
+            more[name] = _Scalar | list[_Scalar] | None, None
+        elif wanted is list:
+            more[name] = list[_Scalar] | None, None
+        elif wanted in (list[str], list[int], list[float]):
+            more[name] = wanted | None, None
+    return create_model(operation.model.__name__, __base__=operation.model, **more)

@@ -166,6 +166,7 @@ class Mind:
     tokens, cost   limits on the sum of its calls in one run; None: only the run's budget
     record, rehearse   a file to record answers in, or to replay them from
     reads      the nodes whose results it gets whole when it proposes or votes: names, or patterns such as "fit_*"
+    plans, watches   as in `LLMAgent`
     """
 
     endpoints: tuple[Endpoint, ...]
@@ -181,6 +182,8 @@ class Mind:
     record: str | None = None
     rehearse: str | None = None
     reads: tuple[str, ...] = ()
+    plans: bool = False
+    watches: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.record is not None and self.rehearse is not None:
@@ -191,10 +194,18 @@ class Mind:
                 raise SchemaError(f"{name} must be a whole number, {least} or more, not {value!r}")
         if self.tokens is not None and (type(self.tokens) is not int or self.tokens < 0):
             raise SchemaError(f"tokens must be a whole number, 0 or more, or None, not {self.tokens!r}")
-        if any(type(name) is not str or not name for name in self.reads):
-            raise SchemaError(f"reads must have the names of nodes, such as reads={{'research'}}, not {self.reads!r}")
+        for option, names in (("reads", self.reads), ("watches", self.watches)):
+            if any(type(name) is not str or not name for name in names):
+                raise SchemaError(
+                    f"{option} must have the names of nodes, such as {option}={{'research'}}, not {names!r}"
+                )
         if self.cost is not None:
             object.__setattr__(self, "cost", exact(self.cost, "cost"))
+
+    @property
+    def sees_inputs(self) -> bool:
+        """Whether its prompts have short values of the run's inputs."""
+        return self.plans or bool(self.watches)
 
 
 @dataclass(frozen=True)

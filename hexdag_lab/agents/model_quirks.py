@@ -5,9 +5,12 @@ The name of a deployment or an alias does not tell what its model takes. A refus
 
 from __future__ import annotations
 
+import json
+import re
 from dataclasses import replace
 from typing import NamedTuple
 
+from pydantic_ai.messages import ModelResponse, TextPart, ToolCallPart
 from pydantic_ai.models import Model, ModelRequestParameters
 from pydantic_ai.models.openai import OpenAIChatModel, OpenAIResponsesModel
 from pydantic_ai.providers.openai import OpenAIProvider
@@ -15,6 +18,9 @@ from pydantic_ai.settings import ModelSettings
 
 from ..model_calls.question import REJECTED, other_limit_field
 from .model_config import Endpoint
+from .portable_schema import portable
+
+_FENCED = re.compile(r"```(?:json)?\s*(\{.*\})\s*```", re.DOTALL)
 
 
 class ServerQuirks(NamedTuple):
@@ -63,3 +69,31 @@ class ServerQuirks(NamedTuple):
         elif self.limit_field:
             settings["extra_body"] = {self.limit_field: settings.pop("max_tokens")}
         return model, settings, parameters
+
+
+def with_portable_form(parameters: ModelRequestParameters) -> ModelRequestParameters:
+    """Return a request whose form each provider takes, also behind a gateway."""
+    tools = [
+        replace(tool, parameters_json_schema=portable(tool.parameters_json_schema)) for tool in parameters.output_tools
+    ]
+    form = parameters.output_object
+    if form is not None:
+        form = replace(form, json_schema=portable(form.json_schema))
+    return replace(parameters, output_tools=tools, output_object=form)
+
+
+def with_answer_as_call(response: ModelResponse, parameters: ModelRequestParameters) -> ModelResponse:
+    """A server that ignores `tool_choice` returns the answer's JSON as text. Return it as the call that was due."""
+    if len(parameters.output_tools) != 1 or response.tool_calls:
+        return response
+    text = (response.text or "").strip()
+    if not text.startswith("{") and (fenced := _FENCED.search(text)):
+        text = fenced[1]
+    try:
+        answer = json.loads(text)
+    except (ValueError, RecursionError):
+        return response
+    if not isinstance(answer, dict):
+        return response
+    others = [part for part in response.parts if not isinstance(part, TextPart)]
+    return replace(response, parts=[*others, ToolCallPart(parameters.output_tools[0].name, text)])

@@ -46,7 +46,7 @@ from ..model_calls.question import ABOUT_LENGTH, REJECTED, has_renamed_limit
 from ..model_calls.receipts import may_be_billed
 from ..model_calls.recorder import recording
 from .model_config import ANSWER, EXAMPLE, SHORT, ContextFull, Endpoint, Mind, MissingExtra, ModelQuestion, NoAnswer
-from .model_quirks import ServerQuirks
+from .model_quirks import ServerQuirks, with_answer_as_call, with_portable_form
 from .prompt_context import tokens_of
 from .recordings import Tape
 
@@ -403,9 +403,12 @@ class LimitedModel(WrapperModel):
         reasons = self.profile.get("supports_thinking" if self._endpoint.url is None else "thinking_enabled_by_default")
         if mind.temperature is not None and (mind.temperature or not reasons):  # these models refuse the default
             settings["temperature"] = mind.temperature
+        if self._attempt.question.purpose == "propose":
+            parameters = with_portable_form(parameters)
         model, settings, parameters = self._quirks.adapt(self.wrapped, settings, parameters)
         with self._attempt.listening():
             response = await model.request(messages, settings, parameters)
+        response = with_answer_as_call(response, parameters)
         if mind.record is not None:
             tape_of(mind.record).record(self._recording_key(messages), ModelMessagesTypeAdapter.dump_json([response]))
         return response

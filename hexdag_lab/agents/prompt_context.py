@@ -28,6 +28,7 @@ from ..core.dag.node import NodeSpec
 from ..core.dag.structure.entry import existing_nodes
 from ..core.machine.explain.diffs import proposal_diff
 from ..core.machine.explain.review import objective_note
+from ..core.machine.model_calls.expected import calls_text, expected_calls
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import Proposal
 from ..core.proposals.tool_call import ProposedCall
@@ -75,13 +76,14 @@ def framed(text: Any, origin: str, most: int = WORDS) -> str:
 
 def framed_whole(text: str, origin: str) -> str:
     """Mark a text of any length as untrusted. Only tags are changed, as in `framed_lines`."""
-    plain = _plain(text)
+    plain = without_tags(text)
     by = _NO_NAME.sub("_", origin)[:PREVIEW]
     gap = "\n" if "\n" in plain else ""
     return f'<untrusted from="{by}">{gap}{plain}{gap}</untrusted>'
 
 
-def _plain(text: str) -> str:
+def without_tags(text: str) -> str:
+    """A text that can neither open nor close a frame."""
     return _OWN_TAG.sub("&lt;", "".join(c if c.isprintable() or c in "\n\t" else " " for c in text.strip("\n")))
 
 
@@ -90,7 +92,7 @@ def framed_lines(text: str, origin: str, tokens: int = TOKENS, end: bool = False
     close the frame, or mean something to a model.
 
     Of a text that is too long, the first lines are kept, or the last ones at the `end`."""
-    lines = _plain(text).split("\n")
+    lines = without_tags(text).split("\n")
     kept = list[str]()
     left = max(0, tokens - FRAME)
     for line in reversed(lines) if end else lines:
@@ -271,7 +273,9 @@ def _names(names: list[str], most: int = 6) -> str:
 
 def call_text(spec: NodeSpec) -> str:
     """A node as a call: "fit(C=0.5)". Values other than numbers and single words are marked as untrusted."""
-    params = ", ".join(f"{key}={_value(value)}" for key, value in own_params(spec).items())
+    arguments = [f"{param} from {source}" for param, source in spec.inputs.items()]
+    arguments += [f"{key}={_value(value)}" for key, value in own_params(spec).items()]
+    params = ", ".join(arguments)
     call = f"{spec.code.name.rpartition('.')[2]}({params})"
     return call if spec.each is None else f"{call} for each item of {spec.each}"
 
@@ -342,13 +346,14 @@ def proposal_text(
     ]
     effect = proposal.effect
     if effect is not None:
-        lines.append(f"Effect: {effect}. Cost of what it starts: {float(effect.cost):g}.")
+        lines.append(f"Effect: {effect}. {_cost_text(state, proposal)}")
         if effect.estimate is not None:
             later, cost = effect.estimate.later, effect.estimate.cost
             ends = f"ends {later[0]:.0f} s, {later[1]:.0f} s later"
             if effect.estimate.untimed:
                 ends = "its time is not known, because its code has not run yet"
-            lines.append(f"Estimate (P50, P90): {ends}; costs {cost[0]:.3g} more.")
+            more = f"; costs {cost[0]:.3g} more" if cost[0] else ""
+            lines.append(f"Estimate (P50, P90): {ends}{more}.")
     if (note := objective_note(state, proposal)) is not None:
         lines.append(note.text)
     diff = _diff(state, proposal, values, hidden)
@@ -372,6 +377,22 @@ def proposal_text(
         left = tokens - tokens_of("\n".join([*facts, _DIFF, reason]))
         facts.append(f"{_DIFF}\n{framed_lines(diff.text, proposal.proposer, left)}")
     return "\n".join([*facts, reason])
+
+
+def _cost_text(state: RunState, proposal: Proposal) -> str:
+    """What a proposal costs, as its card says. Nodes that declare no cost may still call models."""
+    effect = proposal.effect
+    assert effect is not None
+    parts = []
+    if effect.cost:
+        parts.append(f"Cost of what it starts: {float(effect.cost):g}.")
+    if (expected := expected_calls(state, proposal)) is not None:
+        parts.append(f"Calls of models: {calls_text(state, expected)}.")
+    if parts:
+        return " ".join(parts)
+    if effect.start or effect.restart:
+        return "Its cost is not known: its nodes declare none."
+    return "It declares no cost."
 
 
 def tool_call_text(call: ProposedCall, *, values: bool = True) -> str:

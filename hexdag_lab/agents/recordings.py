@@ -19,6 +19,12 @@ from ..core.base.errors import HexdagError, SchemaError
 from ..text_files import read_text
 
 _SECONDS = re.compile(r"-?\d+(?:\.\d+)? s\b")
+REVISION = "a revision is asked for"  #: stands for the event in the question that follows a request for changes
+_REQUEST_EVENT = re.compile(r"^(\S+ rejected\b|.+ on \S+: request changes).*(?=\n.*<untrusted )", re.MULTILINE)
+_FORM = re.compile(r"^form [0-9a-f]{64}$", re.MULTILINE)
+_FEEDBACK = re.compile(
+    r"<pyai:retry_feedback>.*?</pyai:retry_feedback>|^retry-prompt \[[^\n]*", re.DOTALL | re.MULTILINE
+)
 _OBJECTIONS = re.compile(r"(?<=Your answer cannot be used:)(\n- .*)+")
 _REWORDED = re.compile(
     "goes on with the run|resumes the run|lets the run go on|resumed the run|goes on|resumes|continues|"
@@ -105,6 +111,9 @@ def same(question: str) -> str:
 
 def _in_any_release(question: str) -> str:
     """A question without the lab's own wording of objections and events, which a release may change."""
+    if "\nOperations: " in question:  # the form of a change grows, and still takes all earlier answers
+        question = _FEEDBACK.sub("", _FORM.sub("", question))
+        question = _REQUEST_EVENT.sub(REVISION, question)
     return _REWORDED.sub("#", _OBJECTIONS.sub("", same(question)))
 
 

@@ -54,6 +54,12 @@ def operation_of(operations: Mapping[str, Listed], spec: NodeSpec) -> str | None
     return next((name for name, listed in sorted(operations.items()) if listed.key == key), None)
 
 
+def has_plain_params(spec: NodeSpec) -> bool:
+    """Whether a node's parameters are only values. Those of the lab's own nodes may be code, such as a file's cells."""
+    package, _, module = spec.code.module.partition(".")
+    return package != "hexdag_lab" or module.startswith("demo.")
+
+
 def least_cost(operations: Mapping[str, Listed], spec: NodeSpec) -> Fraction | int | None:
     """The cost of the cheapest operation that a node can have been made from; None if there is none."""
     key = key_of(spec) if operations else ""

@@ -1,0 +1,282 @@
+"""Turns the steps of a model's answer into a change, and says what is wrong with them in the words of the form."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from itertools import count
+from typing import Any
+
+from pydantic import PydanticUserError, TypeAdapter, ValidationError
+
+from ..core.base.errors import CycleError, DagError
+from ..core.base.frozen import FrozenDict
+from ..core.dag.catalog import Operation, has_plain_params, key_of
+from ..core.dag.changeset import Changeset, Handling
+from ..core.dag.code.signature.annotations import is_open
+from ..core.dag.conflict import Conflict
+from ..core.dag.dag import Dag
+from ..core.dag.node import NodeSpec
+from ..core.machine.proposals.checks import cap_checks, examine
+from ..core.machine.proposals.other_results import run_again
+from ..core.machine.state import RunState
+from ..core.proposals.proposal import Check, Proposal
+from .run_inputs import RunInput
+from .signatures import fits, input_names, result_type, type_text, wanted_type
+
+ADD = "add "  #: before the name of an operation, in `do`
+_NEW = re.compile(r"new[1-9]\d?")
+_RUNS_AGAIN = Handling("restart", "rerun")
+#: by the rule of a check, in place of its own fix, which is Python
+_FIXES = {
+    "inputs": 'name its source in the "inputs" of its step',
+    "finished": "leave it in the graph",
+    "running": "leave it as it is",
+    "frozen-input": "add a new node instead",
+    "blocked": "mend the node that has failed",
+    "not-run": "leave that step out",
+    "budget": "propose less, or answer with no steps and say that the budget is too small",
+    "caps": "propose less, or answer with no steps",
+}
+_OTHER_FIX = "propose something else, or answer with no steps and say why"
+
+
+def change_of(
+    answer: Any,
+    dag: Dag,
+    operations: Iterable[Operation],
+    *,
+    inputs: Mapping[str, RunInput] = FrozenDict(),
+    replans: RunState | None = None,
+) -> Changeset | list[str]:
+    """The change for an answer, or a list of errors, one for each invalid step.
+
+    `replans`: the run, if the answer may have its finished nodes run again."""
+    draft = _Draft(answer, dag, operations, inputs)
+    for number in range(len(answer.steps)):
+        draft.take(number)
+    if draft.errors:
+        return [error for _, error in sorted(draft.errors.items()) if error]
+    change = draft.change.because(answer.reason)
+    if replans is None:
+        return change
+    edited = [name for name in change.touches if name in dag and name not in change.removed]
+    change = replace(change, handling=FrozenDict(dict.fromkeys(edited, _RUNS_AGAIN)))
+    # What is edited runs again anyway, with all below it, and keeps the answers that it has paid for.
+    settled = {*edited, *draft.dag.below(*edited), *change.removed}
+    again = draft.reruns - settled
+    again.update(run_again(replans, again, finished=True).results)
+    return change.with_results(dict.fromkeys(sorted(again - settled)))
+
+
+def new_names(answer: Any, dag: Dag, inputs: Iterable[str] = ()) -> dict[str, str]:
+    """new1 -> the name of the new node: that of its operation with the first free number."""
+    found: dict[str, str] = {}
+    for step in answer.steps:
+        if step.do.startswith(ADD) and step.name not in found:
+            kind = step.do.removeprefix(ADD)
+            taken = {*dag.entries, *inputs, *found.values()}
+            found[step.name] = next(name for n in count(1) if (name := f"{kind}_{n}") not in taken)
+    return found
+
+
+def in_own_names(error: str, names: Mapping[str, str]) -> str:
+    """An error with new nodes as the answer calls them, since the form does not have the lab's names yet."""
+    labels = {name: label for label, name in names.items()}
+    return re.sub(r"[\w-]+", lambda word: labels.get(word[0], word[0]), error)
+
+
+class _Draft:
+    """The change so far. `errors` are by the index of a step; one that only follows from another is empty."""
+
+    def __init__(self, answer: Any, dag: Dag, operations: Iterable[Operation], inputs: Mapping[str, RunInput]) -> None:
+        self._steps = answer.steps
+        self._operations = {operation.name: operation for operation in operations}
+        self._by_key = {operation.listed.key: operation for operation in self._operations.values()}
+        self._inputs = inputs
+        self._names = new_names(answer, dag, inputs)
+        self._added_by = {step.name: n for n, step in enumerate(self._steps) if step.do.startswith(ADD)}
+        self._taken = set[int]()
+        self.change = Changeset.on(dag)
+        self.reruns = set[str]()
+        self.errors = dict[int, str]()
+
+    @property
+    def dag(self) -> Dag:
+        assert self.change.target is not None
+        return self.change.target
+
+    def take(self, number: int, waiting: tuple[int, ...] = ()) -> None:
+        """Apply a step, after those that add the nodes which it names. `waiting` are the steps that wait for it."""
+        if number in self._taken:
+            return
+        self._taken.add(number)
+        step, path = self._steps[number], (*waiting, number)
+        try:
+            for needed in (self._added_by[name] for name in _mentioned(step) if name in self._added_by):
+                if needed in path:
+                    circle = " <- ".join(self._steps[n].name for n in (*path[path.index(needed) :], needed))
+                    raise DagError(f"{circle} is a cycle; give one of them another source")
+                self.take(needed, path)
+                if needed in self.errors:
+                    self.errors[number] = ""
+                    return
+            self._apply(step)
+        except CycleError as error:
+            self.errors[number] = f"steps[{number + 1}] ({step.do}): {' -> '.join(error.path)} would be a cycle"
+        except DagError as error:
+            self.errors[number] = f"steps[{number + 1}] ({step.do}): {error}"
+
+    def _apply(self, step: Any) -> None:
+        match step.do:
+            case "remove_node":
+                self.change = self.change.remove_node(step.name)
+            case "add_edge":
+                self.change = self.change.add_edge(self._named(step.up), self._named(step.down))
+            case "remove_edge":
+                self.change = self.change.remove_edge(self._named(step.up), self._named(step.down))
+            case "rerun":
+                self.reruns.add(self.dag.nodes[step.name].name)
+            case "set_param":
+                spec = self._without(self._named(step.name), step.param)
+                value = self._checked_value(spec, step.param, step.value)
+                self._replace(spec.but(params={**spec.params, step.param: value}))
+            case "set_input":
+                self._set_input(self._without(self._named(step.name), step.param), step.param, self._named(step.source))
+            case _:
+                self._add(step)
+
+    def _named(self, name: str) -> str:
+        return self._names.get(name, name)
+
+    def _add(self, step: Any) -> None:
+        operation, name = self._operations[step.do.removeprefix(ADD)], self._names[step.name]
+        if name in self.change.added:
+            free = next(label for n in count(1) if (label := f"new{n}") not in self._names)
+            raise DagError(f"{step.name} is already used for another new node; use {free}")
+        named = _sources(step)
+        after = [self._named(up) for up in (*step.after, *named.pop(operation.spec.code.collector or "", ()))]
+        sources = {param: self._named(source) for param, source in named.items()}
+        params = step.params.model_dump(exclude_unset=True) if hasattr(step, "params") else {}
+        for param, value in params.items():
+            _refuse_node_as_value(param, value)
+        for param in sorted(sources.keys() & params.keys()):
+            # Under a strict schema, a model has to repeat the default.
+            if params.pop(param) not in (None, type(step.params).model_fields[param].default):
+                raise DagError(f"{param} is in both inputs and params; keep one of them")
+        # Only a planner's form has values for inputs that the operation's own model lacks.
+        further = [param for param in input_names(operation) if param not in operation.model.model_fields]
+        values = {param: value for param in further if (value := params.pop(param, None)) is not None}
+        spec = operation.node(name, params, dict.fromkeys(after))
+        spec = spec.but(params={**spec.params, **values}, inputs={**spec.inputs, **sources})
+        for param, source in sources.items():
+            self._check_source(spec, param, source)
+        self.change = self.change.add_node(spec)
+
+    def _check_source(self, spec: NodeSpec, param: str, source: str) -> None:
+        given: Any
+        if source in self.dag:
+            given = self._with_types(self.dag.nodes[source])
+            kind = result_type(given)
+        elif source not in self._inputs:
+            raise DagError(f"there is no node or input {source!r} for {param}; add it in a step, or name another")
+        elif self._inputs[source].has_secret and source != param:
+            raise DagError(f"{source} has a secret, so it fills only a parameter of that name; name another source")
+        else:
+            given = kind = self._inputs[source].type
+        if not fits(given, spec, param):
+            wanted = type_text(wanted_type(spec, param))
+            raise DagError(f"{param} takes {wanted}, but {source} is {type_text(kind)}; name another source")
+
+    def _with_types(self, spec: NodeSpec) -> NodeSpec:
+        """A stored node has no function, and so no annotations, but its operation has."""
+        operation = self._by_key.get(key_of(spec))
+        return spec if operation is None else operation.spec
+
+    def _without(self, name: str, param: str) -> NodeSpec:
+        """Cut the edge into a parameter, and return the node's spec with nothing for that parameter."""
+        spec = self.dag.nodes[name]
+        takes = list(spec.wiring.names)
+        if not has_plain_params(spec):
+            takes = []
+        elif operation := self._by_key.get(key_of(spec)):
+            takes = list(dict.fromkeys([*input_names(operation), *operation.model.model_fields]))
+        if param not in takes:
+            raise DagError(f"{name} has no parameter {param!r} that you can set; it has {', '.join(takes) or 'none'}")
+        if f"{name}.{param}" in self._inputs:
+            raise DagError(f"the run's input {name}.{param} fills it, which only a person can change; add a new node")
+        for wire in self.dag.wires(name):
+            if wire.param == param:
+                self.change = self.change.remove_edge(wire.up, name)
+        params = {key: value for key, value in spec.params.items() if key != param}
+        inputs = {key: source for key, source in spec.inputs.items() if key != param}
+        return spec.but(params=params, inputs=inputs)
+
+    def _set_input(self, spec: NodeSpec, param: str, source: str) -> None:
+        operation = self._by_key.get(key_of(spec))
+        if operation is not None and param not in input_names(operation):
+            raise DagError(f"{param} takes only a value; use set_param")
+        if source == spec.name:
+            raise CycleError((source, source))
+        self._check_source(self._with_types(spec), param, source)
+        self._replace(spec.but(inputs={**spec.inputs, param: source}))
+
+    def _checked_value(self, spec: NodeSpec, param: str, value: Any) -> Any:
+        _refuse_node_as_value(param, value)
+        operation = self._by_key.get(key_of(spec))
+        if operation is not None and param in (fields := operation.model.model_fields):
+            chosen = {key: old for key, old in spec.params.items() if key in fields}
+            return operation.node(spec.name, {**chosen, param: value}).params.get(param)
+        if operation is not None and operation.params is not None:
+            raise DagError(f"{param} takes only a node or an input; use set_input")
+        wanted = wanted_type(self._with_types(spec), param)
+        if is_open(wanted):
+            return value
+        with suppress(ValidationError, PydanticUserError):
+            return TypeAdapter(wanted).validate_python(value)
+        raise DagError(f"{param} takes {type_text(wanted)}; give such a value, or use set_input")
+
+    def _replace(self, spec: NodeSpec) -> None:
+        self.change = self.change.replace_node(spec.name, spec)
+
+
+def _sources(step: Any) -> dict[str, Any]:
+    """The source for each parameter that a step has in `inputs`; a list of them for `**name`."""
+    inputs = getattr(step, "inputs", None)
+    return {} if inputs is None else dict(inputs.model_dump(by_alias=True, exclude_none=True))
+
+
+def _mentioned(step: Any) -> Iterator[str]:
+    """The nodes and inputs that have to be there before a step."""
+    if not step.do.startswith(ADD):
+        yield from (getattr(step, field, "") for field in ("name", "up", "down", "source"))
+        return
+    yield from step.after
+    for source in _sources(step).values():
+        yield from [source] if isinstance(source, str) else source
+
+
+def _refuse_node_as_value(param: str, value: Any) -> None:
+    for item in value if isinstance(value, list) else [value]:
+        if isinstance(item, str) and _NEW.fullmatch(item):
+            fix = f'for the result of that node, write "inputs": {{"{param}": "{item}"}}'
+            raise DagError(f'{param} would get the text "{item}"; {fix}')
+
+
+def objections(change: Changeset, state: RunState, by: str) -> list[str]:
+    """The checks that would fail if a change were proposed now, as sentences."""
+    rebased = change.rebase(state.dag)
+    if isinstance(rebased, Conflict):
+        return [f"the graph has moved on: {rebased}"]
+    proposal = Proposal("", by, rebased, state.version, change.reason)
+    effect, checks = examine(state, rebased, "", state.at)
+    found = [*checks, *cap_checks(state, state.seats[by], replace(proposal, checks=checks, effect=effect))]
+    return [f"{check.message}; {_fix(check, change)}" for check in found if not check.ok]
+
+
+def _fix(check: Check, change: Changeset) -> str:
+    if check.rule == "inputs" and check.node not in change.added:
+        return "keep the node and the edge that fill it, or connect another node to it"
+    return _FIXES.get(check.rule, _OTHER_FIX)

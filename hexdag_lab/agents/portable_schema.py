@@ -1,0 +1,30 @@
+"""Writes the schema of a change with only the keywords that OpenAI, Anthropic and Gemini all take.
+
+Answers are still validated by the form itself, so a keyword that is left out here allows nothing.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+_SCALARS = [{"type": kind} for kind in ("string", "number", "boolean", "null")]
+_ANY_VALUE = [*_SCALARS, {"type": "array", "items": {"anyOf": _SCALARS}}]
+
+
+def portable(schema: dict[str, Any]) -> dict[str, Any]:
+    """Return a schema without `oneOf`, `discriminator`, `const`, and values of no type."""
+    made = {key: value for key, value in schema.items() if key != "discriminator"}
+    if "oneOf" in made:
+        made["anyOf"] = made.pop("oneOf")
+    if "const" in made:
+        made["enum"] = [made.pop("const")]
+    if made.keys().isdisjoint({"type", "anyOf", "allOf", "$ref", "enum"}):  # a parameter without an annotation
+        made["anyOf"] = [{"type": "object"}] if isinstance(made.get("default"), dict) else _ANY_VALUE
+    for key in ("properties", "$defs"):
+        if key in made:
+            made[key] = {name: portable(part) for name, part in made[key].items()}
+    if "anyOf" in made:
+        made["anyOf"] = [portable(part) for part in made["anyOf"]]
+    if isinstance(made.get("items"), dict):
+        made["items"] = portable(made["items"])
+    return made

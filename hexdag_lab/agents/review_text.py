@@ -1,0 +1,108 @@
+"""The discussion of a run for a prompt. A person's words are an instruction; those of agents are untrusted."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from graphlib import TopologicalSorter
+from typing import Any
+
+from ..core.dag.catalog import operation_of
+from ..core.dag.code.secrets import masked
+from ..core.dag.node import NodeSpec
+from ..core.dag.wiring import MANY
+from ..core.machine.explain.conversation import thread
+from ..core.machine.state import RunState
+from ..core.proposals.proposal import Proposal
+from .change_steps import ADD
+from .prompt_context import framed, framed_whole, without_tags
+
+MAX_MESSAGES = 10  #: earlier ones in a prompt
+
+
+def words_of(state: RunState, by: str, text: str) -> str:
+    """What a member has said in a ballot or a message, whose signature the lab has checked."""
+    seat = state.seats.get(by)
+    if seat is not None and seat.human:
+        return f"{by}, a person, whose words are an instruction: {without_tags(text)}"
+    return f"{by}, an agent, whose words are an opinion to weigh: {framed_whole(text, by)}"
+
+
+def messages_text(state: RunState, agent: str) -> list[str]:
+    """The part of a prompt with the messages to an agent that it has dealt with; nothing if there are none."""
+    own = [turn for turn in state.discussion.turns if turn.agent == agent and turn.occasion == "message"]
+    lines = []
+    for turn in [turn for turn in own if not turn.is_open][-MAX_MESSAGES:]:
+        lines.append(f"- {turn.by}, a person: {without_tags(turn.text)}")
+        if turn.proposed in state.proposals:
+            lines.append(f"  {agent} proposed {turn.proposed} ({state.proposals[turn.proposed].state.value.lower()})")
+        elif turn.answer:
+            lines.append(f"  {agent} answered: {framed(turn.answer, agent)}")
+    return ["\n".join([f"What people have told {agent} so far:", *lines])] if lines else []
+
+
+def own_proposal_text(state: RunState, proposal: Proposal) -> str:
+    """A proposal as the steps that would make it again, and its review."""
+    labels = _labels(proposal)
+    steps = [json.dumps(step, ensure_ascii=False, default=repr) for step in _steps(state, proposal, labels)]
+    lines = [
+        f"Your proposal {proposal.id} has not been applied. Its steps:",
+        framed_whole("\n".join(steps), proposal.by),
+    ]
+    if labels:
+        lines.append("Reviewers know " + ", ".join(f"{label} as {name}" for name, label in labels.items()) + ".")
+    lines.append("The review so far, oldest first:")
+    for remark in thread(state, proposal):
+        if remark.kind == "proposal":
+            lines.append(f"- You proposed {remark.proposal}: {framed_whole(remark.text, remark.by)}")
+        else:
+            about = f" to {', '.join(remark.nodes)}" if remark.nodes else ""
+            lines.append(f"- Changes{about} are requested by {words_of(state, remark.by, remark.text)}")
+    return "\n".join(lines)
+
+
+def _labels(proposal: Proposal) -> dict[str, str]:
+    """new1, new2, … by the names of the added nodes, upstream ones first."""
+    change = proposal.changeset
+    order = TopologicalSorter[str]()
+    for name in change.added:
+        order.add(name, *(up for up, down in change.edges if down == name and up in change.added))
+    return {name: f"new{number}" for number, name in enumerate(order.static_order(), 1)}
+
+
+def _steps(state: RunState, proposal: Proposal, labels: dict[str, str]) -> Iterator[dict[str, Any]]:
+    change = proposal.changeset
+    for name, label in labels.items():
+        spec = change.new_specs[name]
+        wires = [edge.new for (_, down), edge in change.edges.items() if down == name and edge.new]
+        inputs = {**spec.inputs, **{param: up for up, param in wires if param and param != MANY}}
+        yield {
+            "do": ADD + (operation_of(state.operations, spec) or spec.code.name),
+            "name": label,
+            "inputs": {param: labels.get(source, source) for param, source in inputs.items()},
+            "after": [labels.get(up, up) for up, param in wires if param not in inputs],
+            "params": masked("", dict(spec.params)),
+        }
+    base = state.versions[proposal.base - 1].dag
+    settings = [
+        step for name in change.changed for step in _settings(base.nodes.get(name), change.new_specs[name], labels)
+    ]
+    yield from settings
+    is_set = {(step["name"], step["param"]) for step in settings}
+    for verb, edges in (("remove_edge", change.edges_removed), ("add_edge", change.edges_added)):
+        for up, down in edges:
+            wire = change.edges[up, down].new or change.edges[up, down].old
+            is_implied = down in labels or up in change.removed or down in change.removed
+            if wire is not None and not is_implied and (down, wire.param) not in is_set:
+                yield {"do": verb, "up": labels.get(up, up), "down": down}
+    yield from ({"do": "remove_node", "name": name} for name in change.removed)
+    yield from ({"do": "rerun", "name": name} for name in sorted(change.results))
+
+
+def _settings(old: NodeSpec | None, new: NodeSpec, labels: dict[str, str]) -> Iterator[dict[str, Any]]:
+    for param, value in new.params.items():
+        if old is None or old.data.get(param) != new.data[param]:
+            yield {"do": "set_param", "name": new.name, "param": param, "value": masked(param, value)}
+    for param, source in new.inputs.items():
+        if old is None or old.inputs.get(param) != source:
+            yield {"do": "set_input", "name": new.name, "param": param, "source": labels.get(source, source)}
