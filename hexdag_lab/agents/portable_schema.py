@@ -20,6 +20,8 @@ def portable(schema: dict[str, Any]) -> dict[str, Any]:
         made["enum"] = [made.pop("const")]
     if made.keys().isdisjoint({"type", "anyOf", "allOf", "$ref", "enum"}):  # a parameter without an annotation
         made["anyOf"] = [{"type": "object"}] if isinstance(made.get("default"), dict) else _ANY_VALUE
+    if made.get("properties"):
+        made.setdefault("additionalProperties", False)
     for key in ("properties", "$defs"):
         if key in made:
             made[key] = {name: portable(part) for name, part in made[key].items()}

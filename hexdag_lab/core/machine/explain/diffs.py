@@ -21,6 +21,7 @@ from ...dag.regions import with_tidying
 from ...dag.tidying import Tidying
 from ...proposals.proposal import Proposal
 from ...runs.experiment import BASELINE, CONTROL
+from ...runs.inputs import taken
 from ...runs.run import Outcome
 from ...runs.value import Kept
 from ..state import RunState
@@ -275,7 +276,11 @@ def version_code(state: RunState, number: int, *, earlier: FunctionText | None =
     """Return a module whose `dag` gives the results of a version. Its header lists what it lacks for that."""
     version = state.versions[number - 1]
     nodes = version.nodes if number < state.version else state.nodes
-    inputs = {name: value_text(name, kept) if is_json(kept) else "..." for name, kept in version.inputs.items()}
+    # A plan need not use all inputs of its run, and `lab.start` would refuse the others.
+    used = {
+        name: version.inputs[name] for entry in version.dag.entries.values() for name in taken(entry, version.inputs)
+    }
+    inputs = {name: value_text(name, kept) if is_json(kept) else "..." for name, kept in sorted(used.items())}
     lacks = [f"the input {name}: {version.inputs[name].size:,} bytes" for name, text in inputs.items() if text == "..."]
     lacks += [f"the input {name}: a secret" for name, text in inputs.items() if '"<hidden>"' in text]
     lacks += [f"the result that {one.by} has set for {name}" for name, one in set_by_hand(state, number).items()]

@@ -8,9 +8,10 @@ from __future__ import annotations
 from dataclasses import fields
 from fractions import Fraction
 
-from ...dag.catalog import least_cost
+from ...dag.catalog import has_plain_params, key_of, least_cost
 from ...dag.changeset import Changeset
 from ...dag.dag import unbound_params
+from ...dag.node import NodeSpec
 from ...proposals.proposal import Check, Effect, Proposal, ProposalState
 from ...runs.budget import Budget
 from ...runs.inputs import inputs_after
@@ -131,6 +132,8 @@ def _listed(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
         return []
     found = []
     for name, spec in sorted(proposal.changeset.new_specs.items()):
+        if seat.plans and _only_sets_params(state.dag.nodes.get(name), spec):
+            continue
         cost = least_cost(state.operations, spec)
         if cost is None:
             there = ", ".join(sorted(state.operations)[:8]) or "nothing"
@@ -140,6 +143,12 @@ def _listed(state: RunState, seat: Seat, proposal: Proposal) -> list[Check]:
             text = f"{name} says that it costs {float(spec.cost):g}, and in the catalog it costs {float(cost):g}"
             found.append(Check("operation", False, text, name, "keep the catalog's cost"))
     return found or [Check("operation", True, "built from the catalog")]
+
+
+def _only_sets_params(old: NodeSpec | None, new: NodeSpec) -> bool:
+    if old is None or not has_plain_params(old):
+        return False
+    return (key_of(old), old.blob, old.cost) == (key_of(new), new.blob, new.cost)
 
 
 def _same_plan(state: RunState, proposal: Proposal) -> Proposal | None:
