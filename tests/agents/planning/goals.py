@@ -35,7 +35,8 @@ MAIL = {"mails": ["refund ann@example.org", "it crashes"], "rules": "30 days"}
 GOALS = {
     "report": Goal(
         RESEARCH,
-        "Summarise two pages on the topic, write a report of that for our readers, and have its flaws found and mended.",
+        "Summarise two pages on the topic, write a report of that for our readers, "
+        "and have its flaws found and mended.",
         TOPIC,
         f"revised({REPORT}, flaw({REPORT}))",
     ),
@@ -72,7 +73,8 @@ GOALS = {
     ),
     "digest": Goal(
         SUPPORT,
-        "One digest with just two things: the number of mails in each category, and a formal reply to each by our rules.",
+        "One digest with just two things: the number of mails in each category, "
+        "and a formal reply to each by our rules.",
         {"mails": ["refund me"], "rules": "30 days"},
         {"digest": [["formal reply to 'refund me' under '30 days'"], {"billing": 1}]},
     ),
