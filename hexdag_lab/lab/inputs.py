@@ -7,11 +7,12 @@ from typing import Any
 
 from ..core.base.encoding import composed
 from ..core.base.errors import NotAllowed, Refused, SchemaError, UnboundParameter
-from ..core.base.limits import MOST_REASON, large_graph
+from ..core.base.limits import large_graph
 from ..core.dag.dag import Dag, unbound_params
 from ..core.dag.formats.untyped import argument, fitted
 from ..core.dag.node import NodeSpec
 from ..core.dag.wiring import MANY
+from ..core.proposals.turn import MAX_MESSAGE
 from ..core.runs.value import Kept
 from ..runtime.publish.run_view import RunView
 
@@ -24,8 +25,8 @@ def checked_goal(goal: object) -> str:
         raise TypeError(f"goal must be text, not {type(goal).__name__}")
     if not goal.strip():
         raise ValueError("the goal is empty; say in words what the run is for")
-    if len(goal) > MOST_REASON:
-        raise ValueError(f"the goal has {len(goal):,} characters; the limit is {MOST_REASON:,}. Pass data as inputs=")
+    if len(goal) > MAX_MESSAGE:
+        raise ValueError(f"the goal has {len(goal):,} characters; the limit is {MAX_MESSAGE:,}. Pass data as inputs=")
     return goal.strip()
 
 

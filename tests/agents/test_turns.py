@@ -160,7 +160,7 @@ def test_a_goal_without_a_planner_fails_until_one_joins(lab):
     assert (fork.goal, turns(fork)) == ("Write", [])
 
 
-def test_two_planners_are_both_asked_and_the_same_plan_runs_once(lab):
+def test_two_planners_are_both_asked_and_only_the_chosen_plan_runs(lab):
     def same(turn, context):
         return hx.Changeset.on(hx.Dag.of()).add_node(write)
 

@@ -9,6 +9,7 @@ from ..base.frozen import FrozenDict
 from .proposal import Request
 
 MAX_REVISIONS = 3  #: of one proposal
+MAX_MESSAGE = 20_000  #: characters of a goal or a message, which every later prompt repeats
 MAX_REPAIRS = 3  #: by one planner, since a person last told it something
 
 Occasion = Literal["plan", "repair", "revision", "message"]
@@ -28,7 +29,7 @@ class Turn(NamedTuple):
         proposal: The id of the agent's own proposal that a change would replace.
         requests: The requests for changes to that proposal.
         by: The person who has sent the message.
-        text: The message.
+        text: The message, or the error of the node.
         state: "open", "proposed", "answered" (in words), "failed", "dropped" (no longer needed) or "over limit".
         answer: The agent's words.
         proposed: The id of the proposal with which it has answered.

@@ -87,6 +87,7 @@ class Task(NamedTuple):
     steps: EarlierSteps | None = None  # None: its node has neither acted nor asked
     is_exclusive: bool = False  # it holds a lease
     is_rewind: bool = False
+    goal: str = ""  # of the run, if an agent runs the node
 
     @property
     def id(self) -> AttemptId:

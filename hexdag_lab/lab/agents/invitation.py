@@ -25,12 +25,13 @@ from ...core.base.errors import HexdagError, NotAllowed, Refused, SchemaError
 from ...core.base.frozen import FrozenDict
 from ...core.base.serial import dumps, loads
 from ...core.base.urls import without_password
-from ...core.dag.catalog import Catalog, Operation
+from ...core.dag.catalog import Catalog
 from ...core.machine import messages as ms
 from ...core.votes.agent import EXECUTOR, Caps, Role, RoleName
-from ...pickling.encrypted_code import from_blob, to_blob, with_key, without_key
-from ...pickling.ship import pack_value, unpack
+from ...pickling.encrypted_code import to_blob, with_key
+from ...pickling.ship import pack_value
 from ...ports import CommitRefused, Store
+from ...runtime.agents.stored_catalog import unpack_catalog
 from ...runtime.journal import store_schema
 from ...runtime.journal.hmac_key import HmacKey, make_secret, secret_of
 from ..connection.connection import Connection
@@ -307,9 +308,4 @@ def shared_catalog(connection: Connection) -> Catalog:
     value = connection.in_store(lambda store: store.get(store_schema.CATALOG))
     if value is None:
         return connection.catalog
-    mac, _, body = value.data.partition(b"\n")
-    if not connection.shipping.key.good(mac.decode(errors="replace"), "catalog", body):
-        text = "the catalog in this store is not signed with the lab's key, so it is not loaded"
-        raise NotAllowed(text, rule="unsigned", fix="invite the agent again, in a process that has the catalog")
-    data = zlib.decompress(without_key(from_blob(body, connection.shipping.key.mac)))
-    return Catalog(*(Operation(*row) for row in unpack(data, sha256(data).hexdigest())))
+    return unpack_catalog(value.data, connection.shipping.key)

@@ -6,7 +6,7 @@ import time
 from collections.abc import Generator
 from typing import Any
 
-from ...core.base.errors import HexdagError
+from ...core.base.errors import HexdagError, Refused
 from ...core.base.safe_text import safe
 from ...core.machine import messages as ms
 from ...core.machine.explain.turns import activity
@@ -21,7 +21,14 @@ def tell(connection: Connection, run_id: str, agent: str, text: str, by: str, vi
     """Send a message, and return while the agent thinks."""
     if not isinstance(text, str):
         raise TypeError(f"the message must be text, not {type(text).__name__}")
-    id_ = connection.command(run_id, ms.Tell(time.time(), by, agent, text, via))
+    try:
+        id_ = connection.command(run_id, ms.Tell(time.time(), by, agent, text, via))
+    except Refused as refused:
+        if refused.rule != "no-leader":
+            raise
+        # The usual advice is to attach the run, which returns at once if that has ended.
+        fix = f"start one with hexdag-lab up, or use: hexdag-lab tell {run_id} {agent} TEXT"
+        raise Refused(refused.message, rule="no-leader", fix=fix) from None
     connection.feed(run_id).wait(lambda state: state.seq >= id_, 30)
     return TurnHandle(connection, run_id, id_)
 

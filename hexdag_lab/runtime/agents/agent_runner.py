@@ -107,6 +107,7 @@ class Door(NamedTuple):
     view: Callable[[str], RunView]
     lives: Callable[[str], Awaitable[bool]]
     events: Callable[[str], Sequence[AnyEvent]] = lambda run: ()
+    stored_catalog: Callable[[], Awaitable[Catalog]] | None = None
 
 
 class _Earlier(NamedTuple):
@@ -285,6 +286,9 @@ class AgentRunner:
             turn = turn._replace(proposal="", requests=())
         shown = None if replaced is None else ProposalView(replaced, view.state, turn.agent)
         context = self.context(view.id, turn.agent, view, shown)
+        if view.state.operations and not self.catalog and self._door.stored_catalog is not None:
+            # A service or a terminal leads, and the process that had the catalog has ended.
+            context = context._replace(catalog=await _once_there(self._door.stored_catalog))
         answer = await self._call(own.reply, own.seconds or HOOK_SECONDS, turn, context)
         if answer is None or isinstance(answer, str):
             return str(answer or "")

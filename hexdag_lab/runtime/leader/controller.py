@@ -29,6 +29,7 @@ from ...ports import Pool, Regional, Store, StoreFull, writes_results
 from ...worker.context import Note, Notes
 from ...worker.failures import substitute
 from ..agents.agent_runner import AgentRunner, Door, Functions
+from ..agents.stored_catalog import load_catalog
 from ..artifacts.cache import Cache
 from ..artifacts.results import Results, Tell, previews_made
 from ..artifacts.shipping import Shipping
@@ -95,9 +96,15 @@ class Controller:
         self._loop = asyncio.get_running_loop()
         self._inbox = Inbox(self._loop)
         self._consumer = Consumer(self._store, self._shipping, self._inbox.put, self.has, self._wanted)
-        self.desk = AgentRunner(
-            Door(self.put, self.command, self.view, self._desk_lives, lambda run: self.feed(run).events), self._shipping
+        door = Door(
+            self.put,
+            self.command,
+            self.view,
+            self._desk_lives,
+            lambda run: self.feed(run).events,
+            lambda: load_catalog(self._store, self._shipping.key),
         )
+        self.desk = AgentRunner(door, self._shipping)
         self._sections = Locks(self._store, self._lead.owner, self.put)
         self._results = Results(self._pool, self._shipping, self._loop, lambda run: self.feed(run).state)
         cache = Cache(self._store, self._journal, self._shipping, self._site)

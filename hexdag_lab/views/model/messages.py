@@ -11,6 +11,7 @@ from typing_extensions import TypedDict  # pydantic does not read that of Python
 
 from .call_data import CallPages, CallsUnderWay, CallTextData
 from .conversation_data import ConversationAsked, ConversationData, TurnData
+from .discussion_data import DiscussionData
 from .file_data import FileHistoryData, FilePageData, FileWavesData, RestoredData
 from .item_data import ItemQuery, ItemsCsv, ItemTablePage, OpenedItem, TrialData
 from .page_data import AgentsPage, DraftsPage, NoRunYet, RunsPage, WorkersPage
@@ -235,6 +236,14 @@ class DoSteer(_Do):
     verb: Literal["pause", "resume", "cancel", "finish"]
 
 
+class DoTell(_Do):
+    """Send an agent a message."""
+
+    act: Literal["tell"]
+    agent: str
+    text: str
+
+
 class DoRetry(_Do):
     """Retry a failed node, or all of them."""
 
@@ -382,6 +391,7 @@ DoMessage = (
     | DoLeaveOut
     | DoAnswerColumn
     | DoSteer
+    | DoTell
     | DoRetry
     | DoRerun
     | DoStale
@@ -480,6 +490,7 @@ class ShownParts(TypedDict, total=False):
     decisions: list[dict[str, Any]]
     node: dict[str, Any] | None
     more: dict[str, Any]
+    discussion: DiscussionData | None
     final_results: list[dict[str, Any]]
     item_table: ItemTablePage | None
     opened_item: OpenedItem | None

@@ -17,6 +17,7 @@ from ...core.machine.execution.holds import held_by
 from ...core.machine.explain.needed import needed_for
 from ...core.machine.explain.outdated import outdated
 from ...core.machine.explain.story import seen_by, sentence
+from ...core.machine.explain.turns import thinking_agents, troubles
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import ProposalState
 from ...core.runs.budget import Budget
@@ -75,6 +76,8 @@ def header(state: RunState, found: NodeMetrics, viewer: str = "", left: float | 
     return {
         "run": state.run, "status": state.status.value, "word": _word(state, viewer), "version": state.version,
         "done": done, "nodes": count.total(), "running": count[NodeState.RUNNING], "open": len(state.open),
+        "goal": wording.clean(state.discussion.goal, 1000), "thinking": thinking_agents(state),
+        "troubles": troubles(state),
         "chips": chips, "best": best, "lost": lost_line(state),
         "calls": state.ledger.totals.calls, "spent": _spent(state), "left": None if left is None else round(left),
         "starting": not state.slots and not state.resting and state.started, "resting": state.resting,
@@ -119,6 +122,8 @@ def _word(state: RunState, viewer: str) -> str:
     needed = (needed_for(state, state.proposals[id_], viewer).names for id_ in state.open)
     if viewer and any(viewer in names for names in needed):
         return "Waits for you"
+    if state.lacks_plan and state.discussion.open:
+        return "Planning"
     voted_on = any(state.proposals[id_].state is ProposalState.OPEN for id_ in state.open)
     if voted_on and state.status is RunStatus.RUNNING and not state.left:
         return "Waits for a vote"

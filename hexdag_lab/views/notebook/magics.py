@@ -39,7 +39,7 @@ from ...core.machine.explain.review import objective_note
 from ...core.proposals.proposal import Proposal, run_of
 from ...lab import Lab, Run
 from ...lab.kernel import in_kernel
-from ...lab.lab import open_labs
+from ...lab.lab import connection_of, open_labs
 from ...lab.question import QuestionHandle
 from ...lab.run_index import GOING_ON
 from ...llm import LLMAgent
@@ -160,6 +160,7 @@ class Magics:
             rows, live = lab.runs(), {follower.run_id for follower in followers}
             going = [row.id for row in rows if row.status in GOING_ON and row.led]
             going = going or [row.id for row in rows if row.id in live]  # a live run rests between edits
+            going = going or connection_of(lab).held.unfinished()  # a change wakes a run that has ended
             if not going:
                 raise UsageError("no run is active; lab.live() or lab.start(dag) starts one")
             run = going[-1]

@@ -26,6 +26,7 @@ from ...core.base.word_diff import LONG_LINE, marked_lines
 from ...core.base.wording import dots_more, duration
 from ...core.evidence.finding import Reader
 from ...core.evidence.text import verdict_line
+from ...core.machine.explain.turns import thinking_agents, troubles
 from ...core.machine.state import RunState
 from ...core.machine.studies.opening import evidence_now, handover, study_terms_in
 from ...core.proposals.proposal import Proposal
@@ -110,7 +111,7 @@ def run(
     now = time.time() if now is None else now
     open_ = list(state.open_proposals())
     shown = next((p for p in open_ if p.id == ask or (ask is None and card_model.waits_for_person(state, p))), None)
-    below: list[Panel | Text] = []
+    below: list[Panel | Text] = [Text(line, "red") for line in troubles(state)[:2]]
     if shown is not None:
         elsewhere = "" if fits(state, shown, width, height) else "above" if ask else "shown by hexdag-lab inbox"
         below.append(card(state, shown, now, width, diff_is=elsewhere))
@@ -183,6 +184,7 @@ def header(state: RunState) -> Text:
     parts = [f"v{h.version}", f"wave {at} of {waves}", f"{h.done}/{h.nodes} nodes"]
     if state.ledger.totals.calls:  # 80 columns have no room for the wave too, which the graph shows
         parts = [parts[0], parts[2], money_line(state)]
+    parts += thinking_agents(state)[:1] if state.discussion.open else []
     parts += [f"{h.running} running"] if h.running else []
     parts += [f"{h.open} to decide"] if h.open else []
     parts += [f"about {duration(left)} left"] if left is not None and left >= 1 else []

@@ -25,6 +25,7 @@ from ..model import models, run_panel
 from ..model.calls import box_labels
 from ..model.changed_rows import add_row_texts
 from ..model.decision import calls_decision, decided, decision, expired
+from ..model.discussion import Thread
 from ..model.final_results import final_results
 from ..model.graph import Stream
 from ..model.item_data import ItemQuery
@@ -66,6 +67,7 @@ class RunScreen:
         self._decided: dict[str, tuple[tuple[Any, Any], dict[str, Any]]] = {}  # cards, and what they are made of
         self._stale: list[str] = []
         self._renewals = Renewals()
+        self._thread = Thread(viewer)
         self.past: float | None = None  # the moment that is shown, in unix seconds; None: the present
         self.node, self.group, self.tab = "", list[str](), "Result"
         self.pane, self.search = PANES[0], ""
@@ -135,6 +137,7 @@ class RunScreen:
             return {"run": head}
         return {
             "run": head, "questions": asked(state, self._viewer) if moment.live else [],
+            "discussion": self._thread.data(state),
             "decisions": self._decisions(moment), "final_results": final_results(view),
             "node": node_panel(view, self.node, found, moment.lines_of(self.node)) if self.node else None,
             "more": self._more(moment, view), "group": group_panel(view, self.group, found) if self.group else None,

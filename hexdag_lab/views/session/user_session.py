@@ -16,6 +16,7 @@ from ...core.base.wording import first_lines
 from ...core.dag.changeset import Changeset
 from ...core.dag.code.source.text_nodes import own_params
 from ...core.dag.dag import Dag
+from ...core.machine.discussion.turns import repliers
 from ...core.proposals.proposal import run_of
 from ...core.proposals.tool_call import unread_call
 from ...core.replica.conflicts import Resolution
@@ -273,7 +274,9 @@ def _edit(user: UserSession, m: messages.DoEdit) -> str:
     if error or run.feed.state.proposals[id_].terminal:
         return error
     # Editing must not approve the original; its voters see that there is a newer proposal.
-    return user.vote(id_, "request_changes", f"edited by {user.viewer}: see the newer proposal", "")
+    would_revise = run.state.proposals[id_].by in repliers(run.state.seats)
+    choice = "reject" if would_revise else "request_changes"
+    return user.vote(id_, choice, f"edited by {user.viewer}: see the newer proposal", "")
 
 
 def _again(user: UserSession, m: messages.DoAgain) -> str:
@@ -298,6 +301,11 @@ def _steer(user: UserSession, run: Run, m: messages.DoSteer) -> str:
     if verb not in VERBS:
         raise ValueError(f"a run cannot be told to {verb}")
     return user.steer(run, verb)
+
+
+def _tell(user: UserSession, run: Run, m: messages.DoTell) -> str:
+    via = user.identity.via if user.identity else ""
+    return user.act("send a message", lambda by: run.tell(str(m["agent"]), str(m["text"]), by=by, via=via))
 
 
 def _retry(user: UserSession, run: Run, m: messages.DoRetry) -> str:
@@ -448,7 +456,7 @@ _ON_LAB: Mapping[str, Callable[[UserSession, Any], str]] = {
 }  # fmt: skip
 _ON_RUN: Mapping[str, Callable[[UserSession, Run, Any], str]] = {
     "steer": _steer, "retry": _retry, "rerun": _rerun, "stale": _stale, "revert": _revert, "set": _set_result,
-    "change": _change,
+    "change": _change, "tell": _tell,
 }  # fmt: skip
 ACTIONS = (*_ON_LAB, *_ON_RUN)  #: each has a row in the table of docs/security.md
 

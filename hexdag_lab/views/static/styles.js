@@ -1,6 +1,7 @@
 // The style of all components, for whichever host draws them: the dashboard, a cell or a report.
 
 import CONVERSATION from "./conversation/conversation.css";
+import DISCUSSION from "./discussion/discussion.css";
 import FILE from "./file/file.css";
 import ITEM_TABLE from "./items/items.css";
 import ITEMS from "./node/items.css";
@@ -22,7 +23,7 @@ export const STYLES = [
   CELL,
   WAVES,
   FILE,
-  MARKDOWN,
+  MARKDOWN, DISCUSSION,
   CONVERSATION,
   ITEMS,
   ITEM_TABLE,

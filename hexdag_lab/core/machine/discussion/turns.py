@@ -8,10 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ...base.errors import NotAllowed, Refused
-from ...base.limits import MOST_REASON
 from ...base.speedups import last_answer
 from ...proposals.proposal import Proposal, ProposalState
-from ...proposals.turn import MAX_REPAIRS, MAX_REVISIONS, Turn
+from ...proposals.turn import MAX_MESSAGE, MAX_REPAIRS, MAX_REVISIONS, Turn
 from ...runs.run import NodeState
 from ...votes.agent import Role, Seat
 from ...votes.ballot import Choice
@@ -19,7 +18,7 @@ from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..proposals import signatures
-from ..proposals.apply_proposal import missing_votes
+from ..proposals.apply_proposal import end, missing_votes
 from ..proposals.proposals import at_rest
 from ..state import RunState
 from ..step import Step
@@ -84,8 +83,8 @@ def _why_not_told(state: RunState, m: ms.Tell) -> Refused | None:
         return Refused(f"{m.agent!r} {problem}", rule="no-reply", fix=fix)
     if not m.text.strip():
         return Refused("the message is empty", rule="not-text", fix="say in words what you want")
-    if len(m.text) > MOST_REASON:
-        text = f"the message has {len(m.text):,} characters; the limit is {MOST_REASON:,}"
+    if len(m.text) > MAX_MESSAGE:
+        text = f"the message has {len(m.text):,} characters; the limit is {MAX_MESSAGE:,}"
         return Refused(text, rule="too-long", fix="shorten it")
     return None
 
@@ -130,7 +129,7 @@ def _ask_for_repairs(step: Step, node: str) -> None:
         repairs = _repairs_since_message(step.state, name)
         if repairs and repairs[-1].state == "over limit":  # a hundred nodes may fail at once
             continue
-        step.emit(ev.TurnBegan, agent=name, occasion="repair", failed=node)
+        step.emit(ev.TurnBegan, agent=name, occasion="repair", failed=node, text=step.state.nodes[node].why)
         if len(repairs) >= MAX_REPAIRS:
             _end_over_limit(step, name, f"it was asked for {MAX_REPAIRS} repairs already")
 
@@ -183,10 +182,44 @@ def _end_over_limit(step: Step, agent: str, why: str) -> None:
 
 
 def drop_needless(step: Step) -> None:
-    """End the turns whose answers nobody needs any more."""
+    """End the turns and the rival plans that nobody needs any more."""
+    if not step.state.discussion.turns:
+        return
+    for event in list(step.events):
+        if isinstance(event, ev.VersionCommitted):
+            _end_rivals(step, event.proposal)
     for turn in step.state.discussion.open:
         if why := _why_needless(step.state, turn):
             step.emit(ev.TurnEnded, agent=turn.agent, turn=turn.id, state="dropped", why=why)
+
+
+def _end_rivals(step: Step, applied: str) -> None:
+    """Two planners' first plans are alternatives, and so are their repairs of a node. The run waits for only one."""
+    state = step.state
+    task = _task_of(state, applied)
+    if task is None:
+        return
+    winner = state.proposals[applied].by
+    why = f"the {task[0]} of {winner} was chosen"
+    for id_ in state.open:
+        if _task_of(state, id_) == task:
+            end(step, ev.ProposalSuperseded, id_, why, winner, other=applied)
+    for turn in state.discussion.open:
+        own = _task_of(state, turn.proposal) if turn.occasion == "revision" else (turn.occasion, turn.node)
+        if own == task and turn.agent != winner:
+            step.emit(ev.TurnEnded, agent=turn.agent, turn=turn.id, state="dropped", why=why)
+
+
+def _task_of(state: RunState, id_: str) -> tuple[str, str] | None:
+    """The occasion and the node of a first plan or a repair, or of its revision; None for other proposals."""
+    first = state.proposals[id_]
+    while first.in_reply_to:
+        first = state.proposals[first.in_reply_to]
+    from_nothing = not len(state.versions[first.base - 1].dag)
+    for turn in state.discussion.turns:
+        if turn.proposed == first.id and (turn.occasion == "repair" or (turn.occasion == "plan" and from_nothing)):
+            return turn.occasion, turn.node
+    return None
 
 
 def _why_needless(state: RunState, turn: Turn) -> str:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from ...base.safe_text import safe_line
+from ...base.secrets import masked_text
 from ...base.wording import shortened
 from ...proposals.turn import Turn
 from ..discussion.events import TurnBegan, TurnEnded
+from ..proposals.apply_proposal import missing_votes
 from ..state import RunState
 
 MAX_QUOTED = 400  #: characters of an agent's words or error in a sentence
@@ -30,6 +32,26 @@ def activity(turn: Turn) -> str:
         "revision": "is revising its proposal",
         "message": f"is answering {turn.by}",
     }[turn.occasion]
+
+
+def thinking_agents(state: RunState) -> list[str]:
+    """A sentence for each agent whose proposal, answer or review the run waits for."""
+    doing = {hold.agent: f"is looking at {hold.node}" for hold in state.holds if not state.has_seen(hold)}
+    for proposal in state.open_proposals():
+        if proposal.changes_graph:
+            doing |= {ask.agent: "is reviewing" for ask in missing_votes(proposal) if ask.agent in state.seats}
+    doing |= {turn.agent: activity(turn) for turn in state.discussion.current}
+    return [safe_line(f"{agent} {text}") for agent, text in sorted(doing.items())]
+
+
+def troubles(state: RunState) -> list[str]:
+    """What a run's header says of failed agents and a missing plan."""
+    failures = failed_agents(state)
+    if not (state.resting and state.lacks_plan):
+        return list(failures.values())
+    named = {turn.agent for turn in state.discussion.turns if turn.state == "failed"}
+    why = why_no_plan(state)
+    return [why[0].upper() + why[1:], *(text for agent, text in failures.items() if agent not in named)]
 
 
 def failed_agents(state: RunState) -> dict[str, str]:
@@ -63,4 +85,4 @@ def _outcome(state: RunState, turn: Turn) -> str:
 
 
 def _quoted(text: str) -> str:
-    return safe_line(shortened(" ".join(text.split()), MAX_QUOTED))
+    return safe_line(shortened(" ".join(masked_text(text).split()), MAX_QUOTED))

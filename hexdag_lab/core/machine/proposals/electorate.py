@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from fractions import Fraction
 
-from ...dag.catalog import HIGH, operation_of
+from ...dag.catalog import HIGH, Listed, operation_of
 from ...dag.code.source.text_nodes import is_text
 from ...proposals.proposal import Proposal
 from ...runs.run import SETTLED
@@ -87,14 +87,15 @@ def _risky(state: RunState, proposal: Proposal) -> tuple[str, ...]:
     new = proposal.changeset.new_specs
     names = {name for name, spec in new.items() if is_text(spec) or operation_of(risky, spec) is not None}
     if proposer is not None and proposer.plans:
-        names |= _repeated_effects(state, proposal)
+        names |= _repeated_effects(state, proposal, risky)
     return tuple(sorted(names.union(proposal.changeset.repeats_actions)))
 
 
-def _repeated_effects(state: RunState, proposal: Proposal) -> set[str]:
-    """The nodes with side effects that a change may run for a second time."""
+def _repeated_effects(state: RunState, proposal: Proposal, risky: dict[str, Listed]) -> set[str]:
+    """The nodes with side effects or a high risk that a change may run for a second time."""
     change = proposal.changeset
     acting = {name for name, spec in state.dag.nodes.items() if spec.effects or name in state.steps.actors}
+    acting |= {name for name, spec in state.dag.nodes.items() if operation_of(risky, spec) is not None}
     begun = {name for name in acting if state.nodes[name].started or state.nodes[name].result is not None}
     verbs = {} if proposal.effect is None else proposal.effect.verbs()
     again = {name for name in begun if verbs.get(name, "cancel") != "cancel"}

@@ -54,11 +54,13 @@ def _hooks_seen(state: RunState, e: ev.HooksSeen) -> RunState:
     return state if e.failure and not e.broke else _counted(state, e.agent, e.broke)
 
 
-def voted(state: RunState, ballot: Ballot) -> RunState:
+def voted(state: RunState, ballot: Ballot, *, is_on_call: bool = False) -> RunState:
     """Count the answers of agents that were asked. A vote that a person casts by hand is not such an answer."""
     failed = ballot.choice is Choice.ABSENT
     if failed:
-        state = with_failure(state, ballot.voter, AgentFailure("vote", ballot.reason))
+        # Everybody reads the header, and the error may quote the arguments of a tool.
+        why = "the card of the call has its error" if is_on_call else ballot.reason
+        state = with_failure(state, ballot.voter, AgentFailure("vote", why))
     else:
         state = without_failure(state, ballot.voter, "vote")
     return _counted(state, ballot.voter, failed) if failed or ballot.via == BY_THE_DESK else state

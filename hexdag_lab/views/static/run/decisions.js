@@ -8,7 +8,7 @@ import { keyOf } from "../review/tool_calls.tsx";
 
 /** @typedef {{ id: string, by: string, state: string }} Proposal */
 
-const DECIDED = ["APPLIED", "REJECTED", "EXPIRED", "WITHDRAWN", "CONFLICTED"];
+const DECIDED = ["APPLIED", "REJECTED", "EXPIRED", "WITHDRAWN", "CONFLICTED", "SUPERSEDED"];
 
 /** @param {Proposal} card */
 export const isOpen = (card) => !DECIDED.includes(card.state);

@@ -3,6 +3,7 @@
 
 import { html, render as paint } from "htm/preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { Discussion, GoalAndTroubles } from "../discussion/discussion.tsx";
 import { CompareFile } from "../file/compare.tsx";
 import { FilePage } from "../file/page.tsx";
 import { render as graphWidget } from "../graph/graph.js";
@@ -117,7 +118,7 @@ export function Header({ run, nav, me, bench }) {
   const [said, say] = useState("");
   const steer = async (verb) => say(await bench.acts({ act: "steer", verb }));
   const facts = [
-    `${run.done} of ${run.nodes} done`, run.running > 0 && `${run.running} running`, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent,
+    ...(run.thinking ?? []).slice(0, 2), (run.nodes > 0 || !run.goal) && `${run.done} of ${run.nodes} done`, run.running > 0 && `${run.running} running`, run.best && html`best ${run.best.metric === "value" ? "" : run.best.metric} <b>${run.best.text}</b>`, run.spent,
     run.left > 0 && `about ${duration(run.left)} left`, run.starting && "workers are starting", run.lost,
   ].filter(Boolean);
   const may = me.name && !run.past && !run.finished;
@@ -131,7 +132,8 @@ export function Header({ run, nav, me, bench }) {
       <${Twice} label="Cancel" again="Cancel the run?" act=${() => steer("cancel")} />`}
     ${may && run.resting && run.failed > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "retry" }))}>Retry failed nodes</button>`}
     ${may && run.stale > 0 && html`<button type="button" onClick=${async () => say(await bench.acts({ act: "stale" }))}>Run stale again</button>`}</span>
-    ${said && html`<span role="status" class="bad">${said}</span>`}</header>`;
+    ${said && html`<span role="status" class="bad">${said}</span>`}
+    <${GoalAndTroubles} goal=${run.goal} troubles=${run.troubles} /></header>`;
 }
 
 // The run of a file is ours, so it stands behind a fold of that file's page.
@@ -155,22 +157,24 @@ function LoadedRun({ bench, parts, Frame = "main" }) {
   useEffect(() => { turn(selected ? "node" : "decisions"); }, [selected]);
   const { frame, outline, setOutline, isWide, offersStrip, hasStrip, setWantsGraph } = useRunLayout(selected, Boolean(node?.map));
   const hasResult = !isWide && parts.final_results?.length > 0;
-  const looks = ["run", outline.isSmall && "small", isWide && "wide", hasResult && "has-result", selected && "has-selection"];
+  const isDiscussed = Boolean(run.goal) || parts.discussion?.posts.length > 0;
+  const looks = ["run", isDiscussed && "discussed", outline.isSmall && "small", isWide && "wide", hasResult && "has-result", selected && "has-selection"];
   const acts = (message) => bench.acts(message), go = (change) => bench.go(change), may = Boolean(me.name) && !run.past && !run.finished;
   const waiting = questions.length + decisionsIn(decisions.filter(isOpen));
-  const names = [["decisions", waiting === 0 ? "Decisions" : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
+  const names = [["decisions", waiting === 0 ? (isDiscussed ? "Discussion" : "Decisions") : waiting === 1 ? "1 decision" : `${waiting} decisions`], ...(run.calls > 0 ? [["calls", "All calls"]] : []), ...(selected ? [["node", selected]] : [])];
   const open = names.some(([name]) => name === side) ? side : "decisions";
   return html`<${Frame} class=${looks.filter(Boolean).join(" ")} ref=${frame} style=${{ "--graph-height": `${outline.height}px` }}><${Header} run=${run} nav=${parts.nav} me=${me} bench=${bench} />
     ${offersStrip && html`<div class="strip-bar">${hasStrip && html`<${Strip} outline=${outline} selected=${selected} select=${(name) => go({ node: name, group: [] })} />`}
       <button type="button" class="link" onClick=${() => setWantsGraph(hasStrip)}>${hasStrip ? "Show the graph" : "Hide the graph"}</button></div>`}
     <section class="picture" aria-label="Graph" hidden=${hasStrip}><${Graph} bench=${bench} node=${node?.node ?? ""} outlined=${setOutline} /></section>
     ${hasResult && html`<${FinalResults} all=${parts.final_results} go=${go} />`}
-    <aside class=${open === "decisions" && waiting > 0 ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
+    <aside class=${open === "decisions" && (waiting > 0 || (isDiscussed && !run.nodes)) ? "first" : ""}><${Tabs} names=${names} open=${open} pick=${turn} label="Beside the graph" />
       <div class="side">${open === "calls" ? html`<${RunCalls} parts=${parts} go=${go} />` : open === "node" ? (node ? html`<${NodePanel} node=${node} more=${more} parts=${parts} tab=${bench.tab ?? "Result"} acts=${may ? acts : undefined}
           go=${(change) => { if (change.tab) bench.tab = change.tab; go(change); }} />` : html`<${GroupPanel} group=${group} name=${bench.groupName} go=${go} />`)
-        : html`<${Questions} all=${questions} acts=${acts} /><${Decisions} cards=${decisions} viewer=${me.name} acts=${acts} review=${me.cell ? undefined : (proposal) => go({ page: "Review", proposal })} />
-          ${waiting === 0 && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
-          ${run.failures.length > 0 && html`<${Failed} failures=${run.failures} go=${go} />`}
+        : html`<${Discussion} key=${run.run} of=${parts.discussion} cards=${decisions} acts=${acts} isPast=${Boolean(run.past)} below=${(cards) => html`
+          <${Questions} all=${questions} acts=${acts} /><${Decisions} cards=${cards} viewer=${me.name} acts=${acts} review=${me.cell ? undefined : (proposal) => go({ page: "Review", proposal })} />
+          ${waiting === 0 && !isDiscussed && html`<${Empty}>Nothing waits for a decision. Select a node to see its result.<//>`}
+          ${run.failures.length > 0 && html`<${Failed} failures=${run.failures} go=${go} />`}`} />
           ${waiting > 0 && me.keys && html`<${Keys} bench=${bench} />`}`}</div></aside>
     ${pane && html`<section class="pane"><${Tabs} names=${me.panes.map((name) => [name])} open=${pane.name} pick=${(name) => go({ pane: name })} label="Below the graph">
         <${Moments} run=${run} go=${go} /><//>

@@ -1,0 +1,57 @@
+"""The command `tell`: a message to an agent of a run."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+
+from ...core.base.errors import Refused
+from ...core.base.safe_text import quoted
+from ...lab import Lab, Run
+from ..parser import POOL, Commands, screen, watched
+
+
+def add(commands: Commands) -> None:
+    """Add it to the parser."""
+    tell = commands.add("tell", _tell, "send an agent a message, and show its answer", "run", "agent")
+    tell.add_argument("text", help="what it should change, or a question")
+    tell.add_argument("--by", default=None, help="the person who says it; default: your login name")
+    tell.add_argument("--pool", **POOL)
+
+
+def _tell(options: argparse.Namespace) -> int:
+    from ..follow_study import follow_with_studies
+
+    try:
+        with watched(options.store) as lab:
+            _ask(lab.open_run(options.run), options, options.by or lab.owner.id)
+            return 0
+    except Refused as refused:
+        if refused.rule != "no-leader":
+            raise
+    with Lab(pool=options.pool, store=options.store) as lab:  # the run's own process has ended
+        run = lab.attach(options.run)
+        by = options.by or lab.owner.id
+        if not _ask(run, options, by):
+            return 0
+        options.started = run.id
+        if follow_with_studies(lab, run, screen(), by if sys.stdin.isatty() else None):
+            return 0
+        print(f"run {run.id} is {run.status}")
+        return 0 if run.status == "SUCCEEDED" else 1
+
+
+def _ask(run: Run, options: argparse.Namespace, by: str) -> bool:
+    """Print the agent's answer. Returns whether it is a proposal."""
+    from ...views.render import terminal
+
+    told = run.tell(options.agent, options.text, by=by, via="key")
+    print(f"{options.agent} is thinking …", file=sys.stderr)
+    answer = told.wait()
+    if isinstance(answer, str):
+        print(quoted(answer) if answer else f"{options.agent} proposes no change")
+        return False
+    terminal.print_card(screen(), run.state, run.state.proposals[answer.id], by)
+    if answer.state == "OPEN":
+        print(f"to decide: hexdag-lab vote {answer.id} approve", flush=True)
+    return True

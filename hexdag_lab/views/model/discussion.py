@@ -1,0 +1,156 @@
+"""A run's discussion as a thread: proposals with their revisions, reviews, messages and answers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...core.base.safe_text import safe
+from ...core.base.secrets import masked_text
+from ...core.base.wording import shortened
+from ...core.dag.changeset import Changeset
+from ...core.dag.dag import Dag
+from ...core.machine.discussion.turns import is_revisable, may_tell, repliers
+from ...core.machine.explain.turns import thinking_agents
+from ...core.machine.state import RunState
+from ...core.proposals.proposal import Proposal
+from ...core.proposals.turn import Turn
+from ...core.votes.ballot import Choice
+from . import card_model, wording
+from .discussion_data import DiscussionData, NodeMark, PostData, RevisionData, SketchData, SketchNode
+
+MAX_POSTS = 100
+MAX_TEXT = 8000  #: characters of a post
+MAX_WAVES = 10  #: in a picture
+MAX_PER_WAVE = 3  #: more would be too small to read on a phone
+
+_REVIEWS = {
+    Choice.APPROVE: ("approved", "ok"),
+    Choice.REJECT: ("rejected it", "bad"),
+    Choice.REQUEST_CHANGES: ("asked for changes", "warn"),
+    Choice.ABSTAIN: ("abstained", ""),
+    Choice.ABSENT: ("failed to vote", "bad"),
+}
+
+
+class Thread:
+    """The discussion of one run for one viewer. Each revision is drawn once."""
+
+    def __init__(self, viewer: str) -> None:
+        self._viewer = viewer
+        self._revisions: dict[str, RevisionData | None] = {}
+
+    def data(self, state: RunState) -> DiscussionData | None:
+        """None for a run in which no agent can be talked to. The thread begins with the first turn."""
+        turns = state.discussion.turns
+        agents = repliers(state.seats)
+        if not agents and not turns:
+            return None
+        posts = [post for turn in turns for post in _posts_of_turn(state, turn)]
+        speakers = {turn.agent for turn in turns}
+        for proposal in state.proposals.values() if turns else ():
+            if proposal.by in speakers and is_revisable(proposal):
+                posts += self._posts_of_proposal(state, proposal)
+        # A limit is reached in the same instant as the ballot that asks for more.
+        posts.sort(key=lambda post: (post["at"], post["key"].startswith("end ")))
+        shown = posts[-MAX_POSTS:]
+        for post in shown:
+            if post["key"] in state.proposals:
+                post["revision"] = self._revision(state, state.proposals[post["key"]])
+        return {
+            "posts": shown,
+            "earlier": len(posts) - len(shown),
+            "thinking": thinking_agents(state),
+            "to": list(agents) if may_tell(state, self._viewer) and not state.finished else [],
+        }
+
+    def _posts_of_proposal(self, state: RunState, proposal: Proposal) -> Iterator[PostData]:
+        number = _number_of(state, proposal)
+        did = "proposed" if number == 1 else f"proposed revision {number}"
+        yield _post(state, proposal.id, proposal.at, proposal.by, did, proposal.reason)
+        for ballot in proposal.seen_by(self._viewer, state.policy_for(proposal)):
+            did, tone = _REVIEWS.get(ballot.choice, ("voted", ""))
+            yield _post(state, f"{proposal.id} {ballot.voter}", ballot.at, ballot.voter, did, ballot.reason, tone)
+
+    def _revision(self, state: RunState, proposal: Proposal) -> RevisionData | None:
+        if proposal.id not in self._revisions:
+            self._revisions[proposal.id] = _revision(state, proposal)
+        return self._revisions[proposal.id]
+
+
+def _post(state: RunState, key: str, at: float, by: str, did: str, text: str = "", tone: str = "") -> PostData:
+    return {
+        "key": key,
+        "at": at,
+        "by": wording.clean(by, 40),
+        "is_person": by in state.seats and state.seats[by].human,
+        "did": wording.clean(did, 300),
+        "tone": tone,
+        "text": shortened(safe(masked_text(text[: 2 * MAX_TEXT])), MAX_TEXT),
+        "revision": None,
+    }
+
+
+def _posts_of_turn(state: RunState, turn: Turn) -> Iterator[PostData]:
+    if turn.occasion == "message":
+        yield _post(state, f"turn {turn.id}", turn.at, turn.by, f"told {turn.agent}", turn.text)
+    if turn.occasion == "repair":
+        yield _post(state, f"turn {turn.id}", turn.at, turn.node, "failed", turn.text, "bad")
+    endings = {
+        "answered": ("answered" if turn.answer else "proposed no change", turn.answer, ""),
+        "failed": ("failed to answer", turn.why, "bad"),
+        "dropped": (f"stopped, because {turn.why}", "", ""),
+        "over limit": (f"stopped, because {turn.why}. Send it a message to go on", "", "warn"),
+    }
+    if turn.state in endings:
+        yield _post(state, f"end {turn.id}", turn.ended_at, turn.agent, *endings[turn.state])
+
+
+def _number_of(state: RunState, proposal: Proposal) -> int:
+    number = 1
+    while proposal.in_reply_to:
+        proposal = state.proposals[proposal.in_reply_to]
+        number += 1
+    return number
+
+
+def _graph_after(proposal: Proposal, base: Dag) -> Dag | None:
+    change = (proposal.sent or proposal.first or proposal.changeset).rebase(base)
+    return change.target if isinstance(change, Changeset) else None
+
+
+def _revision(state: RunState, proposal: Proposal) -> RevisionData | None:
+    old = state.versions[proposal.base - 1].dag
+    new = _graph_after(proposal, old)
+    if new is None:
+        return None
+    since = f"v{proposal.base}" if len(old) else ""
+    earlier = state.proposals.get(proposal.in_reply_to)
+    if earlier is not None and (revised := _graph_after(earlier, old)) is not None:
+        old = revised
+        since = f"revision {_number_of(state, earlier)}"
+    change = Changeset.between(old, new)
+    again = sorted(name for name in proposal.changeset.results if name not in change.nodes)
+
+    marks: dict[str, NodeMark] = dict.fromkeys([*change.changed, *again], "changed")
+    marks.update(dict.fromkeys(change.added, "added"))
+    marks.update(dict.fromkeys(change.removed, "removed"))
+    lines = [*card_model.changes(change, old), *(f"~ {name} runs again" for name in again)]
+    return {"proposal": proposal.id, "since": since, "changes": lines, "sketch": _sketch(old, new, marks)}
+
+
+def _sketch(old: Dag, new: Dag, marks: dict[str, NodeMark]) -> SketchData:
+    """The new graph with the removed nodes. Of a large one, the waves from just above the first change."""
+    by_level: dict[int, list[SketchNode]] = {}
+    names = {*new, *(name for name in marks if name in old)}
+    for name in sorted(names, key=lambda name: (name not in marks, name)):
+        dag = new if name in new else old
+        wave = by_level.setdefault(dag.level(name), [])
+        if len(wave) < MAX_PER_WAVE:
+            wave.append({"name": name, "mark": marks.get(name, ""), "is_map": dag.nodes[name].each is not None})
+    waves = [wave for _, wave in sorted(by_level.items())]
+    first_change = next((number for number, wave in enumerate(waves) if wave[0]["mark"]), 0)
+    start = max(0, min(first_change - 1, len(waves) - MAX_WAVES))
+    waves = waves[start : start + MAX_WAVES]
+    shown = {node["name"] for wave in waves for node in wave}
+    edges = sorted((up, down) for up, down in new.edges if up in shown and down in shown)
+    return {"waves": waves, "edges": edges, "more": len(names) - len(shown)}

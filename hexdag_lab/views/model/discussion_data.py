@@ -1,0 +1,54 @@
+"""The types of a run's discussion."""
+
+from typing import Literal
+
+from typing_extensions import TypedDict
+
+NodeMark = Literal["", "added", "changed", "removed"]
+
+
+class SketchNode(TypedDict):
+    """A node in the picture of a revision."""
+
+    name: str
+    mark: NodeMark
+    is_map: bool
+
+
+class SketchData(TypedDict):
+    """A small graph, wave by wave. `more` nodes are left out."""
+
+    waves: list[list[SketchNode]]
+    edges: list[tuple[str, str]]
+    more: int
+
+
+class RevisionData(TypedDict):
+    """What a proposal changes, compared with `since`: the revision before it, or the version that it was made on."""
+
+    proposal: str
+    since: str
+    changes: list[str]
+    sketch: SketchData
+
+
+class PostData(TypedDict):
+    """One entry of the thread: `by` `did` something, and has said `text`, which is Markdown."""
+
+    key: str
+    at: float
+    by: str
+    is_person: bool
+    did: str
+    tone: str
+    text: str
+    revision: RevisionData | None
+
+
+class DiscussionData(TypedDict):
+    """The latest posts, after `earlier` ones. The viewer may write to the agents in `to`."""
+
+    posts: list[PostData]
+    earlier: int
+    thinking: list[str]
+    to: list[str]

@@ -1,0 +1,161 @@
+// A run's discussion, laid out like a pull request: the thread, what waits for a decision, and a box to answer.
+
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { CardData, DiscussionData, PostData } from "../messages.d.ts";
+import type { Acts } from "../pages/actions.d.ts";
+import { Card } from "../review/card.tsx";
+import { isDecided } from "../review/deciding.tsx";
+import { Changes } from "../review/facts.tsx";
+import { Markdown } from "../text/markdown.tsx";
+import { ago } from "../workbench/format.js";
+import { Sketch } from "./sketch.tsx";
+
+type Props = {
+  of?: DiscussionData | null;
+  cards: CardData[];
+  acts: Acts;
+  isPast: boolean;
+  /** Draws the cards that have no place in the thread. */
+  below: (cards: CardData[]) => ComponentChildren;
+};
+
+export function Discussion({ of, cards, acts, isPast, below }: Props) {
+  const posted = new Set(of?.posts.map((post) => post.key));
+  const withoutRepeats = (card: CardData) => (posted.has(card.id) ? { ...card, reason: "", thread: [] } : card);
+  const inThread = (card: CardData) => posted.has(card.id) && isDecided(card);
+  return (
+    <>
+      {of && <Thread of={of} outcomes={cards.filter(inThread).map(withoutRepeats)} acts={acts} />}
+      {below(cards.filter((card) => !inThread(card)).map(withoutRepeats))}
+      {of && of.to.length > 0 && !isPast && <MessageBox to={of.to} acts={acts} />}
+    </>
+  );
+}
+
+function Thread({ of, outcomes, acts }: { of: DiscussionData; outcomes: CardData[]; acts: Acts }) {
+  const list = useRef<HTMLOListElement>(null);
+  const latest = of.posts.findLast((post) => post.revision)?.key;
+  useLayoutEffect(() => {
+    // Only the pane scrolls. `scrollIntoView` would also move the notebook around it.
+    const pane = list.current?.parentElement;
+    const post = list.current?.querySelector(".latest");
+    if (!pane || !post || pane.querySelector("textarea:focus:not(:placeholder-shown)")) return;
+    pane.scrollTop += post.getBoundingClientRect().top - pane.getBoundingClientRect().top - 8;
+  }, [latest]);
+  if (!of.posts.length && !of.thinking.length) return null;
+  return (
+    <ol class="posts" aria-label="Discussion" ref={list}>
+      {of.earlier > 0 && <li class="dim">{of.earlier} earlier posts are left out.</li>}
+      {of.posts.map((post) => {
+        const outcome = outcomes.find((card) => card.id === post.key);
+        return (
+          <Post key={post.key} of={post} isLatest={post.key === latest}>
+            {outcome && <Card card={outcome} acts={acts} folded />}
+          </Post>
+        );
+      })}
+      {of.thinking.map((text) => (
+        <li key={text} class="is-thinking">
+          <span role="status">{text} …</span>
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function Post({ of, isLatest, children }: { of: PostData; isLatest: boolean; children: ComponentChildren }) {
+  const { revision } = of;
+  return (
+    <li class={isLatest ? "post latest" : "post"} data-tone={of.tone}>
+      <i class={of.is_person ? "initial of-person" : "initial"} aria-hidden="true">
+        {[...of.by][0]}
+      </i>
+      <p class="post-head">
+        <b>{of.by}</b> <span class={of.tone}>{of.did}</span> <span class="dim">· {ago(of.at)}</span>
+      </p>
+      {(of.text || revision || children) && (
+        <div class="post-body">
+          {of.text && <Markdown text={of.text} />}
+          {revision && (
+            <div class="post-change">
+              <Sketch of={revision.sketch} />
+              <div>
+                {revision.since && (
+                  <span class="dim">
+                    {revision.changes.length ? "Changes" : "No changes"} since {revision.since}
+                  </span>
+                )}
+                <Changes lines={revision.changes} />
+              </div>
+            </div>
+          )}
+          {children}
+        </div>
+      )}
+    </li>
+  );
+}
+
+function MessageBox({ to, acts }: { to: readonly string[]; acts: Acts }) {
+  const [text, setText] = useState("");
+  const [chosen, setChosen] = useState("");
+  const [error, setError] = useState("");
+  const [isSending, setSending] = useState(false);
+  const agent = to.includes(chosen) ? chosen : (to[0] ?? "");
+  const maySend = !isSending && text.trim() !== "";
+  async function send() {
+    if (!maySend) return;
+    setSending(true);
+    const refusal = await acts({ act: "tell", agent, text });
+    setSending(false);
+    setError(refusal);
+    if (!refusal) setText("");
+  }
+  return (
+    <div class="message-box">
+      <textarea
+        rows={2}
+        aria-label={`Message to ${agent}`}
+        placeholder={`Tell ${agent} what to change, or ask a question`}
+        value={text}
+        readOnly={isSending}
+        onInput={(event) => setText(event.currentTarget.value)}
+        onKeyDown={(event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && void send()}
+      />
+      {error && (
+        <p role="alert" class="bad">
+          {error}
+        </p>
+      )}
+      {to.length > 1 && (
+        <select aria-label="Recipient" value={agent} onChange={(event) => setChosen(event.currentTarget.value)}>
+          {to.map((name) => (
+            <option key={name} value={name}>
+              to {name}
+            </option>
+          ))}
+        </select>
+      )}
+      <button type="button" disabled={!maySend} onClick={() => void send()}>
+        Send
+      </button>
+    </div>
+  );
+}
+
+/** The last lines of a run's header: its goal, and what has gone wrong among its agents. */
+export const GoalAndTroubles = ({ goal, troubles = [] }: { goal?: string; troubles?: string[] }) => (
+  <>
+    {goal && (
+      <p class="run-goal" title={goal}>
+        <span class="dim">Goal</span> {goal}
+      </p>
+    )}
+    {troubles.map((text) => (
+      <p key={text} class="run-trouble bad">
+        {text}
+      </p>
+    ))}
+  </>
+);

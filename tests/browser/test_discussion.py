@@ -1,0 +1,40 @@
+"""A person talks to a planner on a phone, through a dashboard that does not lead the lab."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import expect
+
+import hexdag_lab as hx
+from tests.agents.test_turns import plan, start
+
+from .conftest import Pages, approve_button, dashboard_of
+
+pytestmark = pytest.mark.timeout(180)
+
+
+def reply(turn, context):
+    return "**Because** <img src=x>" if turn.text == "why?" else plan(turn, context)
+
+
+def test_a_message_gets_a_revision_and_after_the_end_an_answer(pages: Pages, tmp_path: Path) -> None:
+    with hx.Lab(pool="inline", store=f"sqlite:///{tmp_path}/.hexdag/lab.db") as lab, dashboard_of(tmp_path) as address:
+        run = start(lab, reply)
+        page = pages.open(f"{address}&page=Run&run={run.id}", viewport={"width": 390, "height": 844})
+        thread = page.get_by_role("list", name="Discussion")
+
+        def tell(text: str) -> None:
+            page.get_by_label("Message to planner").press_sequentially(text)  # "a" and "r" must not vote here
+            page.get_by_role("button", name="Send").click()
+
+        tell("a longer report")
+        expect(thread).to_contain_text("Changes since revision 1", timeout=30_000)
+        expect(thread.get_by_role("img", name="write")).to_have_count(2)
+        approve_button(page).click()
+        assert run.wait(30) == {"write": "2 words on pumps"}
+        tell("why?")
+        expect(thread).to_contain_text("Because <img src=x>", timeout=30_000)
+        assert page.evaluate("document.documentElement.scrollWidth") <= 390
+    assert pages.errors == []
