@@ -41,7 +41,7 @@ def test_the_header_names_a_failed_agent_until_it_answers(lab):
 
 def test_a_sealed_ballot_stays_sealed_in_the_thread(lab):
     lab.add_agent(hx.Agent("reviewer", vote=lambda context: hx.Ballot("approve", "splendid")))
-    run = start(lab, policy=hx.Sealed(hx.HumanApproval()))
+    run = start(lab, policy=hx.Majority(sealed=True) & hx.HumanApproval())
     id_ = proposal(run, 1).id
     state = run.feed.wait(lambda state: bool(state.proposals[id_].ballots), 20)
     post = Thread(lab.owner.id).data(state)["posts"][-1]

@@ -23,6 +23,7 @@ export type ToServer =
   | DoLeaveOut
   | DoAnswerColumn
   | DoSteer
+  | DoTell
   | DoRetry
   | DoRerun
   | DoStale
@@ -331,6 +332,16 @@ export interface DoSteer {
   verb: "pause" | "resume" | "cancel" | "finish";
 }
 /**
+ * Send an agent a message.
+ */
+export interface DoTell {
+  t: "do";
+  n: number;
+  act: "tell";
+  agent: string;
+  text: string;
+}
+/**
  * Retry a failed node, or all of them.
  */
 export interface DoRetry {
@@ -595,6 +606,7 @@ export interface ShownParts {
   more?: {
     [k: string]: unknown;
   };
+  discussion?: DiscussionData | null;
   final_results?: {
     [k: string]: unknown;
   }[];
@@ -635,6 +647,53 @@ export interface ShownParts {
   file_history?: FileHistoryData;
   file_waves?: FileWavesData;
   file_page?: FilePageData;
+}
+/**
+ * The latest posts, after `earlier` ones. The viewer may write to the agents in `to`.
+ */
+export interface DiscussionData {
+  posts: PostData[];
+  earlier: number;
+  thinking: string[];
+  to: string[];
+}
+/**
+ * One entry of the thread: `by` `did` something, and has said `text`, which is Markdown.
+ */
+export interface PostData {
+  key: string;
+  at: number;
+  by: string;
+  is_person: boolean;
+  did: string;
+  tone: string;
+  text: string;
+  revision: RevisionData | null;
+}
+/**
+ * What a proposal changes, compared with `since`: the revision before it, or the version that it was made on.
+ */
+export interface RevisionData {
+  proposal: string;
+  since: string;
+  changes: string[];
+  sketch: SketchData;
+}
+/**
+ * A small graph, wave by wave. `more` nodes are left out.
+ */
+export interface SketchData {
+  waves: SketchNode[][];
+  edges: [string, string][];
+  more: number;
+}
+/**
+ * A node in the picture of a revision.
+ */
+export interface SketchNode {
+  name: string;
+  mark: "" | "added" | "changed" | "removed";
+  is_map: boolean;
 }
 /**
  * `total` counts the items that match the query. `states` and `tools` count all items.

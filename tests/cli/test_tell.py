@@ -1,0 +1,28 @@
+"""`hexdag-lab tell`, after the process that started the run has ended."""
+
+from __future__ import annotations
+
+import hexdag_lab as hx
+
+from .conftest import Shell
+
+
+def count() -> int:
+    return 3
+
+
+def reply(turn, context):
+    if turn.text != "count":
+        return "What shall I do?"
+    return context.change().add_node(context.catalog.operation("count").node("count", {}, []))
+
+
+def test_it_leads_the_run_itself_with_the_stored_agent_and_catalog(shell: Shell) -> None:
+    store = f"sqlite:///{shell.home}/.hexdag/lab.db"
+    with hx.Lab(pool="inline", store=store, catalog=hx.Catalog(count), policy="autopilot") as lab:
+        lab.add_agent(hx.Agent("planner", plans=True, reply=reply))
+        lab.start(goal="Count", run_id="r").feed.wait(lambda state: state.resting, 20)
+    assert "choose one of planner" in shell.run("tell", "r", "planer", "hello").stderr
+    assert "What shall I do?" in shell("tell", "r", "planner", "hello", "--pool", "inline")
+    assert "run r is SUCCEEDED" in shell("tell", "r", "planner", "count", "--pool", "inline")
+    shell("audit", "r")
