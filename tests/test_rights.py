@@ -155,6 +155,8 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
     rests if `verb` is "finish", and is paused for "resume". Any person's vote decides."""
     with hx.Lab(pool="inline", store=store, owner="dana", policy="pair", catalog=hx.Catalog(extra)) as lab:
         lab.add_agent(hx.Agent("bot", role="executor"))
+        if verb == "tell":
+            lab.add_agent(hx.Agent("planner", role="executor", reply=lambda turn, context: "hello"))
         for name, (role, person) in CALLERS.items():
             if role in ROLES:
                 lab.add_agent((hx.HumanAgent if person else hx.Agent)(name, role=role))
