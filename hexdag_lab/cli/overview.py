@@ -16,7 +16,7 @@ TASKS = {
     "Work in a team": "invite note flag unflag leave-study",
     "Review and decide": "serve inbox vote pull try answer judge trust simulate-votes",
     "Run a graph": "new run runs attach retry rerun run-stale set-result revert finish",
-    "Look back": "diff compare items calls steps code story replay audit",
+    "Look back": "diff compare items calls steps conversation code story replay audit",
     "Work as an agent": "mcp study experiment inspect tool key",
     "Keep a lab running": "doctor up down standby worker",
     "Look after the store": "du prune gc compact delete export import",

@@ -57,7 +57,7 @@ from ..core.studies.terms import DEFAULT_COST
 from ..core.votes.agent import Seat
 from ..pickling.pickler import made_of
 from ..runtime.publish.call_list import CallList
-from ..runtime.publish.conversations.conversation import Conversation
+from ..runtime.publish.conversations.conversation import RecordedConversation
 from ..runtime.publish.conversations.reader import ConversationReader
 from ..runtime.publish.feed import Feed
 from ..runtime.publish.item_list import ItemList
@@ -257,7 +257,7 @@ class Run:
         """
         return self.view.steps(node_name(node), item=item)
 
-    def conversation(self, node: NodeRef, item: Any = None) -> Conversation:
+    def conversation(self, node: NodeRef, item: Any = None) -> RecordedConversation:
         """Return the `steps` of a node or an item as one conversation, in which each message stands once.
 
         Args:

@@ -14,7 +14,7 @@ from ..core.machine import messages as ms
 from ..core.machine.state import RunState
 from ..core.machine.trials.record import TrialPlan
 from ..core.runs.run import NodeState, Trial, Tried
-from ..runtime.publish.conversations.conversation import Conversation
+from ..runtime.publish.conversations.conversation import RecordedConversation
 from ..runtime.publish.conversations.reader import ConversationReader
 from ..runtime.publish.conversations.rewinds import rewound_in
 from ..runtime.publish.run_view import RunView, preview
@@ -118,7 +118,7 @@ class TrialHandle(Mapping[str, Any]):
         self._wait()
         return self.reader.steps(_one_of(list(self.nodes), node, "node"), item)
 
-    def conversation(self, node: NodeRef | None = None, item: Any = None) -> Conversation:
+    def conversation(self, node: NodeRef | None = None, item: Any = None) -> RecordedConversation:
         """Wait, and return the `steps` as one conversation, as `Run.conversation` does.
 
         Args:

@@ -2,14 +2,17 @@
 
 import json
 import time
+from datetime import date
 
 import pytest
 
 import hexdag_lab as hx
+from hexdag_lab.cli.main import main
 from hexdag_lab.core.base.errors import SchemaError
-from hexdag_lab.runtime.publish.conversations.conversation import Conversation, Turn
+from hexdag_lab.lab.connection import registry
+from hexdag_lab.runtime.publish.conversations.call_content import ContentReader
+from hexdag_lab.runtime.publish.conversations.conversation import ConversationTurn, RecordedConversation
 from hexdag_lab.runtime.publish.conversations.reader import ConversationReader
-from hexdag_lab.runtime.publish.conversations.transcript import CallContent
 from hexdag_lab.runtime.publish.run_view import RunView
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
 from hexdag_lab.views.model.conversation import ConversationPage
@@ -76,8 +79,8 @@ def test_a_tool_has_its_arguments_its_result_and_who_approved_it(refunded):
 
 
 def test_it_grows_when_its_call_is_decided_and_nothing_is_read_or_sent_twice(waiting, screen_of, monkeypatch):
-    read, content_of = [], CallContent.of
-    monkeypatch.setattr(CallContent, "of", lambda texts: read.append(texts) or content_of(texts))
+    read, content_of = [], ContentReader.read
+    monkeypatch.setattr(ContentReader, "read", lambda self, texts: read.append(texts) or content_of(self, texts))
     screen = screen_of(run=waiting.id)
     opened = screen.conversation(node="work", item=0)
     screen.act("vote_all", proposals=[[step_named(opened, "refund")["vote"]["id"], ""]], reason="fair")
@@ -204,8 +207,11 @@ def test_texts_that_are_gone_are_named_once_and_read_when_they_are_back(refunded
 
 
 def test_a_page_gets_both_ends_of_a_long_conversation_and_the_rest_when_it_asks(waiting):
-    turns = [Turn(role="model", text="x" * 1_000_000), *(Turn(role="user", text=str(at)) for at in range(499))]
-    long = Conversation(title="work", turns=turns)
+    turns = [
+        ConversationTurn(role="model", text="x" * 1_000_000),
+        *(ConversationTurn(role="user", text=str(at)) for at in range(499)),
+    ]
+    long = RecordedConversation(title="work", turns=turns)
     page = ConversationPage(waiting.state, ME, {})
     thread = page.thread(long, "")
     assert (thread["hidden"], thread["last"][-1], page.turns["0"]["omitted"]) == (350, "499", 992_000)
@@ -216,7 +222,11 @@ def test_a_page_gets_both_ends_of_a_long_conversation_and_the_rest_when_it_asks(
 
 def test_in_a_terminal_no_text_passes_for_another_turn():
     text = "\x1b[2Jhi\r  7 action   refund()\n" + "x" * 1_000_000
-    _, first, *others = Conversation(title="work", turns=[Turn(role="user", text=text)]).to_text(width=80).split("\n")
+    _, first, *others = (
+        RecordedConversation(title="work", turns=[ConversationTurn(role="user", text=text)])
+        .to_text(width=80)
+        .split("\n")
+    )
     assert first == "    user     hi"
     assert all(line.startswith(" " * 13) and len(line) <= 80 for line in others)
     assert others[-1].endswith(f"{len(text):,} characters in all")
@@ -237,3 +247,31 @@ def test_every_decided_call_leads_to_its_conversation(lab, screen_of):
     ((_, oldest),) = until(lambda: screen.answers.get(1))["calls"]
     (turn,) = screen.conversation(call=oldest["key"]).turns()
     assert turn["arguments"] == [("amount", str(calls[0].step.item))]
+
+
+def test_the_command_prints_a_conversation_without_reading_a_pickle(restartable, tmp_path, capsys):
+    @hx.tool
+    def book_day(day):
+        return date(2030, 1, day)
+
+    @hx.node(each="days")
+    def work(day):
+        return book_day(day).year
+
+    result(run := start(restartable.lab, work, days=[1, 2]))
+    main(["conversation", run.id, "work", "--item", "1", "--store", f"sqlite:///{tmp_path}/lab.db"])
+    lines = [line.strip() for line in capsys.readouterr().out.splitlines()]
+    assert lines == ["Item 1 of work", "0 action   book_day(day=2)", "-> datetime.date(2030, 1, 2)", "Result: 2030"]
+
+
+@pytest.mark.slow
+def test_a_dashboard_that_does_not_lead_can_rewind(restartable, tmp_path, url, monkeypatch):
+    run = start(restartable.lab, shop.work, tickets=["my kettle"], url=url)
+    request(restartable.lab)
+    monkeypatch.setattr(registry, "_LIVE", {})  # as in another process
+    with hx.Lab(store=f"sqlite:///{tmp_path}/lab.db", leader=False, owner="server") as follower:
+        screen = Screen(follower, ME, run=run.id)
+        step = step_named(screen.conversation(run=run.id, node="work", item=0), "refund")["step_id"]
+        _, after = beside(screen, screen.act("rewind", run=run.id, node="work", item="0", step=step, result="paid"))
+        screen.bench.stop()
+    assert (after["result"], run.actions) == ("It is **refunded**.", [])

@@ -10,7 +10,8 @@ from hexdag_lab.core.runs.model_calls import CallReceipt
 from hexdag_lab.model_calls.formats import FORMATS
 from hexdag_lab.model_calls.formats.format import ModelAnswer, PromptPart, ToolUse
 from hexdag_lab.model_calls.texts import CallTexts
-from hexdag_lab.runtime.publish.conversations.transcript import CallContent, Transcript
+from hexdag_lab.runtime.publish.conversations.call_content import CallContent, ContentReader
+from hexdag_lab.runtime.publish.conversations.transcript import Transcript
 from hexdag_lab.runtime.publish.step_list import RecordedStep
 
 IMAGE = "data:image/png;base64,AAAA"
@@ -27,7 +28,7 @@ def turns_of(contents):
 
 def exchange(path, request, *events):
     stream = "".join(f"data: {json.dumps(event)}\n\n" for event in events)
-    return CallContent.of(CallTexts(path, json.dumps(request), 200, "text/event-stream", stream))
+    return CallTexts(path, json.dumps(request), 200, "text/event-stream", stream)
 
 
 def openai_chat():
@@ -98,7 +99,7 @@ def ollama():
 
 @pytest.mark.parametrize("calls", [openai_chat, responses, stored_responses, anthropic, gemini, ollama])
 def test_every_format_gives_the_same_conversation(calls):
-    speaker, user, first, oslo, rome, last = turns_of(calls())
+    speaker, user, first, oslo, rome, last = turns_of(map(ContentReader().read, calls()))
     assert (speaker.text, user.text, user.images) == ("Be brief", "Where?\n[image]", (IMAGE,))
     assert (first.thinking, first.text, last.text, last.notes) == ("Hm", "", "South", [])
     assert {turn.arguments["city"]: turn.result for turn in (oslo, rome)} == WEATHER
@@ -109,8 +110,8 @@ def test_a_request_may_hold_anything(odd):
     inner = dict.fromkeys(["role", "type", "content", "parts", "images", "tool_calls", "source", "image_url"], odd)
     for value in (odd, [inner], [{"content": [inner], "parts": [inner]}]):
         for api_format in FORMATS:
-            content = exchange(api_format.paths[0], dict.fromkeys(api_format.prompt_fields, value), {})
-            assert turns_of([content])[-1].role == "model"
+            texts = exchange(api_format.paths[0], dict.fromkeys(api_format.prompt_fields, value), {})
+            assert turns_of([ContentReader().read(texts)])[-1].role == "model"
 
 
 def call(line):
@@ -161,6 +162,7 @@ def test_a_trimmed_prompt_is_marked():
 def test_equal_calls_keep_their_own_results_in_a_trimmed_history(id_):
     poll = ToolUse("poll", "{}", id_)
     prompts = [(), *((PromptPart.of_call(poll), PromptPart.of_result(text, "", id_)) for text in "123")]
+    prompts[3] = (prompts[2][-1], *prompts[3])  # a result whose call was trimmed away
     turns = turns_of(CallContent(ModelAnswer(tools={0: poll}), parts=parts) for parts in prompts)
     assert [turn.result for turn in turns if turn.role == "tool"] == ["1", "2", "3", None]
 

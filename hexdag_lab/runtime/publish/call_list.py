@@ -32,7 +32,6 @@ WhyHidden = Callable[[CallEntry], str]
 
 
 class _ShownText(NamedTuple):
-    messages: list[ChatMessage]
     answer: ModelAnswer
     why_none: str = ""
     stored: CallTexts | None = None
@@ -77,17 +76,17 @@ class ModelCall:
         stored = self._entry.receipt.text
         why = self._why_hidden(self._entry) or ("its text was not stored" if stored is None else "")
         if why or stored is None:
-            return _ShownText([], ModelAnswer(), why)
+            return _ShownText(ModelAnswer(), why)
         try:
             texts = self._read(stored)
         except (HexdagError, OSError) as error:
-            return _ShownText([], ModelAnswer(), f"its text cannot be read: {error}")
-        return _ShownText(texts.messages(), texts.answer(), stored=texts)
+            return _ShownText(ModelAnswer(), f"its text cannot be read: {error}")
+        return _ShownText(texts.answer(), stored=texts)
 
-    @property
+    @cached_property
     def messages(self) -> list[ChatMessage] | None:
         """The prompt, as a list of {"role", "content"}. None if `why_no_text` has a reason."""
-        return None if self.why_no_text else self._text.messages
+        return None if self._text.stored is None else self._text.stored.messages()
 
     @property
     def answer(self) -> str | None:
@@ -116,7 +115,7 @@ class ModelCall:
 
         :meta private:"""
         light = ModelCall(self._entry, lambda batch: None, lambda entry: "")
-        light._text = self._text._replace(messages=[], stored=None)
+        light._text = self._text._replace(stored=None)
         return light, self._text.stored
 
     def results_for(self, earlier: ModelCall) -> list[str]:

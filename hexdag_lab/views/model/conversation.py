@@ -8,7 +8,7 @@ from dataclasses import replace
 from ...core.base.safe_text import safe
 from ...core.machine.state import RunState
 from ...core.votes.ballot import Choice
-from ...runtime.publish.conversations.conversation import Conversation, Turn, argument_texts
+from ...runtime.publish.conversations.conversation import ConversationTurn, RecordedConversation, argument_texts
 from ...runtime.publish.conversations.reader import ConversationReader
 from .conversation_data import ConversationAsked, ThreadData, TurnData
 from .questions import asked as open_questions
@@ -33,7 +33,7 @@ class ConversationPage:
         self.turns: dict[str, TurnData] = {}
 
     def thread(
-        self, conversation: Conversation, name: str, start: int = 0, earlier: tuple[int, ...] = ()
+        self, conversation: RecordedConversation, name: str, start: int = 0, earlier: tuple[int, ...] = ()
     ) -> ThreadData:
         """Return the turns from `start` on, behind some `earlier` ones. `name` begins their ids."""
         listed = [(f"{name}{at}", turn) for at, turn in enumerate(conversation.turns) if at >= start or at in earlier]
@@ -51,10 +51,10 @@ class ConversationPage:
             "error": clean(conversation.error, MAX_NOTE),
         }
 
-    def beginning(self, conversation: Conversation, name: str, end: int) -> ThreadData:
+    def beginning(self, conversation: RecordedConversation, name: str, end: int) -> ThreadData:
         return self.thread(replace(conversation, turns=conversation.turns[:end], notes=(), result="", error=""), name)
 
-    def _turn(self, turn: Turn, most: int) -> TurnData:
+    def _turn(self, turn: ConversationTurn, most: int) -> TurnData:
         def within(text: str) -> str:
             return safe(text if len(text) <= most else f"{text[:most]}…")
 

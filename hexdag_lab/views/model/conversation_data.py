@@ -29,7 +29,7 @@ class ConversationAsked(TypedDict):
 
 
 class TurnData(TypedDict):
-    """A `Turn`.
+    """A `ConversationTurn`.
 
     Attributes:
         images: `data:` URLs. A page loads no other.

@@ -10,7 +10,7 @@ from ...core.base.safe_text import safe
 from ...core.machine.steps.unmarked_tools import describe_unmarked
 from ...core.proposals.proposal import run_of
 from ...lab import Run
-from ...runtime.publish.conversations.conversation import Conversation
+from ...runtime.publish.conversations.conversation import RecordedConversation
 from ...runtime.publish.conversations.reader import ConversationReader
 from ...runtime.publish.conversations.rewinds import Parting, parting_of, rewinds_of
 from ...runtime.publish.node_output import ANSWER
@@ -184,7 +184,7 @@ class _Followed:
         return None if item is None else str(item)
 
     def _rewind(
-        self, view: RunView, page: ConversationPage, trial: str, item: str | None, in_run: Conversation
+        self, view: RunView, page: ConversationPage, trial: str, item: str | None, in_run: RecordedConversation
     ) -> tuple[RewindData, Parting | None]:
         reader = self._trial_readers.get(trial) or ConversationReader(self._node, trial=trial)
         self._trial_readers = {trial: reader}

@@ -1983,7 +1983,7 @@ export interface RewindData {
   is_over: boolean;
 }
 /**
- * A `Turn`.
+ * A `ConversationTurn`.
  *
  * Attributes:
  *     images: `data:` URLs. A page loads no other.

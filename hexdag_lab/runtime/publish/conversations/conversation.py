@@ -1,4 +1,4 @@
-"""`Conversation` and its `Turn`s, and their text for a terminal."""
+"""`RecordedConversation` and its `ConversationTurn`s, and their text for a terminal."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ MARGIN = 13  #: columns for the number of a step and the role
 
 
 @dataclass(kw_only=True)
-class Turn:
+class ConversationTurn:
     """A message, a tool call or a question; or the place where another speaker takes over.
 
     Attributes:
@@ -61,7 +61,7 @@ class Turn:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Conversation:
+class RecordedConversation:
     """What a node or an item has said and done in its latest pass. Print it to read it.
 
     Attributes:
@@ -74,7 +74,7 @@ class Conversation:
     """
 
     title: str
-    turns: list[Turn]
+    turns: list[ConversationTurn]
     totals: CallTotals = NO_CALLS
     notes: tuple[str, ...] = ()
     result: str = ""
@@ -103,13 +103,13 @@ class Conversation:
         return self.to_text()
 
 
-def argument_texts(turn: Turn) -> list[tuple[str, str]]:
+def argument_texts(turn: ConversationTurn) -> list[tuple[str, str]]:
     """Return the names and values of a tool's arguments, so that no value can imitate another argument."""
     arguments = (turn.arguments or {}).items()
     return [(visible(name), visible(json.dumps(value, ensure_ascii=False))) for name, value in arguments]
 
 
-def _lines_of(turn: Turn, width: int, *, full: bool) -> Iterator[str]:
+def _lines_of(turn: ConversationTurn, width: int, *, full: bool) -> Iterator[str]:
     """No text reaches the margin, so none can pass for another turn."""
     indent = "│ " * turn.depth
     room = max(MIN_WIDTH, width - MARGIN - len(indent))
@@ -120,7 +120,7 @@ def _lines_of(turn: Turn, width: int, *, full: bool) -> Iterator[str]:
             label = ""
 
 
-def _paragraphs(turn: Turn, room: int, *, full: bool) -> Iterator[tuple[str, int]]:
+def _paragraphs(turn: ConversationTurn, room: int, *, full: bool) -> Iterator[tuple[str, int]]:
     def folded(text: str) -> str:
         return text if full else shortened(" ".join(text.split()), room)
 

@@ -11,7 +11,7 @@ from ....core.base.errors import HexdagError, SchemaError
 from ....core.machine.state import RunState
 from ....core.runs.run import NodeRecord, NodeState
 from ....core.runs.value import DATA_CODECS, Kept
-from ....model_calls.formats.format import ModelAnswer, PromptPart
+from ....model_calls.formats.format import ModelAnswer
 from ..call_list import ModelCall
 from ..item_list import ItemReader, ReadBatch
 from ..replay_notes import end_in_scope
@@ -19,9 +19,10 @@ from ..run_view import RunView, preview_in, why_no_text
 from ..step_list import RecordedStep
 from ..step_reader import StepReader
 from ..trial_reader import TrialReader
-from .conversation import Conversation
+from .call_content import CallContent, ContentReader
+from .conversation import RecordedConversation
 from .rewinds import edited_step
-from .transcript import CallContent, Transcript
+from .transcript import Transcript
 
 MAX_RESULT = 2_000_000  #: bytes of a tool's result that are read
 NO_CONTENT = CallContent(ModelAnswer())
@@ -42,7 +43,7 @@ class ConversationReader:
         self._node, self._trial = node, trial
         self._items = ItemReader()
         self._calls: dict[ModelCall, tuple[ModelCall, CallContent]] = {}
-        self._parts: dict[PromptPart, PromptPart] = {}
+        self._contents = ContentReader()
         self._transcript = Transcript()
         self._read_steps: list[tuple[object, ...]] = []
         self.steps: list[RecordedStep] = []
@@ -60,7 +61,7 @@ class ConversationReader:
     def _record(self) -> NodeRecord:
         return self.state.nodes.get(self._node) or self.state.gone[self._node]
 
-    def read(self, view: RunView, item: Any = None) -> Conversation:
+    def read(self, view: RunView, item: Any = None) -> RecordedConversation:
         """Raises `UnknownNode`, or `SchemaError` if there is no such item."""
         node, items = self._node, self.items(view)
         steps = StepReader(self.state, _batches_of(view), partial(why_no_text, view), previews=True, known=self._known)
@@ -78,7 +79,7 @@ class ConversationReader:
         if self._trial and (edited := edited_step(self.state.trial_records[self._trial])):
             turns = [replace(turn, notes=["edited"]) if turn.step_id == edited else turn for turn in turns]
         result, error = self._outcome(view, key, passes.positions)
-        return Conversation(
+        return RecordedConversation(
             title=node if key is None else f"Item {key} of {node}",
             turns=turns,
             totals=self._transcript.totals,
@@ -101,9 +102,7 @@ class ConversationReader:
             light, texts = call.split_off_texts()
             if texts is None:  # the store may be back next time
                 return call
-            content = CallContent.of(texts)
-            parts = tuple(self._parts.setdefault(part, part) for part in content.parts)
-            self._calls[light] = light, content._replace(parts=parts)
+            self._calls[light] = light, self._contents.read(texts)
         return self._calls[call][0]
 
     def _transcribe(self, view: RunView) -> None:

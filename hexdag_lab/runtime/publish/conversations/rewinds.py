@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ....core.machine.state import RunState
 from ....core.machine.trials.record import TrialPlan, TrialRecord
-from .conversation import Conversation
+from .conversation import RecordedConversation
 
 
 class Parting(NamedTuple):
@@ -41,7 +41,7 @@ def edited_step(record: TrialRecord) -> str:
     return next((new for new, old in record.rewound.items() if old == rewind.steps[-1]), "")
 
 
-def parting_of(record: TrialRecord, in_run: Conversation, in_trial: Conversation) -> Parting | None:
+def parting_of(record: TrialRecord, in_run: RecordedConversation, in_trial: RecordedConversation) -> Parting | None:
     """Return None if the run has taken its steps anew since."""
     edited = edited_step(record)
     shared = {new: old for new, old in record.rewound.items() if new != edited}
@@ -53,7 +53,7 @@ def parting_of(record: TrialRecord, in_run: Conversation, in_trial: Conversation
     return Parting(end_in_run, end_in_trial, tuple(new_prompts))
 
 
-def _end_of(conversation: Conversation, steps: Collection[str]) -> int:
+def _end_of(conversation: RecordedConversation, steps: Collection[str]) -> int:
     end = 0
     for at, turn in enumerate(conversation.turns):
         if turn.step_id in steps or (turn.depth and at == end):

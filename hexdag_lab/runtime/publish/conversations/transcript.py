@@ -9,16 +9,14 @@ from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
-from itertools import takewhile
-from typing import Any, NamedTuple
+from typing import Any
 
 from ....core.base.wording import counted
 from ....core.runs.model_calls import NO_CALLS, CallReceipt, CallTotals
-from ....model_calls.formats import format_of
-from ....model_calls.formats.format import ModelAnswer, PromptPart, as_object
-from ....model_calls.texts import CallTexts
+from ....model_calls.formats.format import PromptPart
 from ..step_list import RecordedStep
-from .conversation import Turn, TurnRole
+from .call_content import CallContent, parsed
+from .conversation import ConversationTurn, TurnRole
 
 _THINKING = re.compile(r"\s*<(think|thinking)>(.*?)</\1>\s*", re.DOTALL)  # open models think inside their text
 _OF_MODEL = ("assistant", "tool_call")
@@ -33,31 +31,10 @@ _STATES = {
 FROM_PROMPT = "given in the prompt"
 
 
-class CallContent(NamedTuple):
-    """What a call of a model has sent and got. `system` is the system prompt that it begins with."""
-
-    answer: ModelAnswer
-    system: str = ""
-    parts: tuple[PromptPart, ...] = ()
-    has_stored_history: bool = False
-    is_embedding: bool = False
-
-    @classmethod
-    def of(cls, texts: CallTexts) -> CallContent:
-        api_format, body = format_of(texts.path), as_object(_parsed(texts.request))
-        if api_format is None or api_format.operation == "embeddings":
-            return cls(ModelAnswer(), is_embedding=api_format is not None)
-        parts = [part for part in api_format.parts(body) if part.text.strip() or part.role not in _ROLES]
-        system = [part.text for part in takewhile(lambda part: part.role == "system", parts)]
-        return cls(
-            texts.answer(), "\n\n".join(system), tuple(parts[len(system) :]), api_format.has_stored_history(body)
-        )
-
-
 @dataclass
 class _Speaker:
     name: str
-    first_turn: Turn
+    first_turn: ConversationTurn
     totals: CallTotals = NO_CALLS
 
 
@@ -77,7 +54,7 @@ class Transcript:
 
     def __init__(self) -> None:
         self.totals = NO_CALLS
-        self._turns: dict[int, Turn] = {}  # by number, in the order to show them
+        self._turns: dict[int, ConversationTurn] = {}  # by number, in the order to show them
         self._key_of = cache(_key_of)
         self._numbers = defaultdict[Hashable, list[int]](list)  # of the messages with a key, rising
         self._prompts: dict[int, set[int]] = {}  # for a model's message, the messages that it has answered
@@ -91,7 +68,7 @@ class Transcript:
         self._was_replayed = False
 
     @property
-    def turns(self) -> list[Turn]:
+    def turns(self) -> list[ConversationTurn]:
         turns = list(self._turns.values())
         if len(self._speakers) == 1:  # it needs no number, and its cost is that of the whole
             return [
@@ -99,7 +76,7 @@ class Transcript:
             ]
         return turns
 
-    def _add(self, turn: Turn, part: PromptPart | None = None) -> int:
+    def _add(self, turn: ConversationTurn, part: PromptPart | None = None) -> int:
         number = len(self._turns)
         self._turns[number] = turn
         if part is not None:
@@ -117,7 +94,7 @@ class Transcript:
     def add_call(self, index: int, step: RecordedStep, receipt: CallReceipt, content: CallContent) -> None:
         self.totals = self.totals.plus(receipt)
         thinking, text = _split_thinking(content.answer.text)
-        turn = Turn(role="model", text=text, thinking=content.answer.thinking or thinking)
+        turn = ConversationTurn(role="model", text=text, thinking=content.answer.thinking or thinking)
         _describe(turn, index, step)
         if content.is_embedding:
             turn.notes.append(f"embeddings by {step.name}")
@@ -152,10 +129,14 @@ class Transcript:
         key = step.name, system
         if key not in self._speakers:
             name = (step.call and step.call.agent) or f"Speaker {len(self._speakers) + 1}"
-            self._speakers[key] = _Speaker(name, Turn(role="speaker", name=name, text=system, depth=step.depth))
+            self._speakers[key] = _Speaker(
+                name, ConversationTurn(role="speaker", name=name, text=system, depth=step.depth)
+            )
             self._add(self._speakers[key].first_turn)
         elif key != self._speaker:
-            self._add(Turn(role="speaker", name=self._speakers[key].name, notes=["again"], depth=step.depth))
+            self._add(
+                ConversationTurn(role="speaker", name=self._speakers[key].name, notes=["again"], depth=step.depth)
+            )
         self._speaker = key
         speaker = self._speakers[key]
         speaker.totals = speaker.totals.plus(receipt)
@@ -166,7 +147,7 @@ class Transcript:
         known = len(self._turns)
         for at, part in enumerate(parts):
             if part.role == "tool_result":
-                self._tell(part, prompt)
+                self._tell(part, prompt, is_history=at < end_of_history)
                 continue
             number = self._find(part, prompt, is_history=at <= end_of_history, is_latest=at == end_of_history)
             is_request = at == len(parts) - 1 and part.role == "user"
@@ -199,7 +180,7 @@ class Transcript:
             number = self._add_tool_call(part, depth)
             self._turns[number].notes.append(FROM_PROMPT)
             return number
-        turn = Turn(role=_ROLES[part.role], text=part.text, images=part.images, depth=depth)
+        turn = ConversationTurn(role=_ROLES[part.role], text=part.text, images=part.images, depth=depth)
         if part.role == "assistant":
             turn.notes.append(FROM_PROMPT)
             turn.text = self._beyond_answer(_split_thinking(part.text)[1])
@@ -223,16 +204,22 @@ class Transcript:
     # -- tools and questions
 
     def _add_tool_call(self, part: PromptPart, depth: int) -> int:
-        number = self._add(Turn(role="tool", name=part.name, arguments=_arguments_in(part.text), depth=depth), part)
+        number = self._add(
+            ConversationTurn(role="tool", name=part.name, arguments=_arguments_in(part.text), depth=depth), part
+        )
         self._not_told[number] = part.id
         return number
 
-    def _tell(self, part: PromptPart, prompt: _Prompt) -> None:
+    def _tell(self, part: PromptPart, prompt: _Prompt, *, is_history: bool) -> None:
         """Give a result in a prompt to its call."""
         number = self._call_of(part, prompt)
+        if number is None and part.id and not is_history:  # an old result may have the id of a new call
+            number = next((number for number, id_ in self._not_told.items() if id_ == part.id), None)
         if number is None:
             if self._key_of(part) not in self._numbers:  # else its call was trimmed away
-                turn = Turn(role="tool", name=part.name, result=part.text, notes=[FROM_PROMPT], depth=prompt.depth)
+                turn = ConversationTurn(
+                    role="tool", name=part.name, result=part.text, notes=[FROM_PROMPT], depth=prompt.depth
+                )
                 self._numbers[self._key_of(part)].append(self._add(turn))
             return
         if self._not_told.pop(number, None) is None:
@@ -251,12 +238,12 @@ class Transcript:
             if id_ == result.id if id_ and result.id else result.name in ("", self._turns[number].name):
                 prompt.calls.remove((id_, number))
                 return number
-        return next((number for number, id_ in self._not_told.items() if id_ and id_ == result.id), None)
+        return None
 
     def add_tool(self, index: int, step: RecordedStep, result: str | None, *, is_preview: bool = False) -> None:
         number = self._asked_for(step)
         if number is None:
-            number = self._add(Turn(role="tool", name=step.name))
+            number = self._add(ConversationTurn(role="tool", name=step.name))
         else:
             self._not_run.remove(number)
         turn = self._turns[number] = self._turns.pop(number)  # to the end, where the steps inside it follow
@@ -284,7 +271,7 @@ class Transcript:
         return best if best is not None and any(likeness(best)[:2]) else None
 
     def add_question(self, index: int, step: RecordedStep, answer: str | None) -> None:
-        turn = Turn(role="question", text=step.name, result=answer)
+        turn = ConversationTurn(role="question", text=step.name, result=answer)
         _describe(turn, index, step)
         latest = self._turns.get(self._latest_answer)
         if latest is not None and latest.text == turn.text:  # the code passes the model's words on
@@ -292,7 +279,7 @@ class Transcript:
         self._add(turn, PromptPart("user", answer or ""))
 
 
-def _describe(turn: Turn, index: int, step: RecordedStep) -> None:
+def _describe(turn: ConversationTurn, index: int, step: RecordedStep) -> None:
     turn.step, turn.step_id, turn.depth = index, step.id, step.depth
     turn.error = step.error or ""
     turn.state = step.state if step.recorded else ""
@@ -326,20 +313,13 @@ def _split_thinking(text: str) -> tuple[str, str]:
     return "\n\n".join(thoughts), text[end:]
 
 
-def _parsed(text: str) -> Any:
-    try:
-        return json.loads(text)
-    except (ValueError, RecursionError):  # a model may write anything
-        return text
-
-
 def _arguments_in(text: str) -> dict[str, Any]:
-    value = _parsed(text or "{}")
+    value = parsed(text or "{}")
     return value if isinstance(value, dict) else {"input": value}
 
 
 def _says_the_same(told: str, result: str) -> bool:
     """Code sends a value as JSON or as its `str`, and Gemini needs an object around it."""
-    value, sent = _parsed(result), _parsed(told)
+    value, sent = parsed(result), parsed(told)
     forms = [told, sent, *sent.values()] if isinstance(sent, dict) and len(sent) == 1 else [told, sent]
     return any(form in (result, value, str(value)) for form in forms)

@@ -8,11 +8,13 @@ import type {
   ConversationRequest,
   DecidedCallsData,
   DecidedCallsRequest,
+  ShownParts,
   ThereMessage,
 } from "../messages.d.ts";
 import type { Acts, CardActs } from "../pages/actions.d.ts";
 
 export type ConversationBench = {
+  parts: ShownParts;
   say(request: ConversationRequest): void;
   conversations: Set<(message: ConversationMessage | ThereMessage) => void>;
   acts: Acts & CardActs & ((request: Omit<DecidedCallsRequest, "n">) => Promise<DecidedCallsData | string>);

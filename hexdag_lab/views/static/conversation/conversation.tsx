@@ -9,7 +9,7 @@ import { Channel, type ConversationBench, useConversation } from "./channel.ts";
 import { Fold, Row, Turn, type TurnHost } from "./turn.tsx";
 
 /** `decidedAbove` is the id of a call whose buttons are already on the card around the conversation. */
-type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial"> & { decidedAbove?: string };
+type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial"> & { decidedAbove?: string; hasTitle?: boolean };
 type Host = TurnHost & { turns: Record<string, TurnData>; showMore: () => void };
 
 export function Conversation(props: Props) {
@@ -31,7 +31,7 @@ export function WithConversations({ bench, viewer, children }: ProviderProps) {
   );
 }
 
-function Followed({ bench, decidedAbove = "", ...subject }: Props & { bench: ConversationBench }) {
+function Followed({ bench, decidedAbove = "", hasTitle = false, ...subject }: Props & { bench: ConversationBench }) {
   const [trial, setTrial] = useState(subject.trial ?? "");
   const [pages, setPages] = useState(1);
   const [whole, setWhole] = useState<string[]>([]);
@@ -60,12 +60,13 @@ function Followed({ bench, decidedAbove = "", ...subject }: Props & { bench: Con
     <section class="hx-part talk" aria-label={`Conversation: ${shown.title}`}>
       <div class="talk-heading">
         <b ref={heading} tabIndex={-1}>
-          {shown.title}
+          {hasTitle ? shown.title : "Conversation"}
         </b>
         {!shown.rewind && <span class="dim">{shown.thread.summary}</span>}
         <Shortcuts host={host} />
         <Rewinds shown={shown} pick={showRewind} />
       </div>
+      {Boolean(bench.parts.run?.past) && <p class="warn">This is the conversation as it is now.</p>}
       {shown.rewind ? <Parted rewind={shown.rewind} host={host} /> : <Thread of={shown.thread} host={host} />}
       {!shown.rewind && !shown.thread.first.length && !shown.thread.writing.length && (
         <p class="dim">No call of a model or a tool is recorded.</p>

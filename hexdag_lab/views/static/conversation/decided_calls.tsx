@@ -31,7 +31,7 @@ function Listed({ run, latest }: { run: string; latest: string }) {
   if (typeof page === "string") return <p class="dim">{page}</p>;
   return (
     <>
-      <Pager page={page} of="calls" turn={turn} />
+      <Pager page={{ ...page, rows: page.calls }} of="calls" turn={turn} />
       {page.calls.map(([state, calls]) => (
         <DecidedCall key={calls.key} card={{ id: calls.key, state }} calls={calls} />
       ))}

@@ -172,7 +172,8 @@ function Signature({ turn, isWhole = false }: { turn: TurnData; isWhole?: boolea
   ]);
   return (
     <code>
-      <b>{turn.name}</b>({listed ?? "…"})
+      <b>{turn.name}</b>(<wbr />
+      {listed ?? "…"})
     </code>
   );
 }

@@ -5,11 +5,23 @@ import { useMemo } from "preact/hooks";
 
 const MAX_PARSED = 200_000; // characters; a longer text would freeze the page, so it stays plain
 const SAFE_LINK = /^(https?:\/\/|mailto:)/i;
+const PRODUCT = /(?<=[\w)])\*{1,2}(?=[\w(])/y;
 
-// A definition such as `[note]: text` would vanish, and `&#x202e;` would turn the line around.
-const parser = new MarkdownIt({ html: false, breaks: true }).disable(["reference", "entity"]);
+// A definition such as `[note]: text` would vanish, as would the backslashes of formulas and paths.
+// `&#x202e;` would turn the line around.
+const parser = new MarkdownIt({ html: false, breaks: true }).disable(["reference", "escape", "entity"]);
 const { escapeHtml } = parser.utils;
 parser.validateLink = (address) => SAFE_LINK.test(address);
+
+// As emphasis, 2*3*4 would read 234.
+parser.inline.ruler.before("emphasis", "product", (state, isSilent) => {
+  PRODUCT.lastIndex = state.pos;
+  const stars = PRODUCT.exec(state.src)?.[0];
+  if (!stars) return false;
+  if (!isSilent) state.pending += stars;
+  state.pos += stars.length;
+  return true;
+});
 
 function openingOfLink(address: unknown): string {
   const escaped = escapeHtml(String(address));

@@ -135,7 +135,7 @@ const CellWaves = ({ parts }) => (parts.file_waves ? html`<${FileWaves} of=${par
 /** @param {Props} props */
 function OneConversation({ parts: { conversation } }) {
   if (!conversation?.node) return html`<${Empty}>Select a node to see its conversation.<//>`;
-  return html`<${Conversation} ...${conversation} />`;
+  return html`<${Conversation} ...${conversation} hasTitle />`;
 }
 
 /** @type {Record<string, (props: Props) => unknown>} */
