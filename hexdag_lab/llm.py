@@ -71,7 +71,7 @@ from .core.machine.explain.story import sentence
 from .core.machine.state import RunState
 from .core.machine.studies.opening import terms_of
 from .core.proposals.proposal import Proposal
-from .core.proposals.turn import Turn
+from .core.proposals.turn import AgentTurn
 from .core.runs.agent_calls import Call, CallOutcome
 from .core.runs.attempt import Spending
 from .core.runs.run import NodeState
@@ -591,7 +591,7 @@ class Replies:
     mind: Mind
     edits: bool = True
 
-    async def __call__(self, turn: Turn, context: Context) -> Changeset | None:
+    async def __call__(self, turn: AgentTurn, context: Context) -> Changeset | None:
         state = context.run.state
         text, line = _task(turn, state)
         focus = [turn.node, *_WORD.findall(turn.text)]
@@ -610,7 +610,7 @@ class Replies:
             raise
 
 
-def _task(turn: Turn, state: RunState) -> tuple[str, str]:
+def _task(turn: AgentTurn, state: RunState) -> tuple[str, str]:
     """What a turn asks for: as it stands in a recording, and in the prompt."""
     match turn.occasion:
         case "plan":
@@ -655,7 +655,7 @@ class _Occasion(NamedTuple):
     text: str
     line: str
     focus: tuple[str, ...] = ()
-    turn: Turn | None = None
+    turn: AgentTurn | None = None
 
 
 async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: bool) -> Changeset:
@@ -853,7 +853,7 @@ def _own(context: Context) -> str:
     return "; ".join(_latest([f"{p.summary}: {p.state.value.lower()}" for p in mine]))
 
 
-def _requests_text(context: Context, turn: Turn | None) -> list[str]:
+def _requests_text(context: Context, turn: AgentTurn | None) -> list[str]:
     """The part of a prompt with requests for changes, unless it has the whole review of a proposal."""
     asked = [request for requests in context.feedback.values() for request in requests]
     if not asked or (turn is not None and turn.proposal):

@@ -34,6 +34,7 @@ ACTED = (
     ev.ProposalMade,
     ev.BallotCast,
     ev.TrialStarted,
+    ev.TurnBegan,
     ev.ProposalJudged,
     ev.QuestionAnswered,
     ev.RunPaused,

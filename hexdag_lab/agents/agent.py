@@ -66,8 +66,8 @@ class Agent:
             names the agent, it is called whenever a worker is free; after None, when the next experiment has ended.
         holds: Whether the nodes below a node that has ended wait until `on_event` has returned, and its proposal is
             decided. It can also name the events: `{"NodeSucceeded:research"}`.
-        reply: `reply(turn, context)` returns a `Changeset` to propose, an answer in words, or None. It gets a `Turn`
-            for each message of `Run.tell`, and up to three times when voters ask for changes to its proposal.
+        reply: `reply(turn, context)` returns a `Changeset` to propose, an answer in words, or None. It gets an
+            `AgentTurn` for each message of `Run.tell`, and up to three times when voters ask it for changes.
         plans: Whether `reply` is also asked at the start of a run, and after a node has failed for good.
 
     Raises:

@@ -14,7 +14,7 @@ TASKS = {
     "Check and improve a notebook or script": "check improve history demo experiments submit finish-study "
     "stop-study extend-study stop-experiment discard",
     "Work in a team": "invite note flag unflag leave-study",
-    "Review and decide": "serve inbox vote pull try answer judge trust simulate-votes",
+    "Review and decide": "serve inbox vote pull try answer tell judge trust simulate-votes",
     "Run a graph": "new run runs attach retry rerun run-stale set-result revert finish",
     "Look back": "diff compare items calls steps conversation code story replay audit",
     "Work as an agent": "mcp study experiment inspect tool key",

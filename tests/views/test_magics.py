@@ -285,6 +285,14 @@ def test_what_the_labs_checks_have_against_an_answer_goes_back_to_the_model(note
 
 
 @pytest.mark.slow
+def test_an_agent_can_be_asked_after_the_run_has_ended(notebook: Notebook) -> None:
+    run, _ = with_a_model(notebook, change(CLEANS))
+    Path(notebook.names["gate"]).touch()
+    run.wait(30)
+    assert "+ clean_1" in notebook.run(f"%%propose --ask scout\n{WORDS}")
+
+
+@pytest.mark.slow
 def test_where_the_catalogue_cannot_make_it_the_model_says_what_is_missing(notebook: Notebook) -> None:
     run, _ = with_a_model(notebook, {"reason": "there is no operation that draws", "steps": []})
     assert "scout would change nothing: there is no operation that draws" in notebook.run("%%propose\nDraw it.")

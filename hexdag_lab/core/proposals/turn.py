@@ -1,4 +1,4 @@
-"""`Turn`: an agent is asked for a change, and answers with a proposal or in words. `Discussion`: all turns of a run."""
+"""Turns, in which an agent is asked for a change, and answers with a proposal or in words."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Occasion = Literal["plan", "repair", "revision", "message"]
 TurnState = Literal["open", "proposed", "answered", "failed", "dropped", "over limit"]
 
 
-class Turn(NamedTuple):
+class AgentTurn(NamedTuple):
     """What an agent's `reply` is asked, and later what it has answered.
 
     Attributes:
@@ -72,26 +72,26 @@ class Discussion(NamedTuple):
     """
 
     goal: str = ""
-    turns: tuple[Turn, ...] = ()
+    turns: tuple[AgentTurn, ...] = ()
     failures: FrozenDict[AgentFailure] = FrozenDict()
     woken_at: int = 0
 
     @property
-    def open(self) -> list[Turn]:
+    def open(self) -> list[AgentTurn]:
         return [turn for turn in self.turns if turn.is_open]
 
     @property
-    def current(self) -> list[Turn]:
+    def current(self) -> list[AgentTurn]:
         """The oldest open turn of each agent. It answers one at a time, so that each answer builds on the last."""
-        oldest: dict[str, Turn] = {}
+        oldest: dict[str, AgentTurn] = {}
         for turn in self.open:
             oldest.setdefault(turn.agent, turn)
         return list(oldest.values())
 
-    def open_turn(self, id_: int, agent: str) -> Turn | None:
+    def open_turn(self, id_: int, agent: str) -> AgentTurn | None:
         return next((turn for turn in self.open if (turn.id, turn.agent) == (id_, agent)), None)
 
-    def revisions_of(self, proposal: object) -> list[Turn]:
+    def revisions_of(self, proposal: object) -> list[AgentTurn]:
         """The turns that requests for changes to a proposal have begun."""
         return [turn for turn in self.turns if turn.occasion == "revision" and turn.proposal == proposal]
 

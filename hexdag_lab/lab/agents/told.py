@@ -11,7 +11,7 @@ from ...core.base.safe_text import safe
 from ...core.machine import messages as ms
 from ...core.machine.explain.turns import activity
 from ...core.machine.state import RunState
-from ...core.proposals.turn import Turn
+from ...core.proposals.turn import AgentTurn
 from ..connection.connection import Connection
 from ..proposal import ProposalHandle
 from ..waiting import awaited, wait
@@ -43,7 +43,7 @@ class TurnHandle:
         self._id = id_
 
     @property
-    def turn(self) -> Turn:
+    def turn(self) -> AgentTurn:
         """The message and its answer so far."""
         return self._turn_in(self._feed.state)
 
@@ -73,7 +73,7 @@ class TurnHandle:
             return f"<{turn.agent} {activity(turn)}; .wait() returns the answer>"
         return safe(f"<{turn.agent} {turn.state}: {turn.proposed or turn.why or turn.answer}>")
 
-    def _turn_in(self, state: RunState) -> Turn:
+    def _turn_in(self, state: RunState) -> AgentTurn:
         return next(turn for turn in state.discussion.turns if turn.id == self._id)
 
     def _has_ended(self, state: RunState) -> bool:

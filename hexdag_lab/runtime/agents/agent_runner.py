@@ -34,7 +34,7 @@ from ...core.machine.proposals.advice import reviewer_seats
 from ...core.machine.proposals.proposals import REST, takes_ballot
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal, Request
-from ...core.proposals.turn import Turn
+from ...core.proposals.turn import AgentTurn
 from ...core.runs.agent_calls import Call
 from ...core.runs.model_calls import CallIntent
 from ...core.runs.value import Kept
@@ -277,7 +277,7 @@ class AgentRunner:
             failure = encodable(_text(error))
         self._door.put(run, ms.Replied(time.time(), agent, id_, words, failure))  # ignored after its proposal
 
-    async def _call_reply(self, own: Functions, turn: Turn, view: RunView) -> Changeset | str:
+    async def _call_reply(self, own: Functions, turn: AgentTurn, view: RunView) -> Changeset | str:
         if own.reply is None:
             raise _Silent(NOT_HERE)
         replaced = view.state.proposals.get(turn.proposal)

@@ -13,7 +13,7 @@ from ...core.machine.discussion.turns import is_revisable, may_tell, repliers
 from ...core.machine.explain.turns import thinking_agents
 from ...core.machine.state import RunState
 from ...core.proposals.proposal import Proposal
-from ...core.proposals.turn import Turn
+from ...core.proposals.turn import AgentTurn
 from ...core.votes.ballot import Choice
 from . import card_model, wording
 from .discussion_data import DiscussionData, NodeMark, PostData, RevisionData, SketchData, SketchNode
@@ -90,7 +90,7 @@ def _post(state: RunState, key: str, at: float, by: str, did: str, text: str = "
     }
 
 
-def _posts_of_turn(state: RunState, turn: Turn) -> Iterator[PostData]:
+def _posts_of_turn(state: RunState, turn: AgentTurn) -> Iterator[PostData]:
     if turn.occasion == "message":
         yield _post(state, f"turn {turn.id}", turn.at, turn.by, f"told {turn.agent}", turn.text)
     if turn.occasion == "repair":

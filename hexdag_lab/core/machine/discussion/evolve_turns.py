@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ...proposals.turn import AgentFailure, Turn
+from ...proposals.turn import AgentFailure, AgentTurn
 from ..state import RunState
 from .events import TurnBegan, TurnEnded
 
@@ -14,7 +14,7 @@ def _began(state: RunState, e: TurnBegan) -> RunState:
     if e.proof is not None:
         state = state._replace(counters=state.counters.updated({e.by: e.proof.counter}))
     requests = state.proposals[e.replaces].requests if e.replaces else ()
-    turn = Turn(e.seq, e.agent, e.occasion, e.at, e.failed, e.replaces, requests, e.by, e.text)
+    turn = AgentTurn(e.seq, e.agent, e.occasion, e.at, e.failed, e.replaces, requests, e.by, e.text)
     discussion = state.discussion._replace(turns=(*state.discussion.turns, turn))
     if state.resting:
         discussion = discussion._replace(woken_at=state.version)
@@ -22,7 +22,7 @@ def _began(state: RunState, e: TurnBegan) -> RunState:
 
 
 def _ended(state: RunState, e: TurnEnded) -> RunState:
-    def after(turn: Turn) -> Turn:
+    def after(turn: AgentTurn) -> AgentTurn:
         if turn.id == e.turn:
             return turn._replace(state=e.state, answer=e.answer, proposed=e.proposed, why=e.why, ended_at=e.at)
         if e.proposed not in state.open or not turn.is_open or turn.agent != e.agent:

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from ...base.errors import NotAllowed, Refused
 from ...base.speedups import last_answer
 from ...proposals.proposal import Proposal, ProposalState
-from ...proposals.turn import MAX_MESSAGE, MAX_REPAIRS, MAX_REVISIONS, Turn
+from ...proposals.turn import MAX_MESSAGE, MAX_REPAIRS, MAX_REVISIONS, AgentTurn
 from ...runs.run import NodeState
 from ...votes.agent import Role, Seat
 from ...votes.ballot import Choice
@@ -134,7 +134,7 @@ def _ask_for_repairs(step: Step, node: str) -> None:
             _end_over_limit(step, name, f"it was asked for {MAX_REPAIRS} repairs already")
 
 
-def _repairs_since_message(state: RunState, agent: str) -> list[Turn]:
+def _repairs_since_message(state: RunState, agent: str) -> list[AgentTurn]:
     own = [turn for turn in state.discussion.turns if turn.agent == agent]
     told = max((turn.id for turn in own if turn.occasion == "message"), default=0)
     return [turn for turn in own if turn.occasion == "repair" and turn.id > told]
@@ -222,7 +222,7 @@ def _task_of(state: RunState, id_: str) -> tuple[str, str] | None:
     return None
 
 
-def _why_needless(state: RunState, turn: Turn) -> str:
+def _why_needless(state: RunState, turn: AgentTurn) -> str:
     if turn.agent not in repliers(state.seats):
         return "it was removed"
     if turn.occasion == "repair" and not _has_failed(state, turn.node):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...base.safe_text import safe_line
 from ...base.secrets import masked_text
 from ...base.wording import shortened
-from ...proposals.turn import Turn
+from ...proposals.turn import AgentTurn
 from ..discussion.events import TurnBegan, TurnEnded
 from ..proposals.apply_proposal import missing_votes
 from ..state import RunState
@@ -24,7 +24,7 @@ def about_turn(event: TurnBegan | TurnEnded) -> str:
     return f"{event.agent} is asked for a {event.occasion}" + (f" of {subject}" if subject else "")
 
 
-def activity(turn: Turn) -> str:
+def activity(turn: AgentTurn) -> str:
     """What the agent of an open turn is doing."""
     return {
         "plan": "is planning",
@@ -71,7 +71,7 @@ def why_no_plan(state: RunState) -> str:
     return f"there is no plan: {outcomes}. To go on, tell {next(iter(latest))} what to do"
 
 
-def _outcome(state: RunState, turn: Turn) -> str:
+def _outcome(state: RunState, turn: AgentTurn) -> str:
     if turn.is_open:
         return f"{turn.agent} {activity(turn)}"
     if turn.proposed:

@@ -13,7 +13,7 @@ from ...base.limits import large_graph, long_reason, many_open
 from ...proposals.proposal import Proposal, ProposalState
 from ...proposals.steer import End, Move
 from ...proposals.tool_call import only_by_its_node
-from ...proposals.turn import Turn
+from ...proposals.turn import AgentTurn
 from ...runs.budget import Budget
 from ...studies.terms import StudyExtension, StudyTerms
 from ...votes.agent import Role, Seat
@@ -99,7 +99,7 @@ def propose(step: Step, m: ms.Propose) -> None:
     return None
 
 
-def _wakes_in_turn(state: RunState, turn: Turn) -> bool:
+def _wakes_in_turn(state: RunState, turn: AgentTurn) -> bool:
     """An agent that was asked does not restart the run on its own, unless it revises a proposal that did."""
     electorate = state.proposals[turn.proposal].electorate if turn.proposal else None
     return electorate is not None and electorate.wakes
