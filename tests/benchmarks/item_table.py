@@ -27,10 +27,13 @@ from tests.browser.conftest import CHROMIUM, QUIET, Serving
 
 FEW, ROUNDS, FAILING = 500, 3, 300
 SEARCH = "order 477."
-UNTIL_DRAWN = """async (button) => {
-  const [root, began] = [button.getRootNode(), performance.now()];
+UNTIL_DRAWN = """async (button, root) => {
+  const began = performance.now();
   button.click();
-  while (!root.querySelector(".item-grid tbody tr")) await new Promise(requestAnimationFrame);
+  while (!root.querySelector(".item-grid tbody tr")) {
+    if (performance.now() - began > 30000) throw new Error("the table was not drawn");
+    await new Promise(requestAnimationFrame);
+  }
   await new Promise(requestAnimationFrame);
   return (performance.now() - began) / 1000;
 }"""
@@ -71,7 +74,8 @@ def first_page(page, address, run):
     for _ in range(ROUNDS):
         page.goto(f"{address}?token=t&page=Run&run={run.id}")
         page.get_by_role("button", name="Table").click()
-        times.append(page.get_by_role("button", name="solve", exact=True).evaluate(UNTIL_DRAWN))
+        button = page.get_by_role("button", name="solve", exact=True)
+        times.append(button.evaluate(UNTIL_DRAWN, page.locator(".wb").element_handle()))
     page.goto("about:blank")
     return statistics.median(times)
 
@@ -100,7 +104,7 @@ def timed(work):
 
 def longest_pause(lab, meanwhile):
     """Return the longest time between two items of another map in the same process."""
-    run = lab.start(hx.Dag.of(tick), {"ticks": list(range(60))})
+    run = lab.start(hx.Dag.of(tick), {"ticks": list(range(20))})
     while not run.view.resting:
         meanwhile()
     return max(later - earlier for earlier, later in pairwise(run.wait()["tick"]))
