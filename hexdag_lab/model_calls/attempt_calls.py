@@ -41,6 +41,7 @@ from ..core.runs.model_calls import (
 from ..core.runs.steps import NO_STEPS, StepPlace
 from ..core.runs.value import Kept
 from .exchange import waking_together
+from .failures import is_denied
 from .receipts import intent_for, name_for_journal, receipt_for
 from .recorder import CallEnd, MadeResponse, RetriesStopped, detached, done_future
 from .request import ModelRequest, schema_order
@@ -211,6 +212,7 @@ class AttemptCalls:
         of_map: None unless the attempt runs the items of a map.
         may_have_acted: Whether it waits for money in place, because to start it again could repeat an effect.
         has_unrecorded_calls: Whether it has made a call that a further attempt would have to send again.
+        has_answers: Whether any of its calls was answered.
     """
 
     def __init__(
@@ -228,7 +230,7 @@ class AttemptCalls:
         self.waits = AttemptWaits(self.scope)
         self.of_map: MapReports | None = None
         self.may_wait, self.may_have_acted = may_wait, False
-        self.has_unrecorded_calls = False
+        self.has_unrecorded_calls = self.has_answers = False
         self.pid = os.getpid()
         self.is_private, self._notes_routes = is_private, notes_routes
         self._news: SimpleQueue[_News] = SimpleQueue()
@@ -467,6 +469,8 @@ class AttemptCalls:
             if receipt is None or end is None:
                 continue
             self._note_price(ticket.scope, receipt)
+            self.has_answers |= not receipt.error
+            ticket.scope.root.is_denied = bool(receipt.error) and is_denied(end.response)
             if end.response is not None and end.response.answer.tools:
                 self.may_have_acted = True
                 names = (name_for_journal(tool.name, ticket.request) for tool in end.response.answer.tools.values())

@@ -68,6 +68,7 @@ class Activity:
         tickets: Its steps that have not ended.
         is_in_action: Whether it is inside an action, which a stop lets finish.
         why_ended: Of a root: why it may take no further step.
+        is_denied: Of a root: whether the provider has refused the key, the model or the account of its last call.
     """
 
     def __init__(self, place: StepPlace | None, outer: Activity | None = None, *, is_action: bool = False) -> None:
@@ -77,6 +78,7 @@ class Activity:
         self.tickets = set[Ticket]()
         self.listener: WaitListener | None = None
         self.why_ended = self._refusal = ""
+        self.is_denied = False
         self.saved_keys = frozenset[str]()  #: those before the checkpoint from which it continues
         self._counts = defaultdict[str, set[int]](set)
         self._with_gaps = set[str]()  # the digests of which a count was freed

@@ -18,6 +18,7 @@ from ..base.wording import dots_more, shortened
 from .value import Kept
 
 MAX_LINE = 400  #: characters about a failed item
+MAX_DENIED = 10  #: items that fail of a wrong key, before a map without any answer gives up
 
 
 @record
@@ -60,11 +61,21 @@ class Each(NamedTuple):
 
 
 @record
+class AccessFailure:
+    """An item's error after the provider has refused the key, the model or the account. See `Failure`."""
+
+    kind: str
+    message: str
+    types: tuple[str, ...] = ()
+
+
+@record
 class FailedItem:
     """An item without a result: its position in a list or its key in a dict, and its error in one line."""
 
     key: Any
     error: str
+    denial: AccessFailure | None = None
 
 
 @record
@@ -101,7 +112,7 @@ class ItemReport:
         return max(1, self.starts)
 
 
-check_nested(FailedItem, ItemChoice, ItemReport)
+check_nested(AccessFailure, FailedItem, ItemChoice, ItemReport)
 
 
 ItemState = Literal["running", "done", "rescued", "failed"]
@@ -181,6 +192,7 @@ class ItemRecord(NamedTuple):
         allowed: How many items the latest report was allowed to start, for when that report arrives again.
         started: How many items were charged, in all attempts.
         since: The fence of the first attempt whose items still count.
+        denied: How many of the failed items have a `denial`.
     """
 
     scope: str = ""
@@ -196,6 +208,7 @@ class ItemRecord(NamedTuple):
     allowed: int = 0
     since: int = 0
     rerun_at: FrozenDict[int] = FrozenDict()
+    denied: int = 0
 
     @property
     def progress(self) -> Items:
@@ -227,6 +240,7 @@ class ItemRecord(NamedTuple):
             rows=_appended(known.rows, report.rows),
             unstarted=max(0, report.unstarted - allowed),
             allowed=allowed,
+            denied=known.denied + sum(item.denial is not None for item in report.failed),
         )
 
     def _in_scope(self, scope: str) -> ItemRecord:
@@ -242,7 +256,7 @@ class ItemRecord(NamedTuple):
 
     def reopened(self) -> ItemRecord:
         """Return the record of a node that runs again: its failed items get new attempts."""
-        return self._replace(reopened_at=len(self.saved), done=self.done - self.rescued, rescued=0, failed=())
+        return self._replace(reopened_at=len(self.saved), done=self.done - self.rescued, rescued=0, failed=(), denied=0)
 
     def without(self, ids: Collection[str]) -> ItemRecord:
         """Return the record of a node that repeats these items. The others keep their results and their failures."""

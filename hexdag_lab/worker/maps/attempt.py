@@ -13,7 +13,7 @@ from typing import Any
 
 from ...core.base.errors import HexdagError
 from ...core.base.field_types import builtin
-from ...core.runs.items import Each, ItemReport
+from ...core.runs.items import MAX_DENIED, Each, ItemReport
 from ...core.runs.model_calls import MapReport
 from ...core.runs.run import is_final, retry_delay
 from ...core.runs.value import Kept
@@ -101,6 +101,7 @@ class MapAttempt:
         self._steps = node_scope.attempt
         self._steps.gone_items = self._gone_items(earlier)
         self._threads = Threads()
+        self._denied = set[int]()  # the items that try again after a wrong key
         self._caller = ItemCaller(
             loaded,
             task.each,
@@ -172,7 +173,9 @@ class MapAttempt:
     async def _run_all(self, todo: deque[MapItem]) -> None:
         async with asyncio.TaskGroup() as running:
             while (may_start := bool(todo) and not self._progress.is_stopping) or self._places.has_items:
-                if may_start:
+                # If the key is wrong, the open items are enough to show it.
+                is_in_doubt = bool(self._denied) and self._places.open_items >= MAX_DENIED
+                if may_start and not is_in_doubt:
                     item = todo.popleft()
                     await self._places.take(item.position)
                     running.create_task(self._run_item(item, todo))
@@ -186,6 +189,7 @@ class MapAttempt:
     async def _run_item(self, item: MapItem, todo: deque[MapItem]) -> None:
         if not await self._run_with_retries(item):
             todo.appendleft(item)
+        self._denied.discard(item.position)
         self._places.end(item.position)
         self._has_changed.set()
 
@@ -197,14 +201,16 @@ class MapAttempt:
             began = time.perf_counter()
             outcome = await self._caller.call(item, failures)
             failure = None if outcome is None else outcome.failure
+            if outcome is not None and outcome.is_denied:
+                self._denied.add(item.position)
             if failure is not None and failures < each.retries and not is_final(failure, each.retry_on):
                 failures += 1
                 places.release(item.position)
                 await progress.back_off(retry_delay(failure, each.backoff, failures))
                 await places.take(item.position)
                 continue
-            if failure is not None:
-                outcome = await self._caller.rescue(item, failures, failure)
+            if outcome is not None and failure is not None:
+                outcome = await self._caller.rescue(item, failures, outcome)
             if outcome is None:
                 progress.stop()
                 return False
@@ -250,13 +256,13 @@ class MapAttempt:
         shown = {**dict.fromkeys(pending.starting, ItemOutcome("running")), **ended}
         items = (self._items[at] for at in shown)
         rows = [[*row_of(item, shown[item.position], shows_values=self._shows_values), *item.ids] for item in items]
-        failures = {at: outcome.failure for at, outcome in ended.items() if outcome.state == "failed"}
+        failures = {at: outcome for at, outcome in ended.items() if outcome.state == "failed"}
         return ItemReport(
             total=None if kept is None else len(self._items),
             scope="" if kept is None else self._scope,
             done=len(ended) - len(failures),
             rescued=sum(outcome.state == "rescued" for outcome in ended.values()),
-            failed=tuple(failed_item(self._items[at], failure) for at, failure in failures.items() if failure),
+            failed=tuple(failed_item(self._items[at], outcome) for at, outcome in failures.items()),
             outcomes=batch and self._stored(batch),
             rows=self._stored(values.kept("json", json.dumps(rows).encode())) if rows else None,
             starts=len(pending.starting),

@@ -15,7 +15,6 @@ from ...core.base.errors import NoRetry, UnboundParameter
 from ...core.base.wording import listed
 from ...core.dag.wiring import no_item_parameter
 from ...core.runs.items import Each
-from ...core.runs.run import Failure
 from ...model_calls.tickets import Activity
 from ...pickling.ship import Loaded, is_async
 from ..agent_node import Given
@@ -91,11 +90,11 @@ class ItemCaller:
 
         return await self._outcome(item, failures, call_function, runs_on_loop(self._loaded.fn))
 
-    async def rescue(self, item: MapItem, failures: int, failure: Failure) -> ItemOutcome | None:
+    async def rescue(self, item: MapItem, failures: int, failed: ItemOutcome) -> ItemOutcome | None:
         """Return what `on_error` makes of an item's last failure; without one, that failure."""
-        on_error = self._loaded.on_error
-        if on_error is None:
-            return ItemOutcome("failed", failure=failure)
+        on_error, failure = self._loaded.on_error, failed.failure
+        if on_error is None or failure is None:
+            return failed
 
         def call_on_error(arguments: dict[str, Any]) -> Any:
             arguments = named_arguments(self._loaded, self._task, arguments)
@@ -127,6 +126,8 @@ class ItemCaller:
             return None
         if scope.error is not None:
             return ItemOutcome("failed", failure=failure_of(NoRetry(scope.error)))
+        if outcome.failure is not None and self._loaded.on_error is None and (calls := scope.calls) is not None:
+            return outcome._replace(is_denied=calls.is_denied and not calls.attempt.has_answers)
         return outcome
 
     def _scope_of(self, item: MapItem, failures: int) -> StepScope:

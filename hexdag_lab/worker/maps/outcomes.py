@@ -10,7 +10,7 @@ from ...core.base.codec import decode, encode
 from ...core.base.errors import SchemaError
 from ...core.base.field_types import brief, builtin, encodable
 from ...core.base.wording import first_few, shortened
-from ...core.runs.items import FailedItem, ItemIds, ItemRow, ItemState
+from ...core.runs.items import AccessFailure, FailedItem, ItemIds, ItemRow, ItemState
 from ...core.runs.run import Failure
 from ...core.runs.value import Kept
 from ..failures import failure_of
@@ -46,6 +46,7 @@ class ItemOutcome(NamedTuple):
         failure: Its error, also if `on_error` has stood in.
         files: The path, kind and signature of each file that its result was made from.
         seconds: How long its last try took; None under release 0.6.
+        is_denied: Whether it has failed of a wrong key, model or account, before its attempt had any answer. Not saved.
     """
 
     state: ItemState
@@ -53,6 +54,7 @@ class ItemOutcome(NamedTuple):
     failure: Failure | None = None
     files: Sequence[Sequence[str]] = ()
     seconds: float | None = None
+    is_denied: bool = False
 
 
 EndedItems = dict[int, ItemOutcome]
@@ -96,9 +98,12 @@ def decode_batch(rows: Iterable[Sequence[Any]]) -> dict[str, ItemOutcome]:
 # -- for the journal and for screens
 
 
-def failed_item(item: MapItem, failure: Failure) -> FailedItem:
+def failed_item(item: MapItem, outcome: ItemOutcome) -> FailedItem:
     """Return what the journal says of a failed item."""
-    return FailedItem(_plain_key(item.key), shortened(str(failure), MAX_TEXT))
+    failure = outcome.failure
+    assert failure is not None
+    denial = AccessFailure(failure.kind, failure.message, failure.types) if outcome.is_denied else None
+    return FailedItem(_plain_key(item.key), shortened(str(failure), MAX_TEXT), denial)
 
 
 def _plain_key(key: Any) -> Any:

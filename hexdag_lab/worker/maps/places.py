@@ -40,6 +40,10 @@ class ItemPlaces:
         return bool(self._started)
 
     @property
+    def open_items(self) -> int:
+        return len(self._started)
+
+    @property
     def has_waits(self) -> bool:
         return bool(self._waiting)
 

@@ -1,20 +1,20 @@
 """Decisions about a running map: its finished items are journaled, and it is told how many more may start.
 
 If it may start fewer than it asks for, it lets its running items end, reports them, and stops. Its node then waits
-like any other, and the next attempt goes on with the remaining items.
+like any other, and the next attempt goes on with the remaining items. After a wrong key, the node fails instead.
 """
 
 from __future__ import annotations
 
-from ...runs.items import ItemReport
+from ...runs.items import MAX_DENIED, ItemRecord, ItemReport
 from ...runs.model_calls import MapReport
-from ...runs.run import NodeRecord, RunStatus
+from ...runs.run import Failure, NodeRecord, RunStatus
 from .. import events as ev
 from .. import messages as ms
 from ..budget.limits import purse
 from ..state import RunState
 from ..step import Step
-from . import run_control
+from . import attempt_failures, run_control
 
 
 def decide_items(step: Step, m: ms.CallsReported, of_map: MapReport) -> int:
@@ -27,6 +27,9 @@ def decide_items(step: Step, m: ms.CallsReported, of_map: MapReport) -> int:
 
 def _record(step: Step, m: ms.CallsReported, number: int, report: ItemReport) -> None:
     allowed = _allowed(step.state, m.node, report.starts)
+    rec = step.state.nodes[m.node]
+    if (report.failed or rec.items.denied) and _has_wrong_key(rec, rec.items.after(report, 0)):
+        allowed = 0
     about = {"node": m.node, "version": step.state.version, "fence": m.fence, "number": number}
     step.emit(ev.ItemsReported, **about, report=report, allowed=allowed)
     if report.stops:
@@ -40,7 +43,21 @@ def _answer(step: Step, m: ms.CallsReported, report: ItemReport) -> int:
         return report.full_answer if run_control.is_made_again(step, m) else 0
     if report.starts:
         return rec.items.allowed
-    return int(not _is_halted(step.state, m.node))
+    return int(not _is_halted(step.state, m.node) and not _has_wrong_key(rec, rec.items))
+
+
+def _has_wrong_key(rec: NodeRecord, items: ItemRecord) -> bool:
+    return items.denied >= MAX_DENIED and not rec.calls.calls  # these count only answers
+
+
+def failure_of_wrong_key(items: ItemRecord) -> Failure:
+    """Return the error of a map that has given up."""
+    denial = next(item.denial for item in items.failed if item.denial is not None)
+    left = (items.total or 0) - items.done - len(items.failed)
+    why = f"the provider has refused the key, the model or the account for {items.denied:,} items, and answered none"
+    return Failure(
+        denial.kind, f"{denial.message} ({why}, so the map has stopped with {left:,} left)", types=denial.types
+    )
 
 
 def _allowed(state: RunState, node: str, wanted: int) -> int:
@@ -63,6 +80,10 @@ def _is_halted(state: RunState, node: str) -> bool:
 
 
 def _stop(step: Step, node: str, rec: NodeRecord) -> None:
+    if _has_wrong_key(rec, rec.items):
+        step.recall([node])
+        attempt_failures.failed(step, ms.Failed(step.at, node, rec.fence, 0.0, failure_of_wrong_key(rec.items)))
+        return
     progress = f"after {rec.items.done:,} of {rec.items.total or 0:,} items"
     if (moving := step.state.moves.get(node)) is not None:
         run_control.move_now(step, node, moving.to, progress)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ...runs.items import MAX_DENIED
 from ...runs.model_calls import CallGrant
 from ...runs.run import NodeState
 from ...runs.steps import StepGrant, StepIntent, StepOutcome
 from .. import events as ev
 from .. import messages as ms
+from ..execution.maps import failure_of_wrong_key
 from ..model_calls import grants
 from ..step import Step
 from ..steps.record import StepEntry
@@ -38,6 +40,11 @@ def _decide_items(step: Step, m: ms.CallsReported) -> int:
     record = step.state.trial_records[id_]
     if record.reports.get(m.node) != number or items.total is not None:
         step.emit(ev.TrialProgressed, trial=id_, node=m.node, version=record.version, items=items, number=number)
+    known = step.state.trial_records[id_].items[m.node]
+    if known.denied >= MAX_DENIED and not known.done and items.unstarted:
+        failure = failure_of_wrong_key(known)
+        fail(step, id_, m.node, failure.kind, failure.message)
+        return 0
     if items.stops:
         fail(step, id_, m.node, "OverBudget", "the run's budget has no room for its calls; run.raise_budget(…) first")
     return items.full_answer

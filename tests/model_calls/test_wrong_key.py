@@ -1,0 +1,77 @@
+"""A map gives up early if the provider refuses its key, its model or its account."""
+
+import json
+from contextlib import suppress
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.model_calls.failures import is_denied
+from hexdag_lab.model_calls.formats import format_of
+from hexdag_lab.model_calls.response import read_response
+from hexdag_lab.testing.endpoint import Misbehaviour
+from tests.model_calls.billing import ask
+
+WRONG_KEY = Misbehaviour(401, b'{"error": {"message": "This key is not known."}}')
+QUOTA = "You exceeded your current quota, please check your plan and billing details."
+
+
+def answers(text, url: str):
+    return ask(url, text)
+
+
+def start(lab, model, count, **options):
+    node = hx.node(answers, each="texts", **options)
+    run = lab.start(hx.Dag.of(node), inputs={"texts": list(range(count)), "url": model.url})
+    with suppress(hx.RunFailed):
+        run.wait(60)
+    return run
+
+
+@pytest.mark.parametrize(
+    ("status", "error", "expected"),
+    [
+        *((status, {}, True) for status in (401, 402, 403, 404)),
+        *((status, {}, False) for status in (400, 408, 429, 500, 529)),
+        (400, {"message": "Your credit balance is too low"}, True),
+        (400, {"message": "API key not valid."}, True),
+        (400, {"message": "gtp is not a valid model ID"}, True),
+        (200, {"code": 402}, True),
+        (200, {"type": "overloaded_error"}, False),
+        (403, {"message": "Your input was flagged"}, False),
+        (429, {"message": QUOTA, "code": "insufficient_quota"}, True),
+        (429, {"message": QUOTA, "status": "RESOURCE_EXHAUSTED", "details": ["RequestsPerMinute"]}, False),
+        (429, {"message": QUOTA, "status": "RESOURCE_EXHAUSTED", "details": ["RequestsPerDay"]}, True),
+    ],
+)
+def test_which_errors_hold_for_every_request(status, error, expected):
+    body = json.dumps({"error": error}).encode()
+    assert is_denied(read_response(format_of("/chat/completions"), status, "application/json", body)) is expected
+
+
+def test_a_map_fails_after_ten_items_and_a_retry_does_them_all(lab, model):
+    model.script = lambda prompt: WRONG_KEY
+    run = start(lab, model, 30, concurrency=1)
+    assert (run.status, len(model.asked)) == ("FAILED", 10)
+    assert "This key is not known" in run.why("answers")
+    model.script = lambda prompt: None
+    run.retry()
+    run.wait(60)
+    assert len(run.result("answers")) == 30
+
+
+def test_few_items_start_while_others_wait_for_their_retries(inline_lab, model):
+    model.script = lambda prompt: WRONG_KEY
+    assert start(inline_lab, model, 200, retries=1, backoff=0.3).status == "FAILED"
+    assert len(set(model.prompts)) <= 20
+
+
+def test_one_answer_keeps_the_map_going(inline_lab, model):
+    model.script = lambda prompt: None if prompt == "5" else WRONG_KEY
+    start(inline_lab, model, 20, concurrency=1)
+    assert len(model.asked) == 20
+
+
+def test_on_error_gets_every_item(inline_lab, model):
+    model.script = lambda prompt: WRONG_KEY
+    assert start(inline_lab, model, 20, on_error=lambda failure: "none").result("answers") == ["none"] * 20
