@@ -363,11 +363,11 @@ def _warn_of_unknown_events(agent: str, patterns: Iterable[str]) -> None:
         warnings.warn(text, stacklevel=5)
 
 
-def _goal_text(mind: Mind, state: RunState) -> str:
-    if not state.discussion.goal:
+def _goal_text(mind: Mind, run_goal: str) -> str:
+    if not run_goal:
         return f"Goal: {mind.goal or 'none was given'}"
     own = f"\nYour own part in it: {mind.goal}" if mind.goal else ""
-    return f"Goal: {state.discussion.goal}{own}"
+    return f"Goal: {run_goal}{own}"
 
 
 def _inputs_of(run: RunView) -> dict[str, RunInput]:
@@ -461,7 +461,7 @@ class Votes:
         read = WholeInputs(results)
         described = proposal_text(proposal, state, whole=True, evidence=_evidence(context.proposal))
         prompt = [
-            _goal_text(self.mind, state),
+            _goal_text(self.mind, state.discussion.goal),
             *inputs_text(_inputs_of(context.run), values=self.mind.sees_inputs),
             brief(state, change.touches, half, _previews(context.run)),
             *_surroundings(context.run, touched, 1, self.mind, added_operations(state, change)),
@@ -489,7 +489,7 @@ async def _vote_on_call(mind: Mind, context: Context, proposal: Proposal) -> Bal
     if why := why_call_is_private(context.run, proposal):
         return Ballot("abstain", f"a model may not read this call, because {why}")
     parts = {"the call": tool_call_text(call)}
-    prompt = [_goal_text(mind, state)]
+    prompt = [_goal_text(mind, state.discussion.goal)]
     if call.node in _nodes_read(mind, state.dag):
         messages = conversation_before(context.run, proposal)
         parts["the conversation"] = "\n".join(framed_whole(one["content"], one["role"]) for one in messages)
@@ -619,7 +619,8 @@ def _task(turn: AgentTurn, state: RunState) -> tuple[str, str]:
             return REVISION, "Your task: revise your proposal. If you cannot, answer with no steps and say why."
         case "repair":
             rec = state.nodes.get(turn.node)
-            error = framed(masked_text(str(rec and rec.failure)), f"error of {turn.node}")
+            failure = None if rec is None else rec.failure
+            error = framed(masked_text(str(failure or turn.text)), f"error of {turn.node}")
             task = "Your task: repair the graph, so that it meets the goal and no failed node remains."
             return f"{turn.node} has failed", f"{turn.node} has failed for good: {error}\n{task}"
     task = "Your task: make the change that it asks for. If it needs none, give no steps, and answer it in the reason."
@@ -661,7 +662,7 @@ class _Occasion(NamedTuple):
 async def _drafted(mind: Mind, context: Context, occasion: _Occasion, edits: bool) -> Changeset:
     """A model's change of the head version; empty if it has none."""
     state, asked = context.run.state, _feedback(context)
-    goal = _goal_text(mind, state)
+    goal = _goal_text(mind, state.discussion.goal)
     operations = _operations_for(mind, context, occasion)
     inputs = _inputs_of(context.run)
     results, missing = _results_read(context, mind)
@@ -788,7 +789,8 @@ class Runs:
             warn(gap)
             warn_user(gap)
         task = (getattr(asked, "__doc__", None) or getattr(asked, "__name__", "") or "Answer.").strip()
-        head = f"Goal: {self.mind.goal or 'none was given'}\n\nThe step: {task}\n\n"
+        goal = _goal_text(self.mind, "" if ctx is None else ctx.task.goal)
+        head = f"{goal}\n\nThe step: {task}\n\n"
         spending = (None if ctx is None else ctx.task.spending) or Spending()
         question = ModelQuestion(
             "run", "" if ctx is None else ctx.node, RUN, head + given.text, _returns(ctx),

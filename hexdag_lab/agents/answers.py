@@ -105,7 +105,8 @@ def _one_of(title: str, names: Sequence[str], labels: Sequence[str]) -> Any:
 
 def _step(verb: str, **kinds: Any) -> type[BaseModel]:
     fields: dict[str, Any] = {name: (kind, ...) for name, kind in kinds.items()}
-    return create_model(verb, __base__=_Form, do=(Literal[verb], ...), **fields)
+    do: Any = Literal[verb]
+    return create_model(verb, __base__=_Form, do=(do, ...), **fields)
 
 
 def _add_step(operation: Operation, new: Any, node: Any, source: Any, plans: bool) -> type[BaseModel]:

@@ -20,6 +20,7 @@ from ..model_calls.question import REJECTED, other_limit_field
 from .model_config import Endpoint
 from .portable_schema import portable
 
+_TOO_COMPLEX = re.compile("too many (optional )?parameters|too complex|too many states|grammar is too large", re.I)
 _FENCED = re.compile(r"```(?:json)?\s*(\{.*\})\s*```", re.DOTALL)
 
 
@@ -47,6 +48,8 @@ class ServerQuirks(NamedTuple):
             return self._replace(needs_responses=True)
         if sent.get("temperature") == 0 and "temperature" in said.lower():
             return self._replace(refuses_temperature=True)
+        if _TOO_COMPLEX.search(said):  # Anthropic compiles a schema with at most 24 optional fields
+            return self._replace(refuses_schema=True)
         if (
             "response_format" in sent
             and endpoint.output is None

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+MAX_BOUND = 12  #: Gemini refuses long bounds of nested lists, for "too many states"
 _SCALARS = [{"type": kind} for kind in ("string", "number", "boolean", "null")]
 _ANY_VALUE = [*_SCALARS, {"type": "array", "items": {"anyOf": _SCALARS}}]
 
@@ -16,6 +17,8 @@ def portable(schema: dict[str, Any]) -> dict[str, Any]:
     made = {key: value for key, value in schema.items() if key != "discriminator"}
     if "oneOf" in made:
         made["anyOf"] = made.pop("oneOf")
+    if made.get("maxItems", 0) > MAX_BOUND:
+        del made["maxItems"]
     if "const" in made:
         made["enum"] = [made.pop("const")]
     if made.keys().isdisjoint({"type", "anyOf", "allOf", "$ref", "enum"}):  # a parameter without an annotation

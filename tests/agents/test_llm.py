@@ -212,9 +212,9 @@ def test_what_it_has_asked_is_on_the_agents_page_and_so_is_that_it_was_suspended
     for name in ("a", "b", "c", "d"):
         run.propose(hx.Changeset.on(run.dag).add_node(hx.NodeSpec(name, clean))).wait(60)
     shown = str(tables.agents(run.view.state, {}))
-    assert "4 calls, 3 without an answer" in shown
-    assert "answered by scripted" in shown
-    assert "server error: scripted" in shown
+    assert "4 calls · price unknown · 3 without an answer" in shown
+    assert "answered · scripted" in shown
+    assert "server error · scripted" in shown
     assert "suspended: it failed 3 times in a row" in shown
     room.end(run)
 

@@ -159,7 +159,8 @@ class NodeSpec:
             put(self, "inputs", self._checked_inputs())
 
     def _checked_inputs(self) -> FrozenDict[str]:
-        if not isinstance(self.inputs, Mapping) or not all(isinstance(name, str) for name in self.inputs.values()):
+        given: Any = self.inputs  # it is checked here
+        if not isinstance(given, Mapping) or not all(isinstance(name, str) for name in given.values()):
             example = "{'text': 'draft'}"
             raise SchemaError(f"{self.name}: inputs must be names by parameter, as {example}, not {brief(self.inputs)}")
         for param in self.inputs:
@@ -740,7 +741,8 @@ def names_of(values: Any) -> tuple[str, ...]:
 _LIVE_PARTS = attrgetter("fn", *CALLBACKS, *MODELS)
 _GET_ALL = attrgetter(*NodeSpec.__slots__)
 _PUT_ALL = [getattr(NodeSpec, name).__set__ for name in NodeSpec.__slots__]
-_OPTIONS = frozenset(f.name for f in fields(NodeSpec) if f.name[0] != "_") - {"fn", "code", "blob", "order", "source"}
+_NO_OPTIONS = {"fn", "code", "blob", "order", "source", "inputs"}
+_OPTIONS = frozenset(f.name for f in fields(NodeSpec) if f.name[0] != "_") - _NO_OPTIONS
 DEFAULTS: Mapping[str, Any] = {
     f.name: f.default if f.default_factory is MISSING else f.default_factory() for f in fields(NodeSpec)
 }

@@ -9,6 +9,7 @@ import hexdag_lab as hx
 from hexdag_lab.agents.answers import change_form, change_of
 from hexdag_lab.agents.portable_schema import portable
 from hexdag_lab.agents.run_inputs import RunInput
+from tests.agents.conftest import NEEDS_MODELS
 
 from .catalogs import RESEARCH, SALES, SUPPORT
 
@@ -117,6 +118,19 @@ def test_only_a_planner_can_set_parameters_or_run_nodes_again():
     ):
         with pytest.raises(ValidationError):
             made(form, step)
+
+
+@NEEDS_MODELS
+def test_the_form_can_be_filled_in_if_a_server_makes_each_field_required(form):
+    import jsonschema
+    from pydantic_ai.profiles.openai import OpenAIJsonSchemaTransformer
+
+    strict = OpenAIJsonSchemaTransformer(portable(form.model_json_schema()), strict=True).walk()
+    step = add("write", params={"notes": None, "audience": "everybody"}, notes="found", audience="topic")
+    step["after"] = []
+    jsonschema.validate({"reason": "", "steps": [step]}, strict)
+    spec = made(form, step).new_specs["write_1"]
+    assert (spec.inputs, spec.params) == ({"notes": "found", "audience": "topic"}, {})
 
 
 def schemas_in(schema):
