@@ -214,7 +214,8 @@ class NodeDisplays:
         if rec is None:
             area.outputs = source, []
         elif source != area.outputs[0]:
-            css_class = "" if table is None or hides_result(view, name) else table.hides
+            is_in_table = rec.items.total and not rec.set_by and not hides_result(view, name)
+            css_class = table.hides if table is not None and is_in_table else ""
             area.outputs = source, outputs_of(view, name, feed, graph.read, graph.owner, css_class=css_class)
         line = state_lines([(mark, name, words)])
         buttons, cards, offer = self._buttons(view, area), self._cards(view, area), self._offer(view, area)
