@@ -23,6 +23,7 @@ from ...ports import BatchStore, Blobs, Row, Store, Value
 from ..thread import submitted
 from . import snapshots, store_schema
 from .archive import Archive, Saved, Segment, unpacked_segment
+from .event_pages import PAGE, EventPages
 from .hmac_key import HmacKey
 
 TRIES = 50  #: attempts to read a consistent copy of an active run
@@ -262,7 +263,11 @@ class Past(Sequence[AnyEvent]):
     that needs them, and does not block threads that add events."""
 
     def __init__(self, events: Iterable[AnyEvent] = (), unread: int = 0, read: ReadEvents | None = None) -> None:
-        self._events, self.unread, self._read = list(events), unread, read
+        self.unread, self._read = unread, read
+        self._first = unread  # the position of the first one in `_events`
+        self._older: Sequence[AnyEvent] = ()
+        self._events = EventPages()
+        self._events.extend(events)
         self._reading, self._swapping = threading.Lock(), threading.Lock()
 
     def extend(self, events: Iterable[AnyEvent]) -> None:
@@ -272,7 +277,7 @@ class Past(Sequence[AnyEvent]):
 
     def __len__(self) -> int:
         with self._swapping:
-            return self.unread + len(self._events)
+            return self._first + len(self._events)
 
     @overload
     def __getitem__(self, index: int) -> AnyEvent: ...
@@ -281,23 +286,30 @@ class Past(Sequence[AnyEvent]):
     def __getitem__(self, index: slice) -> list[AnyEvent]: ...
 
     def __getitem__(self, index: int | slice) -> AnyEvent | list[AnyEvent]:
-        with self._swapping:
-            unread, count = self.unread, self.unread + len(self._events)
-            if isinstance(index, slice):
-                start, stop, step = index.indices(count)
-                if step > 0 and start >= unread:
-                    return self._events[start - unread : max(stop - unread, 0) : step]
-            elif unread <= (place := index + count if index < 0 else index) < count:
-                return self._events[place - unread]
-        return self._all()[index]
+        positions = range(len(self))[index]
+        if isinstance(positions, int):
+            return self._between(positions, positions + 1)[0]
+        if positions.step < 0:
+            return self[:][index]
+        return self._between(positions.start, positions.stop)[:: positions.step]
 
     def __iter__(self) -> Iterator[AnyEvent]:
-        return iter(self._all())
+        return iter(self[:])
 
-    def _all(self) -> list[AnyEvent]:
+    def first(self, count: int) -> Past:
+        """Return the first events, without reading them yet."""
+        return Past(unread=min(count, len(self)), read=lambda: self[:count])
+
+    def _between(self, start: int, stop: int) -> list[AnyEvent]:
+        events = list(self._read_older()[start:stop]) if start < self._first else []
+        end = stop - self._first
+        for position in range(max(0, start - self._first), end, PAGE):
+            with self._swapping:  # for one page, so that the controller can go on adding events
+                events += self._events.read(position, min(position + PAGE, end))
+        return events
+
+    def _read_older(self) -> Sequence[AnyEvent]:
         with self._reading:
             if self.unread and self._read is not None:
-                older = self._read()
-                with self._swapping:
-                    self._events[:0], self.unread = older, 0
-        return self._events
+                self._older, self.unread = self._read(), 0
+        return self._older

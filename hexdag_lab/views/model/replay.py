@@ -49,7 +49,7 @@ class Replay:
         """The present state."""
         run = self._run
         state = run.state
-        return Moment(state, run.events[: state.seq], run.log.lines(), True, time.time())
+        return Moment(state, run.events.first(state.seq), run.log.lines(), True, time.time())
 
     def at(self, seq: int) -> Moment:
         """The state after event `seq`, counted from 1; if there are fewer events, the state after the last one."""

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
+from ...base.persistent.packed import PackedMap
 from ...base.speedups import wide
 from ...runs.model_calls import (
     DEFAULT_MODELS,
@@ -113,11 +114,11 @@ class CallLedger(NamedTuple):
 
     models: Models = DEFAULT_MODELS
     totals: CallTotals = NO_CALLS
-    entries: Overlay[CallEntry] = Overlay({})
+    entries: PackedMap[CallEntry] = PackedMap()
     open: FrozenDict[CallReservation] = FrozenDict()
     held: Fraction = FREE
     accounts: Overlay[CallAccount] = Overlay({})
-    answers: Overlay[RecordedAnswer] = Overlay({})
+    answers: PackedMap[RecordedAnswer] = PackedMap()
     routes: FrozenDict[ModelRoute] = FrozenDict()
     refused: FrozenDict[Fraction] = FrozenDict()
     studies: FrozenDict[tuple[Fraction, Fraction]] = FrozenDict()

@@ -7,6 +7,7 @@ from typing import Any, Literal, NamedTuple
 from ...base.codec import record
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
+from ...base.persistent.packed import PackedMap
 from ...base.speedups import wide
 from ...runs.steps import StepIntent, StepOutcome
 from .replay_rules import RestartCounts
@@ -136,7 +137,7 @@ class NodeSteps(NamedTuple):
         unmarked: The other tools that its models have asked for, with the seq of the event that has shown that.
     """
 
-    scopes: Overlay[ScopeRecord] = Overlay({})
+    scopes: PackedMap[ScopeRecord] = PackedMap()
     stamp: RestartCounts = RestartCounts()
     item_reruns: FrozenDict[RestartCounts] = FrozenDict()
     acted: Overlay[int] = Overlay({})

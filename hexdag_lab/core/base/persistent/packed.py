@@ -1,0 +1,109 @@
+"""`PackedMap`: a persistent map that compresses its older values, for records that are many and seldom read again.
+
+As objects, the records of one model call take several kilobytes. A map with few keys never packs anything.
+"""
+
+from __future__ import annotations
+
+import pickle
+import zlib
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from typing import Any, Generic, TypeVar, overload
+
+from .overlay import Overlay
+
+V = TypeVar("V")
+T = TypeVar("T")
+
+GENERATION = 512  #: keys; the latest two generations are not packed
+PAGE = 64  #: values that are packed, and read, together
+_EMPTY = Overlay[Any]({})
+
+
+class _Page(Generic[V]):
+    """Some packed values. It unpickles only what it has pickled itself."""
+
+    __slots__ = ("_data", "_values")
+
+    def __init__(self, data: bytes) -> None:
+        self._data = data
+        self._values: dict[str, V] | None = None
+
+    def read(self, *, keep: bool = False) -> dict[str, V]:
+        values = self._values or _unpack(self._data)
+        if keep:
+            self._values = values
+        return values
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _Page, (self._data,)
+
+
+@lru_cache(maxsize=16)
+def _unpack(data: bytes) -> dict[str, Any]:
+    values: dict[str, Any] = pickle.loads(zlib.decompress(data))
+    return values
+
+
+class PackedMap(Mapping[str, V]):
+    """An immutable mapping from text to immutable values, which come back equal but not identical.
+
+    After `items` or `values`, all stay unpacked: a screen that lists them does so several times a second."""
+
+    __slots__ = ("_count", "_old", "_pages", "_young")
+
+    def __init__(
+        self, young: Overlay[V] = _EMPTY, count: int = 0, old: Overlay[V] = _EMPTY, pages: Overlay[_Page[V]] = _EMPTY
+    ) -> None:
+        self._young, self._count, self._old, self._pages = young, count, old, pages
+
+    @overload
+    def get(self, key: str, /) -> V | None: ...
+    @overload
+    def get(self, key: str, /, default: V | T) -> V | T: ...
+    def get(self, key: str, /, default: Any = None) -> Any:
+        if (value := self._young.get(key)) is not None or (value := self._old.get(key)) is not None:
+            return value
+        page = self._pages.get(key)
+        return default if page is None else page.read()[key]
+
+    def __getitem__(self, key: str) -> V:
+        if (value := self.get(key)) is None:
+            raise KeyError(key)
+        return value
+
+    def set(self, key: str, value: V) -> PackedMap[V]:
+        """Return a map in which `key` has `value`."""
+        count = self._count + (self._young.get(key) is None)
+        if count <= GENERATION:
+            return PackedMap(self._young.set(key, value), count, self._old, self._pages)
+        unchanged = [item for item in self._old.items() if item[0] not in self._young]
+        pages: dict[str, _Page[V]] = {}
+        for start in range(0, len(unchanged), PAGE):
+            values = dict(unchanged[start : start + PAGE])
+            pages |= dict.fromkeys(values, _Page(zlib.compress(pickle.dumps(values))))
+        return PackedMap(Overlay({key: value}), 1, Overlay(dict(self._young.items())), self._pages.update(pages))
+
+    def delete(self, key: str) -> PackedMap[V]:
+        """Return a map without `key`."""
+        count = self._count - (key in self._young)
+        return PackedMap(self._young.delete(key), count, self._old.delete(key), self._pages.delete(key))
+
+    def items(self) -> Iterator[tuple[str, V]]:  # type: ignore[override]  # an iterator, as in `Overlay`
+        values = {key: page.read(keep=True)[key] for key, page in self._pages.items()}
+        values.update(self._old.items())
+        values.update(self._young.items())
+        return iter(values.items())
+
+    def values(self) -> Iterator[V]:  # type: ignore[override]  # as above
+        return (value for _, value in self.items())
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(dict.fromkeys((*self._pages, *self._old, *self._young)))
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+    def __bool__(self) -> bool:
+        return self._count > 0 or len(self) > 0

@@ -1,0 +1,77 @@
+"""`EventPages`: a list of events that moves the older ones of calls, steps and items to a temporary file.
+
+A large map has hundreds of thousands of them, and mostly nobody reads them again. The journal has them too, but cannot
+be read on the controller's thread, or after the lab is closed.
+"""
+
+from __future__ import annotations
+
+import pickle
+import tempfile
+import weakref
+import zlib
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import IO, NamedTuple, cast
+
+from ...core.machine.events import AnyEvent
+from ...core.machine.model_calls.grants import ROUTINE
+
+RECENT = 2048  #: events that always stay in memory
+PAGE = 256  #: events that are moved together
+
+
+class _Page(NamedTuple):
+    """Stands in the list for each event that is at this place in the file."""
+
+    offset: int
+    size: int
+
+
+class EventPages:
+    """Not thread-safe. An event that is read again stays in memory, because screens read the same ones repeatedly."""
+
+    def __init__(self) -> None:
+        self._events: list[AnyEvent | _Page] = []
+        self._passed = 0  # how many have had their turn to be moved
+        self._file: IO[bytes] | None = None
+        self._size = 0
+
+    def __len__(self) -> int:
+        return len(self._events)
+
+    def extend(self, events: Iterable[AnyEvent]) -> None:
+        self._events.extend(events)
+        # One page at a time, so that a long journal opens without this work.
+        if len(self._events) - self._passed >= RECENT + PAGE:
+            with suppress(OSError):  # without room on the disk, they stay in memory
+                self._move_out(range(self._passed, self._passed + PAGE))
+            self._passed += PAGE
+
+    def read(self, start: int, stop: int) -> list[AnyEvent]:
+        for position in range(start, min(stop, self._passed)) if self._size else ():
+            if isinstance(page := self._events[position], _Page):
+                self._move_in(page)
+        return cast("list[AnyEvent]", self._events[start:stop])
+
+    def _move_out(self, positions: range) -> None:
+        events = {at: self._events[at] for at in positions if isinstance(self._events[at], ROUTINE)}
+        if not events:
+            return
+        if self._file is None:
+            self._file = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 (it lives as long as this list)
+            weakref.finalize(self, self._file.close).atexit = False
+        data = zlib.compress(pickle.dumps(events), 1)
+        self._file.seek(self._size)
+        if self._file.write(data) < len(data):
+            raise OSError("the disk is full")
+        page = _Page(self._size, len(data))
+        self._size += page.size
+        for position in events:
+            self._events[position] = page
+
+    def _move_in(self, page: _Page) -> None:
+        assert self._file is not None
+        self._file.seek(page.offset)
+        for position, event in pickle.loads(zlib.decompress(self._file.read(page.size))).items():
+            self._events[position] = event
