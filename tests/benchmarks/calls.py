@@ -29,8 +29,9 @@ WORDS = ["a", "claim", "holds", "if", "its", "source", "says", "so", "and", "no"
 
 async def answer(request):
     await asyncio.sleep(0.01)
-    message = {"role": "assistant", "content": " ".join(random.choices(WORDS, k=60))[:150]}
-    usage = {"prompt_tokens": random.randrange(200, 300), "completion_tokens": random.randrange(20, 40)}
+    draw = random.Random(request.content)
+    message = {"role": "assistant", "content": " ".join(draw.choices(WORDS, k=60))[:150]}
+    usage = {"prompt_tokens": draw.randrange(200, 300), "completion_tokens": draw.randrange(20, 40)}
     return httpx.Response(200, json={"model": "gpt-4o", "choices": [{"index": 0, "message": message}], "usage": usage})
 
 

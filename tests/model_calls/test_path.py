@@ -2,7 +2,10 @@
 
 import sys
 import threading
+import time
 from pathlib import Path
+
+import pytest
 
 import hexdag_lab as hx
 from tests.model_calls.billing import MODELS, ask
@@ -12,7 +15,8 @@ FILES_OF_0_6 = 27
 
 
 @hx.node
-def maybe_ask(url: str, asks: bool):
+def maybe_ask(url: str, asks: bool, seconds: float = 0):
+    time.sleep(seconds)
     return ask(url, "plan") if asks else "0"
 
 
@@ -33,10 +37,13 @@ def functions_of_a_run(**inputs):
     return seen
 
 
+@pytest.mark.slow
 def test_a_call_adds_functions_of_few_files_to_a_plain_node(model):
     # Several runs, to leave out what is done once in a process, or by a timer.
+    began = time.monotonic()
     with_call = set.intersection(*(functions_of_a_run(url=model.url, asks=True) for _ in range(3)))
-    without = set.union(*(functions_of_a_run(url=model.url, asks=False) for _ in range(2)))
+    seconds = (time.monotonic() - began) / 3  # a lab does some things only while a node takes long
+    without = set.union(*(functions_of_a_run(url=model.url, asks=False, seconds=each) for each in (0, seconds)))
     paths = {Path(code.co_filename) for code in with_call - without}
     files = {path.relative_to(PACKAGE).as_posix() for path in paths if path.is_relative_to(PACKAGE)}
     files = sorted(file for file in files if not file.startswith(("core/base", "core/dag", "testing")))

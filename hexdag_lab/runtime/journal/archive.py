@@ -11,13 +11,15 @@ from __future__ import annotations
 import json
 import zlib
 from collections.abc import Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from ...core.base.errors import SchemaError
 from ...ports import Row
-from ..stores.common import packed, unpacked
+from ..stores.common import length_line, unpacked
 
 FORMAT = 1
+_AT_ONCE = 64  #: rows that are compressed in one call
 _MAGIC = b"hexdag-lab segment 1"
 
 
@@ -77,7 +79,12 @@ class Archive(NamedTuple):
 
 def packed_segment(rows: Sequence[bytes], links: Sequence[bytes]) -> bytes:
     """Rows of a journal and links of its chain as a blob."""
-    return zlib.compress(packed([_MAGIC, packed(rows), packed(links)]), 1)
+    # Piece by piece: the C library would keep the memory of whole copies, which is tens of megabytes.
+    parts = [[_MAGIC], [length_line(map(len, rows)), *rows], [length_line(map(len, links)), *links]]
+    pieces = [length_line(sum(map(len, part)) for part in parts), *chain.from_iterable(parts)]
+    packer = zlib.compressobj(1)
+    blocks = [packer.compress(b"".join(pieces[at : at + _AT_ONCE])) for at in range(0, len(pieces), _AT_ONCE)]
+    return b"".join([*blocks, packer.flush()])
 
 
 def unpacked_segment(segment: Segment, data: bytes) -> tuple[list[Row], list[Row]]:

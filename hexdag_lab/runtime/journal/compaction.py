@@ -16,6 +16,7 @@ from typing import NamedTuple
 from ...core.base.errors import HexdagError, SchemaError
 from ...core.machine.state import RunState
 from ...ports import Blobs, CommitRefused, Row, Store
+from ..thread import return_free_memory
 from . import hash_chain, snapshots, store_schema
 from .archive import Archive, Saved, Segment, packed_segment
 from .hmac_key import HmacKey
@@ -128,5 +129,6 @@ async def keep_compact(compaction: Compaction, states: Callable[[], Mapping[str,
             done[run] = state.seq - KEEP
             try:
                 await compaction.compact(run, state)
+                await asyncio.to_thread(return_free_memory)
             except (HexdagError, OSError) as error:  # the journal is intact; retry when it has grown again
                 _log.warning("the journal of run %s could not be compacted, retrying later: %s", run, error)

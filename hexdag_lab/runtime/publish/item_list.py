@@ -232,7 +232,7 @@ class ItemReader:
         return place.item if is_position and place.item not in self.rows else None
 
     def _take(self, batch: Kept, read: ReadBatch) -> None:
-        if batch.codec != "json" or batch.where == "pool":  # a pickle would run code
+        if batch.codec not in ("json", "json+zlib") or batch.where == "pool":  # a pickle would run code
             return
         for row, ids in _rows_in(read(batch)):
             if ids is not None:

@@ -128,7 +128,12 @@ DIGITS = 16  #: width of a seq in a key, so that keys sort like numbers
 
 def packed(rows: Sequence[bytes]) -> bytes:
     """Rows as one value: their lengths in a line of text, then their bytes."""
-    return b" ".join(b"%d" % len(row) for row in rows) + b"\n" + b"".join(rows)
+    return length_line(map(len, rows)) + b"".join(rows)
+
+
+def length_line(lengths: Iterable[int]) -> bytes:
+    """The beginning of `packed` for rows of these lengths."""
+    return b" ".join(b"%d" % length for length in lengths) + b"\n"
 
 
 def unpacked(last: int, data: bytes) -> list[Row]:
