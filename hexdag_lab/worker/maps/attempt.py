@@ -264,7 +264,7 @@ class MapAttempt:
             rescued=sum(outcome.state == "rescued" for outcome in ended.values()),
             failed=tuple(failed_item(self._items[at], outcome) for at, outcome in failures.items()),
             outcomes=batch and self._stored(batch),
-            rows=self._stored(values.kept("json", json.dumps(rows).encode())) if rows else None,
+            rows=self._stored(values.compress(values.kept("json", json.dumps(rows).encode()))) if rows else None,
             starts=len(pending.starting),
             unstarted=pending.unstarted,
             stops=pending.stops,

@@ -99,12 +99,14 @@ class _Handover(NamedTuple):
 
 class _Loop(asyncio.SelectorEventLoop):
     _ready: deque[asyncio.Handle]
+    _debug: bool
     _scheduled: list[asyncio.TimerHandle]
 
     def __init__(self) -> None:
         self.overtaken: dict[int | None, _Carrier] = {}  #: by the id of their thread
         self.calls: set[LoopCall] = set()  #: those that have begun, and not ended
         self.seeded_by: LoopCall | None = None  #: whose states the global random generators have
+        self._hash = id(self)  # an HTTP request asks for it 70 times
         super().__init__()
         self.set_debug(False)  # it would refuse the calls from the attempts' threads
         self.stalled = 0.0  #: seconds in long steps so far
@@ -137,12 +139,14 @@ class _Loop(asyncio.SelectorEventLoop):
             carrier.call.catch_up(carrier)
 
     def __hash__(self) -> int:
-        self.wait_for_turn()  # asyncio looks up the current task by its loop, also at the end of each step
-        return object.__hash__(self)  # `id` would call the hook that watches files
+        if self.overtaken:
+            self.wait_for_turn()  # asyncio looks up the current task by its loop, also at the end of each step
+        return self._hash
 
     def get_debug(self) -> bool:
-        self.wait_for_turn()  # each new future, task and callback asks this
-        return super().get_debug()
+        if self.overtaken:
+            self.wait_for_turn()  # each new future, task and callback asks this
+        return self._debug
 
     def call_first(self, callback: Callable[[], object]) -> None:
         """Like `call_soon_threadsafe`, but ahead of all that waits."""
