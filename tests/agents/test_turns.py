@@ -10,6 +10,7 @@ import pytest
 import hexdag_lab as hx
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.machine.decide import decide
+from hexdag_lab.testing.endpoint import ScriptedEndpoint
 
 
 def write(topic: str, words: int = 0) -> str:
@@ -234,6 +235,21 @@ def test_messages_are_signed_by_people_and_go_to_agents_that_can_answer(lab):
     ]:
         _, effects = decide(run.state, ms.Tell(run.state.at, lab.owner.id, "planner", text, "notebook", given))
         assert effects[0].value.rule == rule
+
+
+@pytest.mark.slow
+def test_a_planner_without_money_says_so_and_goes_on_after_a_raise(lab):
+    lab.catalog = hx.Catalog(write)
+    step = {"do": "add write", "name": "new1", "inputs": {"topic": "topic"}}
+    with ScriptedEndpoint({"reason": "one step", "steps": [step]}) as endpoint:
+        lab.add_agent(hx.LLMAgent("planner", model="gpt-4o", url=endpoint.url, plans=True))
+        run = lab.start(goal="Write", inputs={"topic": "pumps"}, budget=0.00001)
+        with pytest.warns(UserWarning, match="planner failed"), pytest.raises(hx.RunFailed, match="budget"):
+            run.wait(60)
+        assert endpoint.asked == []
+        run.raise_budget(cost=1)
+        run.tell("planner", "go on").wait(60).vote(lab.owner, "approve")
+        assert list(run.wait(20).values()) == ["0 words on pumps"]
 
 
 def test_cancelling_does_not_wait_for_the_planner(lab):

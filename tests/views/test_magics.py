@@ -176,6 +176,13 @@ def test_an_unknown_word_and_an_unknown_node_are_told(notebook: Notebook) -> Non
     assert "no run of the lab has a node 'fit'" in notebook.run("%lab why fit")
 
 
+def test_with_a_goal_a_live_notebook_leaves_the_catalog_to_the_planner(notebook: Notebook) -> None:
+    notebook.run("import hexdag_lab as hx\n@hx.node\ndef search(): return 1\n@hx.node\ndef own(): return 2")
+    notebook.run("lab = hx.Lab(pool='inline', store='memory://', catalog=hx.Catalog(search))")
+    notebook.run("run = lab.live('r', goal='Find it')")
+    assert notebook.names["run"].wait(30) == {"own": 2}
+
+
 # -- %%propose
 
 

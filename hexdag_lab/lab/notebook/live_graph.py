@@ -275,12 +275,21 @@ class LiveGraph(FollowingRun):
         """Look for the notebook's nodes, and note those whose cells have run."""
         self.modules.look()
         found = {name: one for name, one in self._definitions.scan().items() if not one.by_hand or name in self._given}
+        for name in self._left_to_planners():
+            found.pop(name, None)
         made = [name for name, one in found.items() if not one.is_from(self.defined.get(name))]
         self._made += [name for name in made if not found[name].has_cell_of(self.defined.get(name))]
         self._wanted.update(made)
         self._retried.update(self._ever.intersection(made))  # after a restart, a failure is not repeated
         self._ever.update(found)
         self.defined = found
+
+    def _left_to_planners(self) -> set[str]:
+        """With a goal, the nodes of the catalog run only as part of a plan, although cells define them."""
+        state = self.feed.state
+        if not state.discussion.goal:
+            return set()
+        return {one.spec.name for one in self._connection.catalog.operations if one.spec.name not in state.dag}
 
     @property
     def _given(self) -> set[str]:

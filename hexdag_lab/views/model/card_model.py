@@ -314,7 +314,9 @@ def changes(changeset: Changeset, dag: Dag, most: int = MOST_CHANGES) -> tuple[s
                 lines += [f"{sign} {path}" for path in files_of(spec.params["file"], keys)]
                 continue
             params = ", ".join(f"{key}={_short(value)}" for key, value in own_params(spec).items()) if spec else ""
-            after = ", ".join(sorted(upstreams.get(name, ())))
+            sources = dict(spec.inputs) if spec else {}
+            params = ", ".join(filter(None, [*(f"{key} from {up}" for key, up in sources.items()), params]))
+            after = ", ".join(sorted(set(upstreams.get(name, ())) - set(sources.values())))
             line = f"{sign} {name}"
             line += f" ({params})" if params and sign != "-" else ""
             line += f" for each item of {spec.each}" if spec and spec.each and sign != "-" else ""

@@ -69,7 +69,8 @@ class Thread:
         yield _post(state, proposal.id, proposal.at, proposal.by, did, proposal.reason)
         for ballot in proposal.seen_by(self._viewer, state.policy_for(proposal)):
             did, tone = _REVIEWS.get(ballot.choice, ("voted", ""))
-            yield _post(state, f"{proposal.id} {ballot.voter}", ballot.at, ballot.voter, did, ballot.reason, tone)
+            post = _post(state, f"{proposal.id} {ballot.voter}", ballot.at, ballot.voter, did, ballot.reason, tone)
+            yield {**post, "is_review": True}
 
     def _revision(self, state: RunState, proposal: Proposal) -> RevisionData | None:
         if proposal.id not in self._revisions:
@@ -83,6 +84,7 @@ def _post(state: RunState, key: str, at: float, by: str, did: str, text: str = "
         "at": at,
         "by": wording.clean(by, 40),
         "is_person": by in state.seats and state.seats[by].human,
+        "is_review": False,
         "did": wording.clean(did, 300),
         "tone": tone,
         "text": shortened(safe(masked_text(text[: 2 * MAX_TEXT])), MAX_TEXT),

@@ -39,6 +39,7 @@ class PostData(TypedDict):
     at: float
     by: str
     is_person: bool
+    is_review: bool
     did: str
     tone: str
     text: str

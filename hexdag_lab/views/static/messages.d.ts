@@ -665,6 +665,7 @@ export interface PostData {
   at: number;
   by: string;
   is_person: boolean;
+  is_review: boolean;
   did: string;
   tone: string;
   text: string;

@@ -20,9 +20,15 @@ type Props = {
   below: (cards: CardData[]) => ComponentChildren;
 };
 
+/** The thread has the reasons already. */
+function withoutWords(card: CardData): CardData {
+  const ballots = card.ballots.map((ballot) => ({ ...ballot, reason: "" }));
+  return { ...card, reason: "", thread: [], ballots };
+}
+
 export function Discussion({ of, cards, acts, isPast, below }: Props) {
   const posted = new Set(of?.posts.map((post) => post.key));
-  const withoutRepeats = (card: CardData) => (posted.has(card.id) ? { ...card, reason: "", thread: [] } : card);
+  const withoutRepeats = (card: CardData) => (posted.has(card.id) ? withoutWords(card) : card);
   const inThread = (card: CardData) => posted.has(card.id) && isDecided(card);
   return (
     <>
@@ -35,7 +41,7 @@ export function Discussion({ of, cards, acts, isPast, below }: Props) {
 
 function Thread({ of, outcomes, acts }: { of: DiscussionData; outcomes: CardData[]; acts: Acts }) {
   const list = useRef<HTMLOListElement>(null);
-  const latest = of.posts.findLast((post) => post.revision)?.key;
+  const latest = of.posts.findLast((post) => !post.is_review)?.key;
   useLayoutEffect(() => {
     // Only the pane scrolls. `scrollIntoView` would also move the notebook around it.
     const pane = list.current?.parentElement;
