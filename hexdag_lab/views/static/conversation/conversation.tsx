@@ -9,7 +9,10 @@ import { Channel, type ConversationBench, useConversation } from "./channel.ts";
 import { Fold, Row, Turn, type TurnHost } from "./turn.tsx";
 
 /** `decidedAbove` is the id of a call whose buttons are already on the card around the conversation. */
-type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial"> & { decidedAbove?: string; hasTitle?: boolean };
+type Props = Pick<ConversationAsked, "run" | "node" | "item" | "call" | "trial"> & {
+  decidedAbove?: string;
+  hasTitle?: boolean;
+};
 type Host = TurnHost & { turns: Record<string, TurnData>; showMore: () => void };
 
 export function Conversation(props: Props) {
