@@ -180,6 +180,10 @@ def busy_lab(store: str, verb: str) -> Iterator[tuple[hx.Lab, hx.Run]]:
                     flag_by_all(study.submit(params={"fit": {"depth": 2}}).wait(30))
                 elif verb in ("stop-experiment", "stop_experiment"):
                     study.submit(code={"fit": "def fit(load):\n    import time\n    time.sleep(600)\n"})
+        elif verb == "items":
+            double = hx.NodeSpec("double", lambda number: 2 * number, each="numbers")
+            run = lab.start(hx.Dag.of(double), {"numbers": [1]}, run_id="r")
+            run.wait(30)
         elif verb == "prune":
             text = hx.NodeSpec("text", lambda k=1: str(k) * 70_000, durable=True)
             run = lab.start(hx.Dag.of(text), run_id="r", policy="solo")
@@ -275,6 +279,7 @@ IN_A_TERMINAL = {
     "code": ["r"],
     "pull": ["r pipeline.py"],
     "compare": ["r 1 2"],
+    "items": ["r double"],
     "calls": ["r"],
     "steps": ["r fit"],
     "conversation": ["r fit"],

@@ -40,7 +40,7 @@ def test_all_pages_and_panes_are_sent_as_declared_and_every_declared_part_is_sen
         finally:
             screen.bench.stop()
             gates.reset()
-    of_widgets = {"study_cell", "waves", "result_id", "change_svg", "conversation"}
+    of_widgets = {"study_cell", "waves", "result_id", "change_svg", "conversation", "trial"}
     of_files = {"file_page", "file_history", "file_waves"}  # see test_file_screens.py
     assert set(screen.parts) == set(get_type_hints(ShownParts)) - of_widgets - of_files
 
