@@ -42,8 +42,9 @@ from ..core.runs.steps import NO_STEPS, StepPlace
 from ..core.runs.value import Kept
 from .exchange import waking_together
 from .failures import is_denied
+from .pacing.pacer import AttemptPacer, PaceableTicket, PacedCall
 from .receipts import intent_for, name_for_journal, receipt_for
-from .recorder import CallEnd, MadeResponse, RetriesStopped, detached, done_future
+from .recorder import OUT_OF_MONEY, CallEnd, MadeResponse, RetriesStopped, detached, done_future
 from .request import ModelRequest, schema_order
 from .response import ResponseReader
 from .routes import options_of, route_of
@@ -57,7 +58,6 @@ CLOSE_TIMEOUT = 10.0  #: seconds that an attempt's end waits for its last report
 SHOW_INTERVAL = 0.25  #: seconds between two glimpses of a streamed answer
 MAX_SHOWN = 1000  #: characters of it
 MAX_REFUSALS = 6  #: of one request; a loop that gives up after fewer tries ends by itself
-OUT_OF_MONEY = 402
 ABANDONED = "a call that waited for money was abandoned"
 _NO_NEWS = CallReport()
 _log = logging.getLogger(__name__)
@@ -148,7 +148,7 @@ class CallScope(Activity):
         return sha256(json.dumps([self.item_id, digest, number]).encode()).hexdigest()[:24]
 
 
-class AttemptTicket(Ticket):
+class AttemptTicket(Ticket, PaceableTicket):
     """One call. Its caller only uses `decision`, `show` and `end`; the rest belongs to the reporting thread."""
 
     def __init__(self, scope: CallScope, request: ModelRequest) -> None:
@@ -158,6 +158,8 @@ class AttemptTicket(Ticket):
         self.intent: CallIntent | None = None
         self.place = "", 0  # the digest of its request, and its count
         self.sent_at = self.shown_at = 0.0
+        if scope.item is not None and scope.attempt.of_map is not None:
+            self.paced = PacedCall(scope.attempt.pacer, request, scope)
 
     def show(self, response: ResponseReader) -> None:
         now = time.monotonic()
@@ -172,6 +174,9 @@ class AttemptTicket(Ticket):
             self.scope.refusal = self.scope.refusal or ABANDONED
         if self.shown_at:
             self.scope.attempt.show(self, "")
+        if self.paced is not None:
+            self.paced.end()
+            self.sent_at = self.paced.sent_at or self.sent_at
         ended = _Ended(self, end, time.monotonic() - self.sent_at, Future())
         self.scope.attempt.put(ended)
         return ended.recorded
@@ -229,6 +234,7 @@ class AttemptCalls:
         self.scope = CallScope(self, scope="")
         self.waits = AttemptWaits(self.scope)
         self.of_map: MapReports | None = None
+        self.pacer = AttemptPacer(link.report, self)
         self.may_wait, self.may_have_acted = may_wait, False
         self.has_unrecorded_calls = self.has_answers = False
         self.pid = os.getpid()
@@ -266,6 +272,18 @@ class AttemptCalls:
         self.waits.why_stopped = self.waits.why_stopped or why
         if self._is_reporting:
             self.put(None)
+
+    @property
+    def waits_in_place(self) -> bool:
+        return self.may_wait and self.may_have_acted
+
+    def why_stopped(self, scope: Activity) -> str:
+        """Return why a call of an item, which has waited, is not to be sent any more."""
+        if scope.is_in_action:
+            return ""
+        if self.of_map is None:
+            return "its map has ended"
+        return self.waits.why_stopped or scope.root.why_ended
 
     def show(self, ticket: AttemptTicket, text: str) -> None:
         if self.settings.models.text and not self.is_private:
@@ -361,6 +379,8 @@ class AttemptCalls:
             if of_map is not None and items is not None:
                 of_map.fail(error)
             raise
+        if grants is not None and grants.pace is not None:
+            self.pacer.targets = grants.pace.targets
         if of_map is not None and items is not None:
             of_map.follow(0 if grants is None else grants.items)
         if grants is None:
@@ -393,7 +413,7 @@ class AttemptCalls:
         return route_of(request)
 
     def _follow(self, ticket: AttemptTicket, grant: CallGrant) -> None:
-        if grant.kind == "refuse" and self.may_wait and self.may_have_acted:
+        if grant.kind == "refuse" and self.waits_in_place:
             ticket.decision.delay()
             self._has_steps = True
             self.waits.park(ticket, "money")

@@ -9,11 +9,13 @@ import asyncio
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from concurrent.futures import Future
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple, TypeVar
 
+from .failures import TOO_MANY_REQUESTS
+from .pacing.pacer import PaceableTicket, PacedCall
 from .recorder import CallEnd, CallTicket, MadeResponse, Recorder, done_future
 from .request import ModelRequest
 from .response import ResponseReader
@@ -62,6 +64,7 @@ class TappedCall:
 
     def __init__(self, request: ModelRequest, recorder: Recorder, ticket: CallTicket, with_usage: bytes | None) -> None:
         self.request, self.ticket, self.with_usage = request, ticket, with_usage
+        self.paced = ticket.paced if isinstance(ticket, PaceableTicket) else None
         self._recorder = recorder
         self._response: ResponseReader | None = None
         self._has_ended = False
@@ -124,6 +127,11 @@ class TappedCall:
         is_whole = self._response.answer.is_complete or not self._response.is_ok
         return self._end(CallEnd(self._response, "" if is_whole else "lost", cause))
 
+    def withdraw(self) -> Future[None]:
+        """The provider has not accepted the call, and will not get it any more."""
+        self._has_ended = True
+        return self.ticket.end(None)
+
     def _read_rest(self) -> bytes:
         return b"" if self._response is None or self._has_ended else self._response.finish()
 
@@ -175,6 +183,8 @@ def exchange(call: TappedCall, send: Callable[[bytes | None], BlockingResponse])
         raise
     if made is not None:
         return _blocking(made, call.ticket)
+    if call.paced is not None:
+        send = partial(_send_paced, call, call.paced, send)
     try:
         response = send(call.with_usage)
         if call.may_reject_usage(response.status):
@@ -192,6 +202,35 @@ def exchange(call: TappedCall, send: Callable[[bytes | None], BlockingResponse])
         wait(recorded)
 
     return response._replace(chunks=_pass_on(call, response.chunks), close=close)
+
+
+def _send_paced(
+    call: TappedCall, paced: PacedCall, send: Callable[[bytes | None], BlockingResponse], content: bytes | None
+) -> BlockingResponse:
+    """Send the call of a map when the pace allows it, and again while it is refused for the rate."""
+    held = paced.wait_to_send()
+    refused = None
+    while held is not None or refused is None:
+        try:
+            order = "send" if held is None else wait(held)
+        except BaseException:
+            call.withdraw()
+            raise
+        if isinstance(order, MadeResponse):
+            wait(call.withdraw())
+            return _blocking(order, call.ticket)._replace(close=lambda: None)
+        if order == "give up" and refused is not None:
+            break
+        paced.note_sent()
+        response = send(content)
+        if response.status != TOO_MANY_REQUESTS:
+            return response
+        body = b""
+        with closing(response), suppress(Exception):  # its status says enough
+            body = b"".join(response.chunks)
+        refused = response._replace(chunks=iter([body]), close=lambda: None)
+        held = paced.wait_to_resend(response.headers, body)
+    return refused
 
 
 def _blocking(made: MadeResponse, ticket: CallTicket) -> BlockingResponse:
@@ -284,6 +323,8 @@ async def exchange_async(call: TappedCall, send: Callable[[bytes | None], Awaita
         raise
     if made is not None:
         return _async(made, call.ticket)
+    if call.paced is not None:
+        send = partial(_send_paced_async, call, call.paced, send)
     try:
         response = await send(call.with_usage)
         if call.may_reject_usage(response.status):
@@ -301,6 +342,45 @@ async def exchange_async(call: TappedCall, send: Callable[[bytes | None], Awaita
         await wait_async(recorded)
 
     return response._replace(chunks=_pass_on_async(call, response.chunks), close=close)
+
+
+async def _send_paced_async(
+    call: TappedCall, paced: PacedCall, send: Callable[[bytes | None], Awaitable[AsyncResponse]], content: bytes | None
+) -> AsyncResponse:
+    held = paced.wait_to_send()
+    refused = None
+    while held is not None or refused is None:
+        try:
+            order = "send" if held is None else await wait_async(held)
+        except BaseException:
+            call.withdraw()
+            raise
+        if isinstance(order, MadeResponse):
+            await wait_async(call.withdraw())
+            return _async(order, call.ticket)._replace(close=_stay_closed)
+        if order == "give up" and refused is not None:
+            break
+        paced.note_sent()
+        response = await send(content)
+        if response.status != TOO_MANY_REQUESTS:
+            return response
+        body = b""
+        try:
+            with suppress(Exception):
+                body = b"".join([chunk async for chunk in response.chunks])
+        finally:
+            await response.close()
+        refused = response._replace(chunks=_one_chunk(body), close=_stay_closed)
+        held = paced.wait_to_resend(response.headers, body)
+    return refused
+
+
+async def _one_chunk(content: bytes) -> AsyncIterator[bytes]:
+    yield content
+
+
+async def _stay_closed() -> None:
+    pass
 
 
 def _async(made: MadeResponse, ticket: CallTicket) -> AsyncResponse:

@@ -19,6 +19,7 @@ from .response import ResponseReader
 
 T = TypeVar("T")
 
+OUT_OF_MONEY = 402
 #: "unreachable": the server never had the request. "lost": it may have, and the answer did not come whole.
 Fault = Literal["", "unreachable", "lost"]
 

@@ -83,6 +83,7 @@ class Activity:
         self._counts = defaultdict[str, set[int]](set)
         self._with_gaps = set[str]()  # the digests of which a count was freed
         self._lock = threading.Lock()
+        self._is_waiting, self._paced = False, 0
         self._clock: tuple[float, float | None] = 0.0, None  # seconds of waits that are over, and the start of one
 
     @property
@@ -119,12 +120,22 @@ class Activity:
         return "money" if "money" in kinds else "people"
 
     def note_wait(self, kind: WaitReason) -> None:
-        self._clock = self.waited(), time.monotonic() if kind else None
+        self._is_waiting = bool(kind)
+        self._set_clock()
         if self.listener is not None:
             self.listener.note_wait(kind)
 
+    def count_paced(self, change: int) -> None:
+        """One of its calls begins or ends to wait because of a rate limit."""
+        self._paced += change
+        self._set_clock()
+
+    def _set_clock(self) -> None:
+        with self._lock:
+            self._clock = self.waited(), time.monotonic() if self._is_waiting or self._paced else None
+
     def waited(self) -> float:
-        """Return the seconds in which all its steps have waited. They do not count for a timeout."""
+        """Return the seconds in which all its steps have waited, or one was paced. They do not count for a timeout."""
         seconds, since = self._clock
         return seconds if since is None else seconds + time.monotonic() - since
 

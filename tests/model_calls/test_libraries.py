@@ -24,7 +24,7 @@ from hexdag_lab.model_calls.response import read_response
 from hexdag_lab.model_calls.routes import route_of
 from tests.lab.conftest import until
 from tests.model_calls import ways
-from tests.model_calls.providers import ANSWER, ARGUMENTS, Providers, Received, reply_to
+from tests.model_calls.providers import ANSWER, ARGUMENTS, Providers, Received, Reply, reply_to
 from tests.model_calls.ways import KEY, QUESTION, QUIET, WAYS, Way
 
 pytestmark = [
@@ -53,7 +53,7 @@ def _stay_on_this_machine(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> It
     assert not elsewhere
 
 
-def node_for(name: str, *, is_edited: bool = False) -> Any:
+def node_for(name: str, *, is_edited: bool = False, each: str | None = None) -> Any:
     """Return the node `ask`. Once it is edited, it puts its result into a list."""
 
     def ask(url: str, name: str) -> Any:
@@ -72,7 +72,7 @@ def node_for(name: str, *, is_edited: bool = False) -> Any:
             ways.errors.append(error)
             raise
 
-    return hx.node(name="ask")(ask_async if inspect.iscoroutinefunction(WAYS[name].call) else ask)
+    return hx.node(name="ask", each=each)(ask_async if inspect.iscoroutinefunction(WAYS[name].call) else ask)
 
 
 def call_without_lab(way: Way) -> list[Received]:
@@ -144,6 +144,21 @@ def test_a_call_is_recorded_replayed_and_refused(name: str, monkeypatch: pytest.
         assert "budget" in str(error)
         assert KEY not in str(error)
         assert (len(tries), len(server.received)) == (1, len(sent))
+
+
+@pytest.mark.parametrize("name", WAYS)
+def test_the_lab_sends_a_maps_refused_call_again_before_the_library_knows(name: str) -> None:
+    way = WAYS[name]
+    for module in way.needs:
+        import_module(module) if HAS_ALL else pytest.importorskip(module, reason="`make test-model-clients` runs it")
+    busy = Reply([b'{"error": "slow down"}'], status=429, headers=[("Retry-After-Ms", "5")], is_compressed=True)
+    with Providers() as server, hx.Lab(pool="inline", store="memory://", models=MODELS) as lab:
+        server.faults.append(lambda reply: busy)
+        run = lab.start(hx.Dag.of(node_for(name, each="url")), inputs={"url": [server.url], "name": name})
+        assert run.wait(60) == {"ask": [way.result]}
+        assert [call.error for call in run.calls] == [None] * (1 + way.has_tool)
+        refused, again, *_ = (each for each in server.received if each.turn)
+        assert (again.headers, again.content) == (refused.headers, refused.content)
 
 
 def count_tries(monkeypatch: pytest.MonkeyPatch) -> list[object]:

@@ -41,6 +41,7 @@ from .model_calls.events import CallRefused as CallRefused
 from .model_calls.events import CallsReserved as CallsReserved
 from .model_calls.events import ModelCalled as ModelCalled
 from .model_calls.events import ModelsSet as ModelsSet
+from .model_calls.events import NodePaced as NodePaced
 from .model_calls.events import SpendingAllowed as SpendingAllowed
 from .model_calls.events import SpendingHeld as SpendingHeld
 from .model_calls.events import StudyCharged as StudyCharged
@@ -908,7 +909,7 @@ AnyEvent = (
     | AgentCalled | AgentSuspended | AttemptsSubmitted | AttemptsWithdrawn | LeaseAwaited | LeaseHeld | LeasesClaimed
     | NodeCheckpointed | NodeFailed | NodeKept | NodeMoved | NodeMoving | NodeRepeated | NodeResumed | NodeRetrying
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
-    | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet
+    | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet | NodePaced
     | ActionsInherited | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
     | AdviceGiven | StudySlept | ExperimenterCharged | SlotAwaited
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
@@ -928,6 +929,7 @@ UNHOOKED = (
     SpendingAllowed, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
+    NodePaced,
     AttemptsSubmitted, AttemptsWithdrawn, HooksSeen, PoolOffered, SeatTaken, ResultHeld, NodeKept, ProposalJudged,
     ResultsSought, ResultsMissed, LeasesClaimed, LeaseHeld, LeaseAwaited, AgentCalled, WorkerChanged, NodeRepeated,
     NodeCheckpointed, ResultsLost, AnswerMissing, SeatLeft, FilesMarked, NodePreviewed, ResultsPruned, VoterAdded,

@@ -23,6 +23,7 @@ from ..runs.early_stop import FirstFoldResult
 from ..runs.experiment import Evaluation, Fingerprint, RebuiltStep
 from ..runs.files import Files, Stamp
 from ..runs.model_calls import DEFAULT_MODELS, CallIntent, CallReport, Models
+from ..runs.pacing import PaceReply
 from ..runs.planners import Planners
 from ..runs.question import Ask
 from ..runs.region import Reach
@@ -592,6 +593,7 @@ class CallsReported(_OfAttempt):
     number  counts these reports
     fit     in a study, the name of the fresh fit that the attempt belongs to
     room    in a study, all that the run's budget leaves for its calls;  run_holds_money  whether that may yet grow
+    pace    what the leader has to say about rate limits
     """
 
     number: int
@@ -600,6 +602,7 @@ class CallsReported(_OfAttempt):
     fit: str = ""
     room: Fraction | None = None
     run_holds_money: bool = False
+    pace: PaceReply | None = None
 
 
 @record

@@ -15,6 +15,7 @@ from ..base.field_types import brief, check_nested
 from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
 from ..base.wording import dots_more, shortened
+from .pacing import NodePace
 from .value import Kept
 
 MAX_LINE = 400  #: characters about a failed item
@@ -193,6 +194,7 @@ class ItemRecord(NamedTuple):
         started: How many items were charged, in all attempts.
         since: The fence of the first attempt whose items still count.
         denied: How many of the failed items have a `denial`.
+        pace: The rate limit that its latest attempt keeps to.
     """
 
     scope: str = ""
@@ -209,6 +211,7 @@ class ItemRecord(NamedTuple):
     since: int = 0
     rerun_at: FrozenDict[int] = FrozenDict()
     denied: int = 0
+    pace: NodePace | None = None
 
     @property
     def progress(self) -> Items:

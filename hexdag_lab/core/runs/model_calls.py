@@ -19,6 +19,7 @@ from ..base.wording import counted
 from ..base.wording import dollars as dollars
 from ..dag.options import exact
 from .items import ItemReport
+from .pacing import PaceReply, SlotRequest
 from .steps import NO_STEPS, StepGrant, StepPlace, StepReport
 from .value import Kept
 
@@ -245,6 +246,7 @@ class CallReport:
         unsent: The ids of announced calls that were given up before they were sent.
         routes: Those that the attempt has not reported yet.
         steps: Its tool calls and questions.
+        pace: Its calls that wait because of a provider's rate limit.
     """
 
     intents: tuple[CallIntent, ...] = ()
@@ -253,6 +255,7 @@ class CallReport:
     routes: tuple[ModelRoute, ...] = ()
     steps: StepReport = NO_STEPS
     of_map: MapReport | None = None
+    pace: SlotRequest | None = None
 
 
 GrantKind = Literal["send", "replay", "wait", "refuse"]
@@ -279,6 +282,7 @@ class Grants(NamedTuple):
     calls: tuple[CallGrant, ...] = ()
     steps: tuple[StepGrant, ...] = ()
     items: int = 1
+    pace: PaceReply | None = None
 
 
 @record

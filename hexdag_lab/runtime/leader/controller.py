@@ -51,6 +51,7 @@ from .inbox import Inbox, Item, Timers, settle
 from .leader_lease import GuardFailed, Lead, keep_health, tell_health
 from .led_runs import LedRuns, RunLoader
 from .locks import Locks, claims_of, results_of
+from .paces import LabPaces
 from .regions import RegionReporter
 from .sleep import HEARTBEAT, SleepDetector, WakeLock
 
@@ -76,6 +77,7 @@ class Controller:
         self._site, self._discard = site, discard
         self._runs = LedRuns()
         self._timers = Timers()
+        self._paces = LabPaces()
         self._sleep = SleepDetector()
         self._surroundings = RunSurroundings(store, pool, shipping.key)
         self._unanswered: set[Future[Any]] = set()
@@ -518,6 +520,8 @@ class Controller:
             return
         if item.reply is not None or item.command:
             self._surroundings.expire(item.run)
+        if isinstance(message, ms.CallsReported) and _is_of_map(message, batch.state(item.run)):
+            message = self._paces.with_reply(message, time.monotonic())
         rested = batch.state(item.run).resting
         batch.apply(item.run, message, item)
         if rested and not batch.state(item.run).resting and self._runs.offered is not None:
@@ -571,6 +575,12 @@ class Controller:
 def _is_journaled(item: Item) -> bool:
     """Whether a message has to be decided again after a failed commit. The others have had their effect."""
     return not isinstance(item.message, (Note, Notes, RunNotice, *store_schema.REQUESTS))
+
+
+def _is_of_map(message: ms.CallsReported, state: RunState) -> bool:
+    if message.node in state.dag and state.dag.entries[message.node].spec.each is not None:
+        return True
+    return message.fence < 0 or message.report.pace is not None  # a trial may have a map that the graph lacks
 
 
 def _has_tick(items: list[Item], run: str) -> bool:

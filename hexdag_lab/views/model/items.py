@@ -5,7 +5,8 @@ from __future__ import annotations
 from textwrap import dedent
 from typing import Any
 
-from ...core.runs.items import ItemRecord, ItemRow
+from ...core.runs.items import ItemRow
+from ...core.runs.run import NodeRecord, NodeState
 from ...runtime.publish.item_list import ItemList
 from . import wording
 from .item_data import ItemFailure
@@ -15,12 +16,16 @@ BAR = 5  #: characters of a progress bar
 MAX_KEY, MAX_TEXT = 60, 300  #: characters of a key, and of an item or its result
 
 
-def progress_line(items: ItemRecord) -> str:
+def progress_line(rec: NodeRecord) -> str:
     """Return "▰▰▰▰▱ 42 of 50, 2 failed"; empty for a map that has not started, and for any other node."""
+    items = rec.items
     if items.total is None:
         return ""
     full = BAR if items.done >= items.total else max(0, BAR * items.done // max(1, items.total))
-    return f"{'▰' * full}{'▱' * (BAR - full)} {items.summary}"
+    line = f"{'▰' * full}{'▱' * (BAR - full)} {items.summary}"
+    if items.pace is not None and rec.state is NodeState.RUNNING:
+        return f"{line}, paced"
+    return line
 
 
 def saved_items(items: ItemList, max_error: int) -> dict[str, Any]:

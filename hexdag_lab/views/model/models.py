@@ -104,7 +104,7 @@ def waves(state: RunState) -> tuple[tuple[NodeRow, ...], ...]:
 
 def progress_with_calls(rec: NodeRecord, calls: CallTotals | None) -> str:
     """Return "▰▰▰▰▱ 42 of 50 · $0.38" for a map, and "3 calls · $0.02" for another node."""
-    progress = progress_line(rec.items)
+    progress = progress_line(rec)
     if calls is None:
         return progress
     return f"{progress or short_count(calls)} · {short_money(calls)}"

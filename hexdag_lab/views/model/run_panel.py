@@ -299,7 +299,7 @@ def _wave(state: RunState, number: int, names: Sequence[str]) -> dict[str, Any]:
         "running": count[NodeState.RUNNING],
         "failed": count[NodeState.FAILED],
         "nodes": [[name, states[name].value] for name in sorted(listed, key=natural)],
-        "maps": {name: line for name in listed if (line := progress_line(state.nodes[name].items))},
+        "maps": {name: line for name in listed if (line := progress_line(state.nodes[name]))},
     }
 
 

@@ -75,6 +75,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return safe_line(about_turn(event))
     if isinstance(event, StepEvent):
         return safe_line(about_step(event))
+    if isinstance(event, ev.NodePaced):
+        return safe_line(f"{event.node} is {event.pace or 'no longer paced'}")
     if isinstance(event, ev.CallRefused):
         return safe_line(f"{event.node} lacks the money for a call that may cost {dollars(event.amount)}")
     if isinstance(event, ev.BudgetRaised):

@@ -53,6 +53,8 @@ def _why(state: RunState, node: str, fixes: Mapping[str, str]) -> str | None:
         return f"stale: {rec.why_stale}"
     if (rec.is_under_way or node in state.steps.given_up) and (waits := _waits_in_place(state, node, fixes)):
         return waits
+    if rec.state is NodeState.RUNNING and rec.items.pace is not None:
+        return str(rec.items.pace)
     if rec.state in (NodeState.RUNNING, NodeState.SUCCEEDED):
         return rec.reuse.origin or (rec.why if rec.set_by else None)
     if rec.state in ENDED:

@@ -6,6 +6,7 @@ from fractions import Fraction
 
 from ...base.codec import record
 from ...runs.model_calls import CallReceipt, CallReservation, CallSource, ModelRoute, Models
+from ...runs.pacing import NodePace
 from ..event import Event
 
 
@@ -46,6 +47,15 @@ class CallRefused(Event):
     node: str
     version: int
     amount: Fraction
+
+
+@record
+class NodePaced(Event):
+    """The calls of a map are paced to a provider's rate limit; with None, they no longer are."""
+
+    node: str
+    version: int
+    pace: NodePace | None
 
 
 @record

@@ -208,6 +208,11 @@ def _call_refused(state: RunState, e: ev.CallRefused) -> RunState:
     return state._replace(ledger=state.ledger._replace(refused=state.ledger.refused.updated({e.node: e.amount})))
 
 
+def _node_paced(state: RunState, e: ev.NodePaced) -> RunState:
+    rec = state.nodes[e.node]
+    return state._replace(nodes=state.nodes.set(e.node, rec._replace(items=rec.items._replace(pace=e.pace))))
+
+
 def _study_charged(state: RunState, e: ev.StudyCharged) -> RunState:
     ledger = state.ledger
     paid, held = ledger.studies.get(e.study, (FREE, FREE))
@@ -222,6 +227,7 @@ CALLS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.CallsReserved: _calls_reserved,
     ev.ModelCalled: _model_called,
     ev.CallRefused: _call_refused,
+    ev.NodePaced: _node_paced,
     ev.StudyCharged: _study_charged,
     ev.ModelsSet: lambda state, e: state._replace(ledger=state.ledger._replace(models=e.models)),
 }

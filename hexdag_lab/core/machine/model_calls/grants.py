@@ -42,6 +42,7 @@ from .amounts import amount_of, rest_for, unreserved_beside
 from .cost_guard import question_for, why_held
 from .evolve_calls import held_with, reservation_of, reserve
 from .ledger import RecordedAnswer
+from .paced_nodes import decide_pace
 
 MAX_CALL_SECONDS = 600.0  #: the timeout of the SDKs; an older call is probably a stream that nobody reads
 AGENT_GRACE = 30.0  #: seconds for an agent's report to arrive
@@ -125,7 +126,8 @@ def set_models(step: Step, m: ms.SetModels) -> None:
 def answer(
     step: Step, m: ms.CallsReported, grants: list[CallGrant], of_steps: Sequence[StepGrant] = (), items: int = 1
 ) -> None:
-    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, Grants(tuple(grants), tuple(of_steps), items)))
+    pace = None if m.pace is None else decide_pace(step, m, m.pace)
+    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, Grants(tuple(grants), tuple(of_steps), items, pace)))
 
 
 def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:

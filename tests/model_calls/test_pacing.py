@@ -1,0 +1,104 @@
+"""A map keeps to a provider's limit. `test_pace_rule` has the rule itself."""
+
+import json
+import time
+
+import pytest
+
+import hexdag_lab as hx
+from hexdag_lab.core.machine.messages import StopNode
+from hexdag_lab.model_calls.pacing import rule
+from hexdag_lab.testing.endpoint import Misbehaviour, in_turn
+from hexdag_lab.views.model.models import progress_with_calls
+from tests.lab.conftest import until
+from tests.model_calls.billing import PRICE, ask, ask_async
+
+
+def busy(seconds=0.01, message="slow down"):
+    return Misbehaviour(429, json.dumps({"error": {"message": message}}).encode(), retry_after=seconds)
+
+
+def blocking(text, url: str):
+    return ask(url, text)
+
+
+async def awaiting(text, url: str):
+    return await ask_async(url, text)
+
+
+def start(lab, model, texts, function=blocking, budget=None, **options):
+    node = hx.node(function, name="answers", each="texts", **options)
+    return lab.start(hx.Dag.of(node), inputs={"texts": list(texts), "url": model.url}, budget=budget)
+
+
+def until_paced(run):
+    until(lambda: "paced" in (run.why("answers") or ""))
+
+
+@pytest.mark.parametrize("function", [blocking, awaiting])
+def test_a_refused_call_is_sent_again_and_counts_once(lab, model, function):
+    model.script = in_turn(None, busy(), busy(), None)
+    run = start(lab, model, range(6), function, budget=0.3)
+    assert len(set(run.wait(60)["answers"])) == 6
+    totals = run.state.ledger.totals
+    assert (len(model.asked), totals.calls, totals.cost, run.state.ledger.held) == (8, 6, 6 * PRICE, 0)
+    assert run.state.nodes["answers"].items.started == 6
+    assert run.why("answers") is None
+
+
+def test_after_five_resends_the_item_gets_the_providers_error(inline_lab, model):
+    model.script = lambda prompt: busy() if prompt == "1" else None
+    run = start(inline_lab, model, range(4), concurrency=1)
+    with pytest.raises(hx.RunFailed, match="slow down"):
+        run.wait(60)
+    assert model.prompts == ["0", *["1"] * 6, "2", "3"]
+
+
+@pytest.mark.parametrize("refusal", [busy(message="insufficient_quota"), busy(3600), busy(message="Request too large")])
+def test_what_waiting_cannot_cure_is_not_sent_again(inline_lab, model, refusal):
+    model.script = lambda prompt: refusal
+    with pytest.raises(hx.RunFailed):
+        start(inline_lab, model, "a").wait(60)
+    assert len(model.asked) == 1
+
+
+def test_a_provider_that_refuses_all_gets_few_resends(inline_lab, model, monkeypatch):
+    monkeypatch.setattr(rule, "SHORT_PATIENCE", 0.0)
+    model.script = lambda prompt: busy(None)
+    with pytest.raises(hx.RunFailed, match="30 of 30"):
+        start(inline_lab, model, range(30)).wait(60)
+    assert len(model.asked) <= 35
+
+
+@pytest.mark.parametrize("function", [blocking, awaiting])
+def test_the_wait_holds_for_other_runs_and_a_cancel_ends_it_for_free(lab, model, function):
+    model.script = in_turn(busy(100), None)
+    for text in "ab":
+        run = start(lab, model, text, function, budget=1)
+        until_paced(run)
+        assert "paced" in progress_with_calls(run.state.nodes["answers"], None)
+        run.cancel()
+        until(lambda run=run: run.state.paid == run.state.ledger.held == 0)
+        assert "paced" not in progress_with_calls(run.state.nodes["answers"], None)
+    assert model.prompts == ["a"]
+
+
+def test_after_stop_a_map_goes_on_with_the_answers_that_it_has(inline_lab, model, monkeypatch):
+    def twice(text, url: str):
+        return [ask(url, "first"), ask(url, "second")]
+
+    model.script = in_turn(busy(), None, busy(100), None)
+    run = start(inline_lab, model, "a", twice)
+    until(lambda: len(model.asked) == 3)
+    run._connection.command(run.id, StopNode(time.time(), node="answers", by="dana"))
+    until(lambda: not run.state.nodes["answers"].submitted)
+    monkeypatch.setattr(rule, "FORGET_AFTER", -100)
+    run.resume()
+    assert run.wait(60)["answers"] == [["1", "3"]]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("function", [blocking, awaiting])
+def test_the_wait_does_not_use_up_the_timeout_of_an_item(inline_lab, model, function):
+    model.script = in_turn(busy(4), None)
+    assert start(inline_lab, model, "a", function, timeout=3).wait(60)["answers"] == ["1"]
