@@ -81,7 +81,6 @@ from ..worker.maps.source import each_of
 from ..worker.results.preview import Preview
 from ..worker.source import SourceText
 from . import runs
-from .agents.told import TurnHandle, tell
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys
@@ -102,6 +101,7 @@ from .tools import disk
 from .tools.saved_votes import pending_approvals
 from .trial import TrialHandle, start_trial
 from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
+from .turn import TurnHandle, tell
 from .waiting import await_previews, awaited, people_only, wait
 
 if TYPE_CHECKING:

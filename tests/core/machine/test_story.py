@@ -49,6 +49,10 @@ SENTENCES = [
     (ev.HoldBegan(2, 0.0, "fit", 1, "scout", 1, 60.0), "the nodes below fit wait for scout"),
     (ev.HoldAnswered(3, 0.0, "fit", 1, "scout", 1, "p1"), "the nodes below fit wait for the decision on p1"),
     (ev.HoldEnded(4, 0.0, "fit", 1, "scout", 1, "why"), "the nodes below fit no longer wait for scout: why"),
+    (ev.TurnBegan(1, 0.0, "hal", "repair", "fit"), "hal is asked for a repair of fit"),
+    (ev.TurnBegan(1, 0.0, "hal", "message", by="ada", text="be\nbrief"), "ada tells hal: be brief"),
+    (ev.TurnEnded(2, 0.0, "hal", 1, "proposed", proposed="p1"), "hal answers: p1"),
+    (ev.TurnEnded(2, 0.0, "hal", 1, "failed", why="KeyError"), "hal gives no answer: KeyError"),
     (ev.CallsReserved(1, 0.0), ""),
     (ev.StepReached(1, 0.0, "fit", 1, REFUND, "running", approved_by=("ada",)), "fit runs refund, approved by ada"),
     (

@@ -6,15 +6,15 @@ import time
 from collections.abc import Generator
 from typing import Any
 
-from ...core.base.errors import HexdagError, Refused
-from ...core.base.safe_text import safe
-from ...core.machine import messages as ms
-from ...core.machine.explain.turns import activity
-from ...core.machine.state import RunState
-from ...core.proposals.turn import AgentTurn
-from ..connection.connection import Connection
-from ..proposal import ProposalHandle
-from ..waiting import awaited, wait
+from ..core.base.errors import HexdagError, Refused
+from ..core.base.safe_text import safe
+from ..core.machine import messages as ms
+from ..core.machine.explain.turns import activity
+from ..core.machine.state import RunState
+from ..core.proposals.turn import AgentTurn
+from .connection.connection import Connection
+from .proposal import ProposalHandle
+from .waiting import awaited, wait
 
 
 def tell(connection: Connection, run_id: str, agent: str, text: str, by: str, via: str) -> TurnHandle:
