@@ -174,6 +174,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.maps
 	$(BIN)/python -m tests.benchmarks.item_table
 	$(BIN)/python -m tests.benchmarks.model_calls
+	$(BIN)/python -m tests.benchmarks.calls
 	$(BIN)/python -m tests.benchmarks.stored_texts
 	$(BIN)/python -m tests.benchmarks.imports
 	$(BIN)/python -m tests.benchmarks.live

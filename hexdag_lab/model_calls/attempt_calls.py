@@ -53,6 +53,9 @@ from .tickets import Activity, Decision, Ticket
 from .waits import AttemptWaits, StepNews
 
 POLL_INTERVAL = 0.05  #: seconds between two questions whether other calls have given money back
+CROWD = 32  #: calls in flight, from which reports are spaced out
+REPORT_SHARE = 0.05  #: of the time of a call, between two such reports
+MAX_REPORT_INTERVAL = 0.02  #: seconds
 IDLE_SECONDS = 1.0  #: after which the thread ends, until the next call
 CLOSE_TIMEOUT = 10.0  #: seconds that an attempt's end waits for its last report
 SHOW_INTERVAL = 0.25  #: seconds between two glimpses of a streamed answer
@@ -154,7 +157,7 @@ class AttemptTicket(Ticket, PaceableTicket):
     def __init__(self, scope: CallScope, request: ModelRequest) -> None:
         super().__init__(scope)
         self.scope, self.request = scope, request
-        self.decision = Decision[MadeResponse | None](scope.attempt.link.wait_in_place)
+        self.decision: Decision[MadeResponse | None] = Decision(scope.attempt.link.wait_in_place)
         self.intent: CallIntent | None = None
         self.place = "", 0  # the digest of its request, and its count
         self.sent_at = self.shown_at = 0.0
@@ -241,6 +244,8 @@ class AttemptCalls:
         self.is_private, self._notes_routes = is_private, notes_routes
         self._news: SimpleQueue[_News] = SimpleQueue()
         self._waiting: list[AttemptTicket] = []
+        self._in_flight = set[AttemptTicket]()
+        self._call_seconds = 0.0  # of the latest call
         self._known_routes: set[tuple[str, ...]] = set()
         self._complaints: set[str] = set()
         self._writer = TextWriter(link.store)
@@ -314,6 +319,7 @@ class AttemptCalls:
 
     def _keep_reporting(self) -> None:
         while (news := self._take_news()) is not None:
+            began = time.monotonic()
             try:
                 with waking_together():
                     self._report(news)
@@ -324,6 +330,15 @@ class AttemptCalls:
                 self.waits.look()
                 if self.waits.has_news:
                     self._news.put(None)
+            self._let_news_gather(began)
+
+    def _let_news_gather(self, since: float) -> None:
+        """A report costs more CPU time than a call in it, so many calls go faster with fewer reports."""
+        if len(self._in_flight) < CROWD or self._has_steps:  # a tool is too quick to wait for others
+            return
+        interval = min(MAX_REPORT_INTERVAL, REPORT_SHARE * self._call_seconds)
+        if (left := since + interval - time.monotonic()) > 0:
+            time.sleep(left)
 
     def _take_news(self) -> list[_News] | None:
         """Return all that has come up; None if this thread is to end."""
@@ -340,6 +355,9 @@ class AttemptCalls:
 
     def _report(self, news: list[_News]) -> None:
         ended = [each for each in news if isinstance(each, _Ended)]
+        for each in ended:
+            self._in_flight.discard(each.ticket)
+            self._call_seconds = each.seconds
         replayed = [each for each in news if isinstance(each, _Replayed)]
         of_agents = [each for each in news if isinstance(each, _AgentIntent)]
         receipts = [*self._receipts_for(ended), *(each.receipt for each in replayed)]
@@ -421,6 +439,7 @@ class AttemptCalls:
         if ticket.waits_for:
             self.waits.unpark(ticket)
         if grant.kind == "send":
+            self._in_flight.add(ticket)
             ticket.sent_at = time.monotonic()
             ticket.decision.set_result(None)
         elif grant.kind == "wait":

@@ -26,6 +26,7 @@ T = TypeVar("T")
 POLL_INTERVAL = 0.1  #: seconds; a node's timeout cannot interrupt a thread that waits without end
 #: They describe the user's content, and not the one that also asks for the usage.
 CONTENT_HEADERS = ("content-encoding", "content-length", "transfer-encoding")
+_RECORDED = done_future(None)
 _REJECTED = (400, 422)
 #: Errors before any byte is sent, by the names of their classes in httpx, requests and urllib3.
 _UNSENT = """ConnectError ConnectTimeout ConnectTimeoutError InvalidHeader InvalidProxyURL InvalidSchema InvalidURL
@@ -120,6 +121,8 @@ class TappedCall:
 
     def abort(self, error: BaseException | None) -> Future[None]:
         """The connection has failed, or the caller has gone."""
+        if self._has_ended:
+            return _RECORDED
         cause = "" if error is None or isinstance(error, GeneratorExit) else type(error).__name__
         if self._response is None:
             return self._end(CallEnd(None, "unreachable" if is_unreachable(error) else "lost", cause))
@@ -137,7 +140,7 @@ class TappedCall:
 
     def _end(self, end: CallEnd) -> Future[None]:
         if self._has_ended:
-            return done_future(None)
+            return _RECORDED
         self._has_ended = True
         if end.response is not None and (bug := end.response.bug):
             self._recorder.complain(f"an answer of a model could not be recorded ({bug})")
@@ -160,7 +163,9 @@ def _first_argument(error: object) -> object:
 
 def wait(future: Future[T]) -> T:
     decision = future if isinstance(future, Decision) else None
-    woken = SimpleQueue[object]()
+    if decision is None and future.done():
+        return future.result()
+    woken: SimpleQueue[None] = SimpleQueue()
     future.add_done_callback(lambda _: woken.put(None))
     if decision is not None:
         decision.on_delay = partial(woken.put, None)

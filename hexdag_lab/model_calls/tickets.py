@@ -75,13 +75,13 @@ class Activity:
         self.place = place
         self.root: Activity = self if outer is None else outer.root
         self.is_in_action: bool = is_action or (outer is not None and outer.is_in_action)
-        self.tickets = set[Ticket]()
+        self.tickets: set[Ticket] = set()
         self.listener: WaitListener | None = None
         self.why_ended = self._refusal = ""
         self.is_denied = False
-        self.saved_keys = frozenset[str]()  #: those before the checkpoint from which it continues
-        self._counts = defaultdict[str, set[int]](set)
-        self._with_gaps = set[str]()  # the digests of which a count was freed
+        self.saved_keys: frozenset[str] = frozenset()  #: those before the checkpoint from which it continues
+        self._counts: dict[str, set[int]] = defaultdict(set)
+        self._with_gaps: set[str] = set()  # the digests of which a count was freed
         self._lock = threading.Lock()
         self._is_waiting, self._paced = False, 0
         self._clock: tuple[float, float | None] = 0.0, None  # seconds of waits that are over, and the start of one

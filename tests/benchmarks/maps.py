@@ -30,7 +30,7 @@ import hexdag_lab as hx
 from hexdag_lab.core.base.serial import dumps
 
 CALLS, AT_ONCE, LATENCY, ROUNDS = 1000, 100, 0.2, 5
-MAX_RATIO, MAX_GROWTH = 1.3, 11.0
+MAX_RATIO, MAX_GROWTH = 1.2, 11.0
 SIZES = (10_000, 100_000)
 CLIENT = """\
 from openai import AsyncOpenAI

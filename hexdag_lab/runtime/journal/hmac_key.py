@@ -9,7 +9,7 @@ from __future__ import annotations
 import hmac
 import os
 import secrets
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from hashlib import sha256
 from pathlib import Path
 
@@ -37,7 +37,7 @@ class HmacKey:
             make_secret(path, "the lab's key")
         return cls(secret_of(path, "the lab's key"))
 
-    @property
+    @cached_property
     def signer(self) -> bytes:
         """The secret half of the Ed25519 key with which the lab signs the heads of journals: 32 bytes."""
         return bytes.fromhex(self.mac("ed25519", "journal"))

@@ -9,7 +9,6 @@ rebuilt from their proposals.
 from __future__ import annotations
 
 import hashlib
-import io
 import pickle
 import zlib
 from functools import cache
@@ -31,6 +30,20 @@ class _SnapshotPickler(pickle.Pickler):
         return NotImplemented
 
 
+class _Compressing:
+    """Compresses a pickle while it is written, so that a large state is not in memory twice."""
+
+    def __init__(self) -> None:
+        self._packer = zlib.compressobj(1)
+        self._blocks: list[bytes] = []
+
+    def write(self, data: bytes) -> None:
+        self._blocks.append(self._packer.compress(data))
+
+    def finish(self) -> bytes:
+        return b"".join([*self._blocks, self._packer.flush()])
+
+
 def _spec(data: dict[str, Any], source: NodeSource | None) -> NodeSpec:
     return spec_from_data(data) if source is None else spec_from_data(data | {"source": 0}, sources=[source])
 
@@ -38,11 +51,11 @@ def _spec(data: dict[str, Any], source: NodeSource | None) -> NodeSpec:
 def packed(state: RunState) -> bytes:
     """The state of a started run as bytes, without the functions of its nodes."""
     first, *later = state.versions
-    out = io.BytesIO()
+    out = _Compressing()
     nothing: Any = None  # `unpacked` restores the graphs
     lean = state._replace(versions=(first, *(version._replace(dag=nothing) for version in later)), dag=nothing)
     _SnapshotPickler(out, 5).dump((lean, [version.digest for version in state.versions]))
-    return zlib.compress(out.getvalue(), 1)
+    return out.finish()
 
 
 def unpacked(data: bytes) -> RunState:
