@@ -196,6 +196,15 @@ def test_a_pruned_version_is_still_compared_to_the_end_of_its_values(restartable
     assert "0, 1] -> …" in str(screen.run.compare(1, 2))
 
 
+def test_a_comparison_loads_huge_results_only_when_asked(lab, monkeypatch):
+    run = screen_of(lab, scaled.spec.but(name="work"), cases=[0, 1]).run
+    run.set_params("work", {"factor": 2})
+    result(run)
+    monkeypatch.setattr("hexdag_lab.runtime.publish.item_changes.MAX_BYTES", 5000)
+    assert ".changed_items() loads them" in str(run.compare(1, 2))
+    assert list(run.compare(1, 2).changed_items("work").index) == [1]
+
+
 def test_a_trial_counts_and_lists_its_changed_items(lab):
     run = screen_of(lab, cases=["a", "B", "c"]).run
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ...core.base.errors import HexdagError
+from ...core.base.errors import HexdagError, NotFinished
 from ...core.base.safe_text import safe_line
 from ...core.base.wording import counted, dots_more, first_few, shortened
 from ...core.runs.run import NodeRecord
@@ -18,6 +18,8 @@ from .item_frames import fields_of, frame_of
 from .item_list import ItemList
 from .item_values import MapValues
 
+MAX_BYTES = 200_000_000  #: of the items, or of the results, that a screen or a text loads
+TOO_LARGE = f"they have over {MAX_BYTES // 10**6} MB"
 MAX_LISTED = 10  #: items in a text
 MAX_VALUE = 100  #: characters of a result there
 CONTEXT = 30  #: characters before the first difference of two texts
@@ -70,6 +72,11 @@ class ItemChanges:
             return True
         is_same_result = self._before.digest and self._before.digest == self._after.digest
         return not is_same_result and self._before.record is not self._after.record
+
+    def check_size(self) -> None:
+        """Raise `NotFinished` if a mere look at a comparison would load too much."""
+        if max(self._before.stored_bytes, self._after.stored_bytes) > MAX_BYTES:
+            raise NotFinished(f"{TOO_LARGE}; in Python, .changed_items() loads them")
 
     def labels(self, changed: list[ChangedItem]) -> list[str]:
         """Return the beginnings of some items, where screens may show them."""
@@ -148,6 +155,7 @@ class ItemChanges:
         if not self.may_differ:
             return
         try:
+            self.check_size()
             yield safe_line(f"{node}: {self.summary}")
         except (HexdagError, OSError) as error:
             yield safe_line(f"{node}: its items cannot be compared: {error}")

@@ -86,6 +86,13 @@ class MapValues:
         """That of the node's result; empty if it has none."""
         return "" if self._rec.result is None else self._rec.result.sha256
 
+    @property
+    def stored_bytes(self) -> int:
+        """Those of its results."""
+        if self._rec.result is not None:
+            return self._rec.result.size
+        return sum(batch.size for batch in self._rec.items.saved)
+
     @cached_property
     def _reader(self) -> ItemReader:
         reader = ItemReader()

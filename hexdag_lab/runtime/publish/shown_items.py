@@ -19,15 +19,13 @@ from ...core.runs.value import Kept
 from ...worker.maps.outcomes import ItemOutcome, decode_batch, key_text
 from ...worker.maps.source import ItemSource, source_of
 from .item_cells import ABSENT
-from .item_changes import ItemChanges
+from .item_changes import MAX_BYTES, TOO_LARGE, ItemChanges
 from .item_list import FIRST, ItemList, ItemReader
 from .item_values import WITH_RESULT, MapValues, cost_of, read_source, state_in, upstream_of
 from .run_view import RunView, hides_result, items_in, reader_of, shows_results
 from .step_reader import StepReader
 
-MAX_BYTES = 200_000_000  #: of the items, or of the results, that a screen loads
 SAMPLED_BATCHES = 3  #: of reports, which mostly tell whether values may be shown
-TOO_LARGE = f"they have over {MAX_BYTES // 10**6} MB"
 _RANKS = {state: rank for rank, state in enumerate(FIRST)}
 
 
@@ -79,9 +77,8 @@ class ShownItems:
         if not self._has_fault and list(map(id, made_of)) == list(map(id, self._made_of)):
             return
         attempt = (rec.fence, rec.version, state.version, source and source.fence)
-        is_earlier = len(rec.items.rows) < len(self._rec.items.rows) or len(rec.items.saved) < len(
-            self._rec.items.saved
-        )
+        known = self._rec.items
+        is_earlier = len(rec.items.rows) < len(known.rows) or len(rec.items.saved) < len(known.saved)
         if attempt != self._attempt or is_earlier:
             self._forget()
         if rec is not self._rec:

@@ -41,6 +41,7 @@ class ChangedItemLists:
 
 def changed_items(node: str, changes: ItemChanges) -> ChangedItems:
     """Raises `HexdagError` or `OSError` if the results cannot be read."""
+    changes.check_size()
     listed = changes.changed[:MAX_LISTED]
     shows_values = changes.shows_values()
     labels = changes.labels(listed)
