@@ -172,6 +172,7 @@ bench: install ## the published figures: overhead over Dask, the graph, import, 
 	$(BIN)/python -m tests.benchmarks.makespan
 	$(BIN)/python -m tests.benchmarks.async_nodes
 	$(BIN)/python -m tests.benchmarks.maps
+	$(BIN)/python -m tests.benchmarks.spread
 	$(BIN)/python -m tests.benchmarks.item_table
 	$(BIN)/python -m tests.benchmarks.model_calls
 	$(BIN)/python -m tests.benchmarks.calls

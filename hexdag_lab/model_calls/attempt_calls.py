@@ -38,6 +38,7 @@ from ..core.runs.model_calls import (
     MapReport,
     ModelRoute,
 )
+from ..core.runs.shards import ItemLease
 from ..core.runs.steps import NO_STEPS, StepPlace
 from ..core.runs.value import Kept
 from .exchange import waking_together
@@ -94,7 +95,7 @@ class MapReports(Protocol):
     def take_report(self) -> MapReport | None:
         """Return the news of its items, if it has any. Then `follow` or `fail` comes next."""
 
-    def follow(self, allowed: int) -> None:
+    def follow(self, allowed: int | ItemLease) -> None:
         """The lab has journaled them, and lets this many items start."""
 
     def fail(self, error: Exception) -> None:

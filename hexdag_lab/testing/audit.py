@@ -148,7 +148,7 @@ class _WorldAudit:
                 self.shown[event.proposal.id] = event.proposal.effect.lost
             case ev.ProposalRevised():
                 self.shown[event.proposal] = event.effect.lost
-            case ev.TrialProgressed():
+            case ev.TrialProgressed() | ev.ShardChanged():
                 pass
             case _ if event.node and not isinstance(event, ev.NodeMoving | ev.NodeCheckpointed | ev.ItemsReported):
                 self.began.pop(event.node, None)

@@ -16,6 +16,7 @@ from ..core.dag.node import NodeSpec
 from ..core.machine import events as ev
 from ..core.runs.attempt import Task
 from ..core.runs.items import FailedItem, ItemReport
+from ..core.runs.shards import ItemLease, ShardPlan, ShardReport
 from ..core.runs.value import Kept
 
 SOURCE = "items"
@@ -25,9 +26,12 @@ FAILING = 0.02  #: the share of items that fail
 BatchNotes = Mapping[Any, Mapping[str, Any]]
 
 
-def with_maps(dag: Dag, rng: Random) -> Dag:
+def with_maps(dag: Dag, rng: Random, *, spreads: bool = False) -> Dag:
     """Return a graph in which about half of the nodes are maps."""
     specs = [_as_map(spec, rng.randrange(25)) if rng.random() < 0.5 else spec for spec in dag.nodes.values()]
+    if spreads:
+        limits = None, 2, 5
+        specs = [spec.but(workers="all", concurrency=rng.choice(limits)) if spec.each else spec for spec in specs]
     return Dag.from_entries((spec, dag.wires(spec.name)) for spec in specs)
 
 
@@ -44,6 +48,7 @@ class SimMap:
     def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], Kept]) -> None:
         assert task.each is not None
         self._keep = keep
+        self.shard: ShardReport | None = None
         self._total = len(task.params[SOURCE])
         self._scope = task.each.code
         self.done = set[int]()
@@ -58,10 +63,11 @@ class SimMap:
     def _todo(self) -> list[int]:
         return [item for item in range(self._total) if item not in self.done and item not in self.failed]
 
-    def next_items(self, allowed: int) -> list[int]:
+    def next_items(self, allowed: int | ItemLease) -> list[int]:
+        assert isinstance(allowed, int)
         return self._todo[: min(allowed, self.report.starts)]
 
-    def go_on(self, allowed: int, rng: Random) -> bool:
+    def go_on(self, allowed: int | ItemLease, rng: Random) -> bool:
         """Run the items that the answer to `report` allows, and make the next one. Return False if there is none."""
         if not self.report.starts:
             return False
@@ -70,7 +76,7 @@ class SimMap:
         done = set(started) - failed
         self.done |= done
         self.failed |= failed
-        is_cut_short = allowed < self.report.starts
+        is_cut_short = len(started) < self.report.starts
         self.report = self._report(done, failed)
         if is_cut_short:
             self.report = replace(self.report, starts=0, stops=True)
@@ -84,6 +90,35 @@ class SimMap:
             starts=min(AT_ONCE, len(self._todo)),
             unstarted=len(self._todo),
         )
+
+
+class SimShard(SimMap):
+    """A shard, which runs all its items before it reports again."""
+
+    def __init__(self, task: Task, notes: BatchNotes, keep: Callable[[dict[str, Any]], Kept]) -> None:
+        super().__init__(task, notes, keep)
+        assert task.each is not None
+        assert task.each.shard is not None
+        if (listed := task.each.shard.plan) is None:
+            self._planned = self._todo
+            self.report = replace(self.report, starts=0)
+            self.shard = ShardReport(plan=ShardPlan(len(self._planned), AT_ONCE, keep({"todo": self._planned})))
+        else:
+            self._planned = notes[listed.sha256]["todo"]
+            self.report, self.shard = ItemReport(), ShardReport()
+
+    def next_items(self, allowed: int | ItemLease) -> list[int]:
+        return [] if isinstance(allowed, int) else [self._planned[index] for index, _ in allowed.items]
+
+    def go_on(self, allowed: int | ItemLease, rng: Random) -> bool:
+        if isinstance(allowed, int):
+            self.report = ItemReport(stops=True)
+            return False
+        started = self.next_items(allowed)
+        failed = {item for item in started if rng.random() < FAILING}
+        self.report = replace(self._report(set(started) - failed, failed), starts=0)
+        self.shard = ShardReport(ended=tuple(index for index, _ in allowed.items), places=allowed.places)
+        return True
 
 
 def audit_items(events: Iterable[ev.AnyEvent], notes: BatchNotes) -> Iterator[str]:

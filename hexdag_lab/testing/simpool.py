@@ -29,8 +29,9 @@ from ..core.runs.attempt import Input, Task
 from ..core.runs.model_calls import CallReport, Grants, MapReport
 from ..core.runs.question import Ask
 from ..core.runs.run import Claim, Failure
+from ..core.runs.shards import ItemLease
 from ..core.runs.value import Kept
-from .simmap import SimMap
+from .simmap import SimMap, SimShard
 
 STEPS = 3  #: of a node with safe points
 
@@ -242,7 +243,10 @@ class SimPool:
             repeat, why = run - 1, "the pool ran it again" if run > 1 else ""
             self.home.post(ms.Started(self.home.now, task.node, task.fence, worker, repeat, why))
         if task.each is not None:
-            attempt.map = SimMap(task, self.home.notes, lambda note: self._keep(note, "inline"))
+            if task.is_shard and self.home.rng.random() < 0.2:
+                self.home.later(self.home.rng.uniform(1, 12), self.kill_worker)
+            kind = SimShard if task.is_shard else SimMap
+            attempt.map = kind(task, self.home.notes, lambda note: self._keep(note, "inline"))
             attempt.passed = -1
             self._ask(attempt, run, 0, None)
             return
@@ -270,7 +274,7 @@ class SimPool:
         saved = attempt.saved = self._keep({**self._note(attempt), "steps": attempt.steps}, "inline")
         self._ask(attempt, run, attempt.passed + 1, saved)
 
-    def _run_items(self, attempt: Attempt, run: int, allowed: int) -> None:
+    def _run_items(self, attempt: Attempt, run: int, allowed: int | ItemLease) -> None:
         """The next items of a map, or its end."""
         if attempt.state != "running" or attempt.run != run or attempt.map is None:
             return
@@ -293,7 +297,7 @@ class SimPool:
             if attempt.map is None:
                 self.home.post(ms.Checkpointed(now, task.node, task.fence, number, saved, attempt.worker))
             else:
-                report = CallReport(of_map=MapReport(number, attempt.map.report))
+                report = CallReport(of_map=MapReport(number, attempt.map.report, attempt.map.shard))
                 self.home.post(ms.CallsReported(now, task.node, task.fence, number, report, attempt.worker))
             if not self.closed:
                 self.home.later(2.0, lambda: self._ask(attempt, run, number, saved))

@@ -98,6 +98,7 @@ class World:
         judged: How often a proposal is judged.
         moves: How often a move of a node is proposed. If above 0, half of the nodes have safe points.
         maps: Whether about half of the graph's nodes are maps.
+        spreads: Whether these run on several workers.
         pace: A factor for the duration of nodes, which is a few seconds.
         second_thoughts: How often other results are proposed: a node runs again, gets a value, or the run is reverted.
         studies: How many studies people try to open. They need the nodes of `study_actors.pipeline`, which is then the
@@ -118,6 +119,7 @@ class World:
         judged: int = 0,
         moves: int = 0,
         maps: bool = False,
+        spreads: bool = False,
         pace: float = 1.0,
         second_thoughts: int | None = None,
         studies: int = 0,
@@ -141,7 +143,7 @@ class World:
         self.tool_policy: Policy | None = rng.choice(TOOL_POLICIES) if tools else None
         self.dag = crowd.graph(rng, rng.randrange(3, 6 if tools else 14)) if dag is None else dag
         if maps:
-            self.dag = with_maps(self.dag, Random(f"{seed}/maps"))
+            self.dag = with_maps(self.dag, Random(f"{seed}/maps"), spreads=spreads)
         if tools and policy is None:
             policy = POLICY
         self.policy = named(

@@ -285,6 +285,8 @@ class RunContext:
             self._replayed[id_] = decision_in_study(past, self.task.node, changeset)
             return Proposed(id_, self._replayed[id_])
         as_made, changeset = changeset, with_current_code(changeset)
+        if self.task.is_shard and not name:  # its other workers count their proposals too
+            name = _key(f"change-{content_of(changeset).hex()[:12]}")
         number = name or self._earlier.proposal(content_of(changeset), self._proposed, resumed=self.goes_on)
         id_ = self._earlier.proposal_id(number)
         decided = (self.task.decisions or {}).get(id_)

@@ -44,6 +44,8 @@ from .maps.attempt import MapAttempt, earlier_outcomes
 from .maps.identity import ContentIds
 from .maps.outcomes import ItemOutcome
 from .maps.own_agents import with_own_agents
+from .maps.plan import has_plan
+from .maps.shard import ShardAttempt
 from .metrics import Metrics
 from .node_calls import calls_of, recording_loading, recording_steps
 from .process.awaiting import Awaiting
@@ -143,7 +145,7 @@ def execute(
                     if task.each is None:
                         value = _called(loaded, task, arguments, ctx, world, watch)
                     else:
-                        value = _mapped(loaded, arguments, earlier, ctx, points, world, watch)
+                        value = _mapped(loaded, arguments, earlier, ctx, points, world, watch, say)
                 took = max(0.0, seconds() - scope.waited())
                 files = watch.files()
                 made = _original(value, world)
@@ -344,17 +346,19 @@ def _mapped(
     points: SafePoints,
     world: Services,
     watch: Watch,
+    say: Say,
 ) -> Any:
     """The results of a map's items. `earlier` has the outcomes that other attempts have left."""
     watch.expect(loaded.fn, arguments)
     offer_helpers(loaded.fn)
 
     def call(running: RunningCall) -> Any:
-        if loaded.when is not None:
+        if loaded.when is not None and not has_plan(ctx.task.each):
             named = named_arguments(loaded, ctx.task, arguments)
             if not running.result(call_condition_of_map(loaded, ctx.task.node, named)):
                 raise Skip(skip_reason(loaded.when))
-        attempt = MapAttempt(loaded, ctx, arguments, earlier, points=points, accesses=watch, world=world)
+        kind = ShardAttempt if ctx.task.is_shard else MapAttempt
+        attempt = kind(loaded, ctx, arguments, earlier, points=points, accesses=watch, world=world, say=say)
         running.result(attempt.run(), of_map=True)
         return attempt.result()
 

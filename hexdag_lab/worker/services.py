@@ -49,4 +49,5 @@ class Services(NamedTuple):
     seat: SlotClaim | None = None
     withdrawal: Withdrawal | None = None
     broker: Recorder | None = None
+    has_peers: bool = False  #: whether its pool may have other processes
     ask_directly: Callable[[str, CallsReported], Grants | None] | None = None  #: see `DirectLine.ask`

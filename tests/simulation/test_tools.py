@@ -73,7 +73,7 @@ FAULTS = {
     "a no is a yes": (AnnouncedCall, "_follow_vote", run_whatever_the_vote, "runs unapproved"),
     "nothing is off the record": (ScopePass, "left_out", lambda self: [], "runs in place of"),
     "every answer stands": (ScopePass, "stands", lambda *args: True, "counts for another one"),
-    "nobody is woken": (waits, "_wake", never, "nothing happens any more|does not come to its end"),
+    "nobody is woken": (waits, "wake", never, "nothing happens any more|does not come to its end"),
 }
 
 

@@ -107,6 +107,7 @@ class NodeSpec:
     sample: Any = field(default=None, repr=False)
     files: Any = ()  # as sorted text
     each: Any = field(default=None, kw_only=True)  # as a name
+    workers: int | Literal["all"] | None = field(default=None, repr=False, kw_only=True)
     inputs: Mapping[str, str] = field(default=_NONE, repr=False, kw_only=True)
     outputs: Iterable[str] = field(default=(), repr=False, kw_only=True)  # not stored: a graph has them as nodes
     order: bytes | None = field(default=None, repr=False, kw_only=True)  # of the dicts in `params`: see `order_of`
@@ -197,6 +198,9 @@ class NodeSpec:
             value = getattr(self, name)
             if value is not DEFAULTS[name] and not fits(value):
                 raise SchemaError(f"{self.name}: {name} must be {expected}, not {value!r}")
+        if self.workers is not None and self.each is None:
+            fix = 'add each="…", or set the size of the pool with hx.Lab(workers=…)'
+            raise SchemaError(f"{self.name}: workers= spreads the items of a map; {fix}")
         for name in self.params:
             if not self.code.accepts(name) and name != self.each:
                 internal = TEXT_PARAMS if self.code.module == TEXT_MODULE else ()
@@ -555,6 +559,7 @@ def node(
     optional: bool = False,
     always: bool = False,
     concurrency: int | None = None,
+    workers: int | Literal["all"] | None = None,
     preview: bool | Callable[[Any], Any] | None = None,
     sample: Callable[..., Any] | None = None,
     metric: str | None = None,
@@ -594,6 +599,8 @@ def node(fn: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         always: Whether it cleans up: it runs when nothing above it is left to do, even after a failure.
         concurrency: How many nodes of the same function may run at once in a run. With `each`, how many items: by
             default 16 of an async function, 4 of another, and one with `requires` or `exclusive`.
+        workers: With `each`, over how many workers of the pool the items are spread, or `"all"`. Defaults to one.
+            `concurrency` counts for all of them together; its default is for each.
         preview: False shows nothing of the result. A function shows what it returns for a copy of the result.
         sample: A function that reduces the node's parameters, for a trial before the vote.
         metric: The metric that is shown on the node. If only one function names one, it is the run's objective.

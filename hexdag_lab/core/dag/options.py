@@ -116,6 +116,10 @@ def _is_seconds(value: Any) -> bool:
     return isinstance(value, int | float) and type(value) is not bool and isfinite(value) and value >= 0
 
 
+def _is_worker_count(value: Any) -> bool:
+    return (type(value) is int and value >= 1) or (type(value) is str and value == "all")
+
+
 def _is_text(value: Any) -> bool:
     return value is None or (isinstance(value, str) and bool(value))
 
@@ -131,6 +135,7 @@ RULES: tuple[tuple[str, Callable[[Any], bool], str], ...] = (
     ("optional", lambda v: type(v) is bool, "True or False"),
     ("always", lambda v: type(v) is bool, "True or False"),
     ("concurrency", lambda v: v is None or (type(v) is int and v >= 1), "a number of nodes, 1 or more"),
+    ("workers", _is_worker_count, 'a number of workers, 1 or more, or "all"'),
     ("metric", _is_text, "the name of a metric"),
     ("best", lambda v: v in (None, "max", "min"), '"max" or "min"'),
     ("preview", lambda v: v is None or v is False or callable(v), "False, or a function of the result"),
@@ -149,6 +154,7 @@ FOR_EACH_ITEM = frozenset({"cost", "retries", "timeout", "concurrency"})
 SHARED = attrgetter(
     "requires", "retries", "backoff", "timeout", "version", "agent", "in_model", "out_model", "cache", "effects",
     "durable", "exclusive", "when", "on_error", "optional", "concurrency", "retry_on", "always", "files", "each",
+    "workers",
 )  # fmt: skip
 
 
@@ -157,7 +163,7 @@ def shared_identity(code: bytes, options: tuple[Any, ...]) -> bytes:
     """Canonical bytes of the fields that many nodes of a graph share: all but names and parameters."""
     (
         requires, retries, backoff, timeout, version, agent, in_model, out_model, cache, effects, durable, exclusive,
-        *later, files, each,
+        *later, files, each, workers,
     ) = options  # fmt: skip
     models = tuple([m and (m.name, m.fields, m.digest) for m in (in_model, out_model)])
     # 2 and 2.0 are the same number of seconds
@@ -166,6 +172,7 @@ def shared_identity(code: bytes, options: tuple[Any, ...]) -> bytes:
         (
             _SCHEME, code, requires, retries, seconds, version, agent, models, cache, effects, durable, exclusive,
             *_later_options(*later), *([("files", files)] if files else []), *([("each", each)] if each else []),
+            *([("workers", workers)] if workers else []),
         )
     )  # fmt: skip
 

@@ -19,7 +19,7 @@ from . import events as ev
 from . import messages as ms
 from .budget import budget_requests
 from .discussion import turns
-from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control
+from .execution import attempt_failures, attempts, changed_files, locks, lost_results, run_control, shards
 from .model_calls import grants
 from .proposals import advice, agent_suspension, apply_proposal, holding, outcomes, proposals, signatures
 from .proposals.kinds import land
@@ -65,8 +65,10 @@ def _decided(state: RunState, message: ms.Message, least: float = 0.0, sign: Sig
         trial_steps.on_report(step, message)
     elif getattr(message, "fence", 0) < 0:
         trials.report(step, message)
-    else:
-        _HANDLERS[type(message)](step, message)
+    elif (routed := shards.route(step, message)) is not None:
+        _HANDLERS[type(routed)](step, routed)
+    if step.events and isinstance(message, ms.WorkerSeen | ms.PoolChanged):
+        shards.follow_pool(step, message)
     if step.state.ledger.open and grants.may_lose_calls(step, message):
         grants.charge_lost(step, message)
     waits.follow_up(step, state, message)

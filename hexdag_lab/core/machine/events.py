@@ -24,6 +24,7 @@ from ..runs.question import Ask
 from ..runs.region import Reach
 from ..runs.reuse import Made
 from ..runs.run import Bookmark, Failure, Outcome, RunStatus, Tried
+from ..runs.shards import ShardChange, ShardProgress
 from ..runs.value import Kept
 from ..runs.worker import WorkerState
 from ..votes.advice import Advice
@@ -531,12 +532,24 @@ class ItemsReported(_OfNode):
         number: The number of the safe point, from 0.
         report: The items that have ended since the last one.
         allowed: How many items it may start now. They are charged here.
+        shard: In a spread map, who has reported, and what that has got.
     """
 
     fence: int
     number: int
     report: ItemReport
     allowed: int = 0
+    shard: ShardProgress | None = None
+
+
+@record
+class ShardChanged(_OfNode):
+    """A task of a spread map was submitted, has started, waits, or has ended. The fence is its own."""
+
+    fence: int
+    change: ShardChange
+    worker: str = ""
+    why: str = ""
 
 
 @record
@@ -911,7 +924,7 @@ AnyEvent = (
     | NodesBlocked | NodeSkipped | NodesSkipped | NodeStarted | NodeSucceeded | NodeSuspended | ResultHeld | ResultsLost
     | ItemsReported | CallsReserved | ModelCalled | CallRefused | StudyCharged | ModelsSet | NodePaced
     | ActionsInherited | ActionsReleased | NodeParked | NodeUnparked | StepEnded | StepReached | StepsDropped
-    | AdviceGiven | StudySlept | ExperimenterCharged | SlotAwaited
+    | AdviceGiven | StudySlept | ExperimenterCharged | SlotAwaited | ShardChanged
     | RetryDue | WaveCompleted | BallotCast | ProposalApplied | ProposalApproved | ProposalConflicted | ProposalExpired
     | ProposalJudged | ProposalMade | ProposalOpened | ProposalRejected | ProposalRevised | ProposalSuperseded
     | ProposalWithdrawn | VersionCommitted | AnswerMissing | QuestionAnswered | QuestionAsked | NodeTried | TrialStarted
@@ -926,7 +939,7 @@ AnyEvent = (
 
 #: internal bookkeeping: agents' hooks are not called for these
 UNHOOKED = (
-    SpendingAllowed, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
+    ShardChanged, SpendingAllowed, SpendingHeld, TrialProgressed, TurnBegan, TurnEnded,
     ActionsInherited, ActionsReleased, NodeParked, NodeUnparked, SlotAwaited, StepEnded, StepReached, StepsDropped,
     ItemsReported, HoldBegan, HoldAnswered, HoldEnded, CallsReserved, ModelCalled, CallRefused, StudyCharged, ModelsSet,
     NodePaced,

@@ -33,6 +33,7 @@ from .execution.evolve_execution import (
     node_moved,
     node_moving,
     on_their_way,
+    shard_changed,
     with_preview,
     without_ended,
 )
@@ -203,7 +204,7 @@ def _submitted(state: RunState, e: ev.AttemptsSubmitted) -> RunState:
         changed[name] = rec._replace(
             submitted=True, fence=fence, due=None, repeats=0, reuse=tried(state, name), code=code, movable=False,
             checkpoints=0, begun=0, earlier=(*rec.earlier[1 - REMEMBERED :], rec.begun) if rec.fence else (),
-            chained=rec.unmet > 0, stale="", set_by="", saw=rec.sees or state.version,
+            chained=rec.unmet > 0, stale="", set_by="", saw=rec.sees or state.version, spread=None,
         )  # fmt: skip
         sent.update(counted_below(state, name))
     for down, count in sent.items():
@@ -493,6 +494,7 @@ _EVOLVERS: dict[type, Callable[[RunState, Any], RunState]] = {
     ev.NodesBlocked: _nodes_blocked,
     ev.NodeCheckpointed: node_checkpointed,
     ev.ItemsReported: items_reported,
+    ev.ShardChanged: shard_changed,
     ev.NodeMoving: node_moving,
     ev.NodeMoved: node_moved,
     ev.NodeSkipped: _node_skipped,

@@ -63,7 +63,7 @@ class Step:
 
     def recall(self, names: Iterable[str]) -> None:
         """Take submitted attempts back from the pool (the state is changed by the event that follows)."""
-        attempts = tuple((n, rec.fence) for n in names if (rec := self.state.nodes[n]).submitted)
+        attempts = tuple((n, fence) for n in names if (rec := self.state.nodes[n]).submitted for fence in rec.fences)
         if attempts:
             self.act(ef.Recall(attempts))
 
@@ -71,7 +71,7 @@ class Step:
         """Stop submitted attempts from starting, or from starting again. Each is taken back when the pool confirms
         it."""
         given = sorted(n for n, rec in self.state.nodes.items() if rec.submitted and n not in self.state.held)
-        attempts = tuple((n, self.state.nodes[n].fence) for n in given)
+        attempts = tuple((n, fence) for n in given for fence in self.state.nodes[n].fences)
         if attempts:
             self.act(ef.Hold(attempts))
 

@@ -87,12 +87,18 @@ class Task(NamedTuple):
     steps: EarlierSteps | None = None  # None: its node has neither acted nor asked
     is_exclusive: bool = False  # it holds a lease
     is_rewind: bool = False
+    avoids: frozenset[str] = frozenset()  # the workers that have a shard of its map, or cannot run one
     goal: str = ""  # of the run, if an agent runs the node
 
     @property
     def id(self) -> AttemptId:
         """Identifies the attempt, in the pool and in its reports."""
         return self.run, self.node, self.fence
+
+    @property
+    def is_shard(self) -> bool:
+        """Whether it runs some items of a spread map, and has no result of its own."""
+        return self.each is not None and self.each.shard is not None and not self.each.shard.gathers
 
     @property
     def is_in_run(self) -> bool:

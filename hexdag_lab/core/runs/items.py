@@ -16,6 +16,7 @@ from ..base.frozen import FrozenDict
 from ..base.safe_text import safe_line
 from ..base.wording import dots_more, shortened
 from .pacing import NodePace
+from .shards import ShardRole
 from .value import Kept
 
 MAX_LINE = 400  #: characters about a failed item
@@ -44,6 +45,8 @@ class Each(NamedTuple):
             not their failures.
         rerun_at: By the id of an item, how many of them are older than its own rerun, and do not count for it.
         only: The items of a trial on a few.
+        shard: Its part in a map that is spread over workers.
+        could_spread: Whether `workers=` would give it more processes.
     """
 
     source: str
@@ -59,6 +62,8 @@ class Each(NamedTuple):
     reopened_at: int = 0
     rerun_at: FrozenDict[int] = FrozenDict()
     only: ItemChoice | None = None
+    shard: ShardRole | None = None
+    could_spread: bool = False
 
 
 @record

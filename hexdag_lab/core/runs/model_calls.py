@@ -20,6 +20,7 @@ from ..base.wording import dollars as dollars
 from ..dag.options import exact
 from .items import ItemReport
 from .pacing import PaceReply, SlotRequest
+from .shards import ItemLease, ShardReport
 from .steps import NO_STEPS, StepGrant, StepPlace, StepReport
 from .value import Kept
 
@@ -236,6 +237,7 @@ class MapReport:
 
     number: int
     items: ItemReport
+    shard: ShardReport | None = None
 
 
 @record
@@ -281,7 +283,7 @@ class Grants(NamedTuple):
 
     calls: tuple[CallGrant, ...] = ()
     steps: tuple[StepGrant, ...] = ()
-    items: int = 1
+    items: int | ItemLease = 1
     pace: PaceReply | None = None
 
 

@@ -15,6 +15,7 @@ from .files import Files
 from .items import NO_ITEMS, ItemChoice, ItemRecord
 from .model_calls import NO_CALLS, CallTotals
 from .reuse import UNUSED, Reuse
+from .shards import SHARD_FENCES, Spread
 from .value import Kept
 
 
@@ -148,6 +149,7 @@ class NodeRecord(NamedTuple):
     output     what its attempt printed and displayed, for its cell in a notebook
     items      of a map: its progress, and the results of its finished items
     calls      the answered calls of models behind its result, as if none were replayed
+    spread     of a map with `workers=`: the shards of its latest attempt
     """
 
     state: NodeState = N.WAITING
@@ -194,6 +196,35 @@ class NodeRecord(NamedTuple):
     items: ItemRecord = NO_ITEMS
     saw: int = 0
     calls: CallTotals = NO_CALLS
+    spread: Spread | None = None
+
+    @property
+    def live_spread(self) -> Spread | None:
+        """Its shards, until the task that gathers their results has started. That one is like any attempt."""
+        if self.spread is None or not self.submitted or self.spread.worker_of(self.fence) is not None:
+            return None
+        return self.spread
+
+    @property
+    def fences(self) -> list[int]:
+        """Those under which the pool has its latest attempt."""
+        return [self.fence] if self.spread is None else self.spread.fences
+
+    @property
+    def fences_by_worker(self) -> dict[str, int]:
+        """Where its latest attempt runs."""
+        if (spread := self.live_spread) is None:
+            return {self.worker: self.fence}
+        return {worker: shard.fence for worker, shard in spread.shards.items()}
+
+    def runs_on(self, worker: str) -> bool:
+        if (spread := self.live_spread) is None:
+            return worker == self.worker
+        return worker in spread.shards
+
+    def is_latest(self, fence: int) -> bool:
+        """Whether a fence is that of its latest attempt, or of any shard of that."""
+        return fence == self.fence or (self.spread is not None and 0 < self.fence - fence <= SHARD_FENCES)
 
     def is_new(self, fence: int, repeat: int) -> bool:
         """Whether an execution of one of its last submissions has not been counted yet."""

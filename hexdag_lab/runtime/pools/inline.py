@@ -114,6 +114,9 @@ class InlinePool:
 
     async def submit(self, tasks: Sequence[Task], code: ReadCode) -> None:
         for task in tasks:
+            if task.is_shard and task.avoids:
+                self._put(task.run, Unbegun(time.time(), task.node, task.fence, "this pool has one worker"))
+                continue
             upstream = self._upstream(task)
             if upstream is not None:
                 held = _InlineAttempt(task, code(task.code), upstream, self._priorities.of(task, time.monotonic()))

@@ -105,7 +105,7 @@ class Feed:
             self._note_of_experiment(study, said)
             return
         rec = self.state.nodes.get(said.node)
-        if rec is None or rec.fence != said.fence:
+        if rec is None or not rec.is_latest(said.fence):
             return  # it is from an attempt that is not wanted any more
         notes = [said] if isinstance(said, Note) else list(said.each())
         for note in notes:

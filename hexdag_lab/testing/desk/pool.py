@@ -10,13 +10,15 @@ from random import Random
 
 from ...core.machine import effects as ef
 from ...core.machine import messages as ms
-from ...core.runs.steps import StepPlace
+from ...core.runs.shards import ItemLease
+from ...core.runs.steps import StepPlace, Wake
 from ..simpool import Attempt, PoolHome, SimPool
 from .ledger import DeskLedger
 from .program import DeskProgram, PassFailed, SimPass, lines_of
 from .reporter import SimEnd, SimReporter
 
 ACTING_ITEMS = 4  #: of a map; the others take no steps
+FIRST_NUMBER = 10**6  #: of the reports of steps; lower ones are safe points
 CUSTOMERS = ("Ann", "Bob")
 
 
@@ -24,7 +26,7 @@ class SimDesk:
     """What outlasts a controller: the ledger, and the workers that live on."""
 
     def __init__(self, seed: int) -> None:
-        self.seed, self.ledger, self.numbers = seed, DeskLedger(), count(1)
+        self.seed, self.ledger, self.numbers = seed, DeskLedger(), count(FIRST_NUMBER)
         self.reporters: dict[tuple[str, str, int], SimReporter] = {}
 
 
@@ -35,7 +37,7 @@ class DeskPool(SimPool):
 
     def answer(self, said: ef.Answer) -> None:
         reporter = self._desk.reporters.get((said.worker, said.node, said.fence))
-        if reporter is None or isinstance(said.content, bool):
+        if reporter is None or (said.number < FIRST_NUMBER and not isinstance(said.content, Wake)):
             super().answer(said)
         else:
             reporter.hear(said)
@@ -50,7 +52,7 @@ class DeskPool(SimPool):
         programs = [self._pass(attempt, StepPlace())] if takes_steps else []
         self._take_steps(attempt, run, programs, partial(super()._finish, attempt, run, seconds))
 
-    def _run_items(self, attempt: Attempt, run: int, allowed: int) -> None:
+    def _run_items(self, attempt: Attempt, run: int, allowed: int | ItemLease) -> None:
         assert attempt.map is not None
         programs = [self._item(attempt, item) for item in attempt.map.next_items(allowed) if item < ACTING_ITEMS]
         self._take_steps(attempt, run, programs, partial(super()._run_items, attempt, run, allowed))

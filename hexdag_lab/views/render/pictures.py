@@ -51,6 +51,7 @@ _FIELDS = (
     "always",
     "files",
     "each",
+    "workers",
 )
 
 

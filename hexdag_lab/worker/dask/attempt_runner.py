@@ -41,7 +41,7 @@ class AttemptRunner:
     def __init__(self, topic: str, worker: Worker, world: Services) -> None:
         own = worker if isinstance(worker, LabWorker) else None
         self._topic, self._worker = topic, worker
-        world = world._replace(helper=internals.helper_thread)
+        world = world._replace(helper=internals.helper_thread, has_peers=True)
         self._world = world._replace(threads=own.thread_limits) if own else world
         self._folder = own.trails if own else ""  # only the lab's own workers have one
         self._board, self._during = (own.board, own.during_attempts) if own else (None, nullcontext())

@@ -6,9 +6,10 @@ import asyncio
 import json
 import time
 from collections import deque
-from collections.abc import Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from contextlib import suppress
 from contextvars import copy_context
+from itertools import count
 from typing import Any
 
 from ...core.base.errors import HexdagError
@@ -16,11 +17,13 @@ from ...core.base.field_types import builtin
 from ...core.runs.items import MAX_DENIED, Each, ItemReport
 from ...core.runs.model_calls import MapReport
 from ...core.runs.run import is_final, retry_delay
+from ...core.runs.shards import ItemLease
+from ...core.runs.surroundings import RunNotice
 from ...core.runs.value import Kept
 from ...model_calls.recorder import detached
 from ...pickling.ship import Loaded
 from ..calls import named_arguments
-from ..context import RunContext
+from ..context import RunContext, Say
 from ..failures import ItemsFailed
 from ..files.audit_hook import Accesses
 from ..results import stored, values
@@ -28,9 +31,11 @@ from ..safepoint import Displaced, SafePoints
 from ..services import Services
 from ..steps.scope import current_scope
 from .calling import ItemCaller, item_parameter, runs_on_loop
+from .cpu_watch import CpuWatch
 from .identity import ContentIds
 from .outcomes import EndedItems, ItemOutcome, MapItem, decode_batch, encode_batch, failed_item, failure_of_map, row_of
 from .places import ItemPlaces
+from .plan import read_plan
 from .progress import ItemProgress, Pending
 from .source import source_of
 from .threads import Threads
@@ -73,6 +78,7 @@ class MapAttempt:
         points: SafePoints,
         accesses: Accesses,
         world: Services,
+        say: Say,
     ) -> None:
         task = ctx.task
         assert task.each is not None
@@ -85,6 +91,7 @@ class MapAttempt:
         self._source = source_of(others.pop(task.each.source), task.each.source)
         parameter = item_parameter(loaded, task.node, task.each.source, named_arguments(loaded, task, others))
         self._needs_ids = self._is_heard or task.steps is not None
+        self._plan = read_plan(task.each, world.fetch)
         self._scope, self._items = self._identified(others)
         if task.each.only is not None:  # they keep the keys and ids that they have in the whole list
             chosen = self._source.positions_of(task.each.only)
@@ -99,9 +106,13 @@ class MapAttempt:
         node_scope = current_scope()
         assert node_scope is not None
         self._steps = node_scope.attempt
-        self._steps.gone_items = self._gone_items(earlier)
+        self._steps.gone_items = self._gone_items(earlier) if self._plan is None else tuple(self._plan.gone_items)
         self._threads = Threads()
         self._denied = set[int]()  # the items that try again after a wrong key
+        self._ctx, self._say = ctx, say
+        self._cpu: CpuWatch | None = None
+        if task.each.could_spread and task.is_in_run and world.has_peers:
+            self._cpu = CpuWatch(len(self._items) - len(self._ended))
         self._caller = ItemCaller(
             loaded,
             task.each,
@@ -117,6 +128,12 @@ class MapAttempt:
     def _identified(self, others: Mapping[str, Any]) -> tuple[str, list[MapItem]]:
         """Return the scope of the items, and the items."""
         values = self._source.values
+        if self._plan is not None:
+            planned = enumerate(zip(self._plan.ids, values, strict=True))
+            key_at = self._source.key
+            return self._plan.scope, [
+                MapItem(at, key_at(at), id_, value, key or id_) for at, ((id_, key), value) in planned
+            ]
         ids = ContentIds()
         scope = ""
         item_ids = [""] * len(values)
@@ -152,10 +169,14 @@ class MapAttempt:
     async def run(self) -> None:
         """Run the items that have no outcome yet, until all have one or the lab stops the map."""
         todo = [item for item in self._items if item.position not in self._ended]
+        if self._plan is not None and not todo:  # its shards have reported them all
+            return
         calls = self._steps.calls
+        if calls is not None and self._each.shard is not None:
+            calls.passes = count(self._each.shard.first_pass + 1)
         look_at_waits = (lambda: None) if calls is None else calls.look_at_waits
         wake_reporter = None if calls is None else calls.wake
-        self._progress = ItemProgress(len(todo), is_costly=self._each.is_costly, wake_reporter=wake_reporter)
+        self._progress = self._prepare(todo, wake_reporter)
         with detached():
             self._context = copy_context()  # results are pickled with the classes of the node's code
         self._places = ItemPlaces(self._at_once, on_change=look_at_waits, on_asking=self._resume)
@@ -170,12 +191,13 @@ class MapAttempt:
             if calls is not None:
                 calls.of_map = calls.waits.of_map = None
 
+    def _prepare(self, todo: list[MapItem], wake_reporter: Callable[[], None] | None) -> ItemProgress:
+        return ItemProgress(len(todo), is_costly=self._each.is_costly, wake_reporter=wake_reporter)
+
     async def _run_all(self, todo: deque[MapItem]) -> None:
         async with asyncio.TaskGroup() as running:
             while (may_start := bool(todo) and not self._progress.is_stopping) or self._places.has_items:
-                # If the key is wrong, the open items are enough to show it.
-                is_in_doubt = bool(self._denied) and self._places.open_items >= MAX_DENIED
-                if may_start and not is_in_doubt:
+                if may_start and not self._doubts_key():
                     item = todo.popleft()
                     await self._places.take(item.position)
                     running.create_task(self._run_item(item, todo))
@@ -186,20 +208,33 @@ class MapAttempt:
             raise self._steps.signal
         self._progress.close()
 
+    def _doubts_key(self) -> bool:
+        """If the key is wrong, the open items are enough to show it."""
+        return bool(self._denied) and self._places.open_items >= MAX_DENIED
+
     async def _run_item(self, item: MapItem, todo: deque[MapItem]) -> None:
         if not await self._run_with_retries(item):
             todo.appendleft(item)
         self._denied.discard(item.position)
         self._places.end(item.position)
         self._has_changed.set()
+        if self._cpu is not None and self._cpu.is_short_after_item():
+            self._cpu = None
+            self._advise_workers()
+
+    def _advise_workers(self) -> None:
+        node = self._ctx.task.node
+        text = f'{node} is short of CPU, because its items share one process; to spread them, give it workers="all"'
+        self._ctx.log(text)
+        self._say(RunNotice(f"{node} is short of CPU", text))
 
     async def _run_with_retries(self, item: MapItem) -> bool:
         """Return whether an item has ended. It has a place, and gives it up while it waits for a retry."""
         each, progress, places = self._each, self._progress, self._places
         failures = 0
-        while await progress.may_start(item.position):
+        while await self._may_start(item):
             began = time.perf_counter()
-            outcome = await self._caller.call(item, failures)
+            outcome = await self._call(item, failures)
             failure = None if outcome is None else outcome.failure
             if outcome is not None and outcome.is_denied:
                 self._denied.add(item.position)
@@ -217,6 +252,12 @@ class MapAttempt:
             progress.end(item.position, outcome, time.perf_counter() - began)
             return True
         return False
+
+    async def _may_start(self, item: MapItem) -> bool:
+        return await self._progress.may_start(item.position)
+
+    async def _call(self, item: MapItem, failures: int) -> ItemOutcome | None:
+        return await self._caller.call(item, failures)
 
     # -- waits
 
@@ -238,12 +279,16 @@ class MapAttempt:
         if (pending := self._progress.take()) is None:
             return None
         try:
-            return MapReport(self._points.take_number(), self._context.run(self._report_of, pending))
+            return self._map_report(pending)
         except BaseException as error:  # pickling runs the user's code
             self._progress.fail(error)
             return None
 
-    def follow(self, allowed: int) -> None:
+    def _map_report(self, pending: Pending) -> MapReport:
+        return MapReport(self._points.take_number(), self._context.run(self._report_of, pending))
+
+    def follow(self, allowed: int | ItemLease) -> None:
+        assert isinstance(allowed, int)
         self._progress.follow(allowed)
 
     def fail(self, error: Exception) -> None:

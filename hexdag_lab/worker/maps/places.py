@@ -10,9 +10,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
+from ...core.runs.shards import MAX_ASKING
 from ...model_calls.tickets import Activity, WaitReason
 
-MAX_ASKING = 100  #: items; then no further one starts
 STUCK_SECONDS = 5.0  #: in which no item takes a step or ends, before one goes on without a place
 
 
@@ -26,6 +26,7 @@ class ItemPlaces:
 
     def __init__(self, count: int, on_change: Callable[[], None], on_asking: Callable[[], None]) -> None:
         self._count, self._on_change, self._on_asking = count, on_change, on_asking
+        self._is_one_by_one = count == 1
         self._loop = asyncio.get_running_loop()
         self._started: dict[int, Activity | None] = {}  # the items that have not ended, with their passes
         self._holders = set[int]()
@@ -46,6 +47,25 @@ class ItemPlaces:
     @property
     def has_waits(self) -> bool:
         return bool(self._waiting)
+
+    @property
+    def occupied(self) -> int:
+        """How many items may be running."""
+        return max(self._count, len(self._holders))
+
+    def aside(self) -> frozenset[int]:
+        """Return the items that need no place now."""
+        with self._lock:
+            queued = (position for position, _ in self._queue)
+            return frozenset(self._started).difference(self._holders, self._returning, queued)
+
+    def resize(self, count: int) -> None:
+        """Set a shard's share of the places. The items that run keep theirs."""
+        with self._lock:
+            has_grown = count > self._count
+            self._count, self._is_one_by_one = count, False
+        if has_grown:
+            self.call_soon(self._hand_out)
 
     def is_idle(self) -> bool:
         with self._lock:
@@ -118,7 +138,7 @@ class ItemPlaces:
             self._waiting.pop(position, None)
             if kind:
                 self._waiting[position] = kind
-            if kind == "people" and self._count > 1:  # one at a time also means one after the other
+            if kind == "people" and not self._is_one_by_one:  # one at a time also means one after the other
                 self._holders.discard(position)
         self.call_soon(self._hand_out)
         if kind == "people":

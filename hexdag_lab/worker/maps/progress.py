@@ -80,6 +80,18 @@ class ItemProgress:
     def has_unsaved_items(self) -> bool:
         return bool(self._ended) or self._taken is not None
 
+    @property
+    def is_last_report(self) -> bool:
+        """Whether no report follows the one that was taken."""
+        return self._taken is not None and self._taken.is_last
+
+    def request_report(self) -> None:
+        """Have a report sent, also without news."""
+        with self._lock:
+            self._has_news = True
+        if self._wake_reporter is not None:
+            self._wake_reporter()
+
     # -- on the loop
 
     async def may_start(self, position: int) -> bool:

@@ -22,7 +22,7 @@ from ..node import CALLBACKS, DEFAULTS, NodeSpec
 
 PLAIN_FIELDS = (
     "retries", "backoff", "timeout", "version", "agent", "cache", "effects", "durable", "exclusive", "blob",
-    "optional", "concurrency", "metric", "best", "retry_on", "always", "files", "each",
+    "optional", "concurrency", "metric", "best", "retry_on", "always", "files", "each", "workers",
 )  # fmt: skip
 _plain_values = attrgetter(*PLAIN_FIELDS)
 _PLAIN_DEFAULTS = tuple(DEFAULTS[name] for name in PLAIN_FIELDS)

@@ -21,6 +21,7 @@ from ...runs.items import Each
 from ...runs.model_calls import DEFAULT_MODELS, CallSettings
 from ...runs.region import Reach, regions_of
 from ...runs.run import NodeRecord, NodeState, RunStatus
+from ...runs.shards import SHARD_FENCES, ShardRole
 from ...runs.steps import EarlierSteps
 from ...runs.value import Kept
 from ...votes.agent import EXECUTOR
@@ -91,7 +92,7 @@ def _submit(step: Step) -> None:
         if portion.missed:
             step.emit(ev.ResultsMissed, why=FrozenDict(portion.missed))
         step.emit(ev.AttemptsSubmitted, nodes=tuple(portion.batch.items()), **portion.taken._asdict())
-        tasks += [task_of(step.state, name) for name in portion.batch]
+        tasks += [_first_task(step, name) for name in portion.batch]
         if portion.claimed:  # the runtime takes the leases, and reports them
             step.emit(ev.LeasesClaimed, nodes=tuple(portion.claimed.items()))
         if portion.sought:  # the answers come as a message, and with it the next portion
@@ -138,7 +139,7 @@ def _portion(step: Step, room: int, left: Purse | None, last_wave: int | None) -
                     step.short = True
                     break
                 else:
-                    goes, batch[name] = True, rec.fence + 1
+                    goes, batch[name] = True, _next_fence(step.state, spec, rec)
                     missed |= {name: why} if why != rec.reuse.why else {}
         queue.take(lane, goes)
     return _Portion(batch, sought, missed, claimed, queue.taken)
@@ -217,6 +218,47 @@ def task_of(state: RunState, name: str) -> Task:
     )  # fmt: skip
 
 
+def _may_spread(state: RunState, spec: NodeSpec) -> bool:
+    """One item at a time needs one worker."""
+    is_one_by_one = spec.concurrency == 1 or (spec.concurrency is None and spec.exclusive is not None)
+    return not is_one_by_one and not is_serial(state, spec)
+
+
+def _is_spread(state: RunState, spec: NodeSpec) -> bool:
+    return spec.workers not in (None, 1) and _may_spread(state, spec)
+
+
+def _next_fence(state: RunState, spec: NodeSpec, rec: NodeRecord) -> int:
+    if _is_spread(state, spec):
+        return rec.fence + SHARD_FENCES + 1
+    return rec.fence + 1
+
+
+def _first_task(step: Step, name: str) -> Task:
+    if _is_spread(step.state, step.state.dag.entries[name].spec):
+        return submit_shard(step, name, step.state.nodes[name].fence - SHARD_FENCES)
+    return task_of(step.state, name)
+
+
+def submit_shard(step: Step, name: str, fence: int) -> Task:
+    """Journal a further task of a spread map, and return it. With the attempt's own fence, it gathers the results."""
+    step.emit(ev.ShardChanged, node=name, version=step.state.version, fence=fence, change="submitted")
+    state, rec = step.state, step.state.nodes[name]
+    spread = rec.spread
+    assert spread is not None
+    if spread.version != state.version:  # an attempt may finish with the code and the inputs that it began with
+        then = state.versions[spread.version - 1]
+        state = state._replace(dag=then.dag, inputs=then.inputs, nodes=then.nodes.set(name, rec))
+    task = task_of(state, name)._replace(fence=fence, version=spread.version, sees=rec.saw)
+    assert task.each is not None
+    if spread.plan is None:
+        return task._replace(each=task.each._replace(shard=ShardRole(None, 0, gathers=False)))
+    role = ShardRole(spread.plan.listed, spread.first_pass, gathers=fence == rec.fence)
+    each = task.each._replace(shard=role, saved=rec.items.saved if role.gathers else ())
+    avoids = spread.unfit.union(spread.shards, filter(None, [rec.leaves]))
+    return task._replace(each=each, attempt=rec.started, worker="", leaves="", avoids=avoids)
+
+
 def _earlier_steps(state: RunState, name: str) -> EarlierSteps | None:
     steps = state.steps.of_node(name)
     own = state.steps.scope(name, "")
@@ -255,6 +297,7 @@ def _each(state: RunState, spec: NodeSpec, rec: NodeRecord) -> Each | None:
         saved=rec.items.saved,
         reopened_at=rec.items.reopened_at,
         rerun_at=rec.items.rerun_at,
+        could_spread=spec.workers is None and state.slots > 1 and _may_spread(state, spec),
     )
 
 
@@ -350,6 +393,8 @@ def _comparable(state: RunState, node: str) -> bool:
 @of_current_attempt
 def succeeded(step: Step, m: ms.Succeeded, rec: NodeRecord) -> None:
     result = {name: getattr(m, name) for name in _RESULT}
+    if rec.spread is not None:
+        result["seconds"] += rec.spread.seconds
     if rec.unmet:  # its upstream's own report is still on the way
         return step.emit(ev.ResultHeld, node=m.node, version=step.state.version, **result)
     return _accept(step, m.node, **result)

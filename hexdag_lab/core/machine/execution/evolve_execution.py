@@ -11,6 +11,7 @@ from dataclasses import replace
 from ...base.frozen import FrozenDict
 from ...base.persistent.overlay import Overlay
 from ...runs.run import SETTLED, Bookmark, Claim, NodeRecord, NodeState, RunStatus
+from ...runs.shards import Spread
 from ...runs.value import Kept
 from .. import events as ev
 from .. import messages as ms
@@ -33,10 +34,25 @@ def items_reported(state: RunState, e: ev.ItemsReported) -> RunState:
     if items.scope != rec.items.scope:
         items = items._replace(since=e.fence)
     rec = rec._replace(movable=True, checkpoints=e.number, items=items)
+    if e.shard is not None and rec.spread is not None:
+        rec = rec._replace(spread=rec.spread.after_progress(e.shard, e.number, e.allowed))
     if e.report.outcomes is not None:  # a map that makes progress is not what kills its workers
         rec = rec._replace(lost=0)
     paid = state.paid + state.dag.entries[e.node].spec.cost * e.allowed
     return state._replace(nodes=state.nodes.set(e.node, rec), paid=paid)
+
+
+def shard_changed(state: RunState, e: ev.ShardChanged) -> RunState:
+    rec = state.nodes[e.node]
+    spread = (rec.spread or Spread(e.version, e.fence)).after_change(e.fence, e.change, e.worker, e.at)
+    rec = rec._replace(spread=spread)
+    if spread.plan is not None:
+        rec = rec._replace(items=rec.items._replace(unstarted=spread.unleased))
+    if spread.shards and rec.worker not in spread.shards:
+        rec = rec._replace(worker=min(spread.shards))
+    if e.fence == rec.fence:  # the last task counts its own safe points
+        rec = rec._replace(checkpoints=-1)
+    return state._replace(nodes=state.nodes.set(e.node, rec))
 
 
 def _after_all_answers(state: RunState, rec: NodeRecord) -> Bookmark:

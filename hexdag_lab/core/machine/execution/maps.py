@@ -26,14 +26,14 @@ def decide_items(step: Step, m: ms.CallsReported, of_map: MapReport) -> int:
 
 
 def _record(step: Step, m: ms.CallsReported, number: int, report: ItemReport) -> None:
-    allowed = _allowed(step.state, m.node, report.starts)
+    allowed = allowed_items(step.state, m.node, report.starts)
     rec = step.state.nodes[m.node]
-    if (report.failed or rec.items.denied) and _has_wrong_key(rec, rec.items.after(report, 0)):
+    if (report.failed or rec.items.denied) and has_wrong_key(rec, rec.items.after(report, 0)):
         allowed = 0
     about = {"node": m.node, "version": step.state.version, "fence": m.fence, "number": number}
     step.emit(ev.ItemsReported, **about, report=report, allowed=allowed)
     if report.stops:
-        _stop(step, m.node, step.state.nodes[m.node])
+        stop(step, m.node, step.state.nodes[m.node])
 
 
 def _answer(step: Step, m: ms.CallsReported, report: ItemReport) -> int:
@@ -43,10 +43,10 @@ def _answer(step: Step, m: ms.CallsReported, report: ItemReport) -> int:
         return report.full_answer if run_control.is_made_again(step, m) else 0
     if report.starts:
         return rec.items.allowed
-    return int(not _is_halted(step.state, m.node) and not _has_wrong_key(rec, rec.items))
+    return int(not is_halted(step.state, m.node) and not has_wrong_key(rec, rec.items))
 
 
-def _has_wrong_key(rec: NodeRecord, items: ItemRecord) -> bool:
+def has_wrong_key(rec: NodeRecord, items: ItemRecord) -> bool:
     return items.denied >= MAX_DENIED and not rec.calls.calls  # these count only answers
 
 
@@ -60,8 +60,8 @@ def failure_of_wrong_key(items: ItemRecord) -> Failure:
     )
 
 
-def _allowed(state: RunState, node: str, wanted: int) -> int:
-    if _is_halted(state, node):
+def allowed_items(state: RunState, node: str, wanted: int) -> int:
+    if is_halted(state, node):
         return 0
     spec = state.dag.entries[node].spec
     left = purse(state)
@@ -70,7 +70,7 @@ def _allowed(state: RunState, node: str, wanted: int) -> int:
     return left.affordable(spec.cost, wanted)
 
 
-def _is_halted(state: RunState, node: str) -> bool:
+def is_halted(state: RunState, node: str) -> bool:
     """Whether a move, a hold or a pause keeps items from starting. A pause for money lets them use what is left."""
     if node in state.moves or node in state.ledger.holds:
         return True
@@ -79,8 +79,8 @@ def _is_halted(state: RunState, node: str) -> bool:
     return state.short is None or state.short.seconds is not None
 
 
-def _stop(step: Step, node: str, rec: NodeRecord) -> None:
-    if _has_wrong_key(rec, rec.items):
+def stop(step: Step, node: str, rec: NodeRecord) -> None:
+    if has_wrong_key(rec, rec.items):
         step.recall([node])
         attempt_failures.failed(step, ms.Failed(step.at, node, rec.fence, 0.0, failure_of_wrong_key(rec.items)))
         return

@@ -105,6 +105,8 @@ def _in_use(state: RunState, keep: int) -> Iterator[Kept | None]:
         for nodes in (state.nodes if version.number == state.version else version.nodes, version.remade):
             for name, rec in nodes.items():
                 yield from (rec.preview, rec.output, rec.saved, *rec.items.saved, *rec.items.rows)
+                if rec.spread is not None and rec.spread.plan is not None:
+                    yield rec.spread.plan.listed
                 latest, effects = version.number > state.version - keep, version.dag.nodes[name].effects
                 if latest or effects or name in state.steps.actors or rec.set_by or rec.decisions:
                     yield rec.result

@@ -69,6 +69,8 @@ def sentence(event: ev.AnyEvent, node: str | None = None, *, proposals: Mapping[
         return ""
     if isinstance(event, ev.ItemsReported) and event.report.total is None:  # a map reports thousands of times
         return ""
+    if isinstance(event, ev.ShardChanged):
+        return safe_line(_about_shard(event))
     if isinstance(event, ev.ModelCalled):  # `run.calls` has the others
         return safe_line(_about_lost_call(event)) if event.is_lost else ""
     if isinstance(event, ev.TurnBegan | ev.TurnEnded):
@@ -101,6 +103,17 @@ def seen_by(event: ev.AnyEvent, viewer: str, state: RunState) -> ev.AnyEvent:
     if proposal is None or not proposal.sealed_to(viewer, state.policy_for(proposal)):
         return event
     return replace(event, ballot=proposal.shown_to(viewer, event.ballot, state.policy_for(proposal)))
+
+
+def _about_shard(event: ev.ShardChanged) -> str:
+    match event.change:
+        case "started":
+            return f"{event.node} uses worker {event.worker}"
+        case "lost":
+            return f"{event.node} repeats the unfinished items of worker {event.worker}: {event.why}"
+        case "unfit":
+            return f"worker {event.worker} cannot run the items of {event.node}: {event.why}"
+    return ""
 
 
 def _about_lost_call(event: ev.ModelCalled) -> str:

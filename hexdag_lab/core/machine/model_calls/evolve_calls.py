@@ -139,7 +139,7 @@ def _note_step(state: RunState, call: CallReservation, receipt: CallReceipt, ori
     """Return the state with a model call that has ended among the steps of its pass."""
     source = call.source
     rec = state.nodes.get(source.node)
-    if call.place is None or rec is None or (rec.fence, rec.worker) != (source.fence, source.worker):
+    if call.place is None or rec is None or rec.fence != source.fence or not rec.runs_on(source.worker):
         return state
     current = ScopePass.at(state, source.node, call.place, at)
     if current.is_outdated:

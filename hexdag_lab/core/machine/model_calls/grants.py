@@ -26,6 +26,7 @@ from ...runs.model_calls import (
     dollars,
 )
 from ...runs.run import NodeState
+from ...runs.shards import ItemLease
 from ...runs.steps import StepGrant
 from ...runs.worker import WorkerState
 from .. import effects as ef
@@ -124,7 +125,11 @@ def set_models(step: Step, m: ms.SetModels) -> None:
 
 
 def answer(
-    step: Step, m: ms.CallsReported, grants: list[CallGrant], of_steps: Sequence[StepGrant] = (), items: int = 1
+    step: Step,
+    m: ms.CallsReported,
+    grants: list[CallGrant],
+    of_steps: Sequence[StepGrant] = (),
+    items: int | ItemLease = 1,
 ) -> None:
     pace = None if m.pace is None else decide_pace(step, m, m.pace)
     step.act(ef.Answer(m.worker, m.node, m.fence, m.number, Grants(tuple(grants), tuple(of_steps), items, pace)))
@@ -339,4 +344,6 @@ def _is_lost(step: Step, reservation: CallReservation, m: ms.Message) -> bool:
         tried = (each for trial in state.trials.values() for each in trial.nodes.values())
         return not any(each.fence == source.fence and each.state is NodeState.RUNNING for each in tried)
     rec = state.nodes.get(source.node)
+    if rec is not None and rec.spread is not None and not rec.runs_on(source.worker):
+        return True
     return rec is None or not rec.submitted or (rec.fence, rec.started) != (source.fence, source.start)

@@ -25,8 +25,8 @@ ONLY_REPLAY = StepGrant("refuse", why="its node has finished, and the pool only 
 class AnnouncedStep:
     """A step that a running attempt has announced."""
 
-    def __init__(self, step: Step, node: str, intent: StepIntent) -> None:
-        self.step, self.node, self.intent = step, node, intent
+    def __init__(self, step: Step, node: str, intent: StepIntent, worker: str = "") -> None:
+        self.step, self.node, self.intent, self.worker = step, node, intent, worker
         self.current = ScopePass.at(step.state, node, intent.place, step.at)
 
     @property
@@ -38,7 +38,9 @@ class AnnouncedStep:
         """Journal what the step does, and return the grant for that."""
         intent = replace(self.intent, gone_items=(), is_quiet=False)
         version = self.step.state.version
-        self.step.emit(ev.StepReached, node=self.node, version=version, step=intent, state=state, **fields)
+        self.step.emit(
+            ev.StepReached, node=self.node, version=version, step=intent, state=state, worker=self.worker, **fields
+        )
         return grant_for(self.step.state, self.step.state.steps.entries[intent.id])
 
     def wait_for(self, request: str) -> StepGrant:

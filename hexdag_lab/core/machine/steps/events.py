@@ -20,6 +20,7 @@ class StepReached(Event):
         call: The idempotency key of an action that starts.
         supersedes: The ids of the earlier actions without which people have let the scope go on.
         diverges: Whether the scope has come here without repeating the steps that had led here.
+        worker: Where it is taken; empty for the worker of its node.
     """
 
     node: str
@@ -33,6 +34,7 @@ class StepReached(Event):
     approved_by: tuple[str, ...] = ()
     supersedes: tuple[str, ...] = ()
     diverges: bool = False
+    worker: str = ""
 
 
 @record

@@ -65,7 +65,7 @@ def _entry_of(current: ScopePass, e: ev.StepReached) -> StepEntry:
         before=before,
         asked_by=asked_by,
         previous=scope.tools.get(key, ""),
-        worker=current.state.nodes[e.node].worker,
+        worker=e.worker or current.state.nodes[e.node].worker,
         version=e.version,
         seq=e.seq,
         at=e.at,

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from ...runs.run import NodeState
+from ...runs.shards import ItemLease
 from ...runs.steps import NO_STEPS, StepGrant, StepIntent, StepReport
 from .. import messages as ms
-from ..execution import maps
+from ..execution import maps, shards
 from ..model_calls import grants
 from ..step import Step
 from . import waits
@@ -15,17 +16,31 @@ from .passes import pass_id_of
 from .tool_calls import AnnouncedCall
 
 
-def on_report(step: Step, m: ms.CallsReported) -> None:
+def on_report(step: Step, sent: ms.CallsReported) -> None:
+    m = shards.as_of_node(step, sent)
     report = m.report.steps
     _record_ends(step, m)
     of_models = grants.decide_report(step, m)
     of_steps = [_decide(step, m, intent) for intent in report.intents]
-    items = 1 if m.report.of_map is None else maps.decide_items(step, m, m.report.of_map)
-    grants.answer(step, m, of_models, of_steps, items)
-    if (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m):
+    items = _decide_items(step, m)
+    grants.answer(step, sent, of_models, of_steps, items)
+    if m is sent:
+        counts = (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m)
+    else:  # also if the shard has ended with this report
+        counts = step.current(m) is not None
+    if counts:
         _end_passes(step, m.node, report)
         waits.wake_decided(step, report.waiting)
-        waits.note_idle(step, m.node, is_idle=report.is_idle)
+        waits.note_idle(step, m.node, is_idle=shards.note_idle(step, m))
+
+
+def _decide_items(step: Step, m: ms.CallsReported) -> int | ItemLease:
+    of_map = m.report.of_map
+    if of_map is None:
+        return 1
+    if of_map.shard is None:
+        return maps.decide_items(step, m, of_map)
+    return shards.decide_items(step, m, of_map, of_map.shard)
 
 
 def _record_ends(step: Step, m: ms.CallsReported) -> None:
@@ -47,7 +62,7 @@ def _record_ends(step: Step, m: ms.CallsReported) -> None:
 def _is_running(step: Step, m: ms.CallsReported) -> bool:
     """If a worker is cut off, the pool starts the same attempt on another one, and the first may live on."""
     rec = step.current(m)
-    return rec is not None and rec.is_under_way and rec.worker == m.worker and not rec.unmet
+    return rec is not None and rec.is_under_way and rec.runs_on(m.worker) and not rec.unmet
 
 
 def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
@@ -58,13 +73,13 @@ def _decide(step: Step, m: ms.CallsReported, intent: StepIntent) -> StepGrant:
         return replaced
     if rec.submitted and (rec.unmet or not rec.is_under_way):  # its start, or its input, is not in the journal yet
         return AGAIN
-    if rec.worker != m.worker or not (rec.submitted or rec.state is NodeState.SUCCEEDED):
+    if not rec.runs_on(m.worker) or not (rec.submitted or rec.state is NodeState.SUCCEEDED):
         return replaced
     known = step.state.steps.entries.get(intent.id)
     if known is not None and known.state != "waiting":
         return grant_for(step.state, known)
     kind = AnnouncedQuestion if intent.kind == "question" else AnnouncedCall
-    announced = kind(step, m.node, intent)
+    announced = kind(step, m.node, intent, "" if m.worker == rec.worker else m.worker)
     if announced.current.is_outdated:
         return StepGrant("refuse", why="its item has started again")
     return announced.decide()

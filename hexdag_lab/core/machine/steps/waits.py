@@ -9,11 +9,11 @@ from ...dag.changeset import Changeset
 from ...runs.run import NodeRecord
 from ...runs.steps import StepOutcome, Wake
 from ...runs.worker import WorkerState
-from .. import effects as ef
 from .. import events as ev
 from .. import messages as ms
 from ..execution.attempt_failures import of_current_attempt
 from ..execution.run_control import move_now
+from ..execution.shards import wake
 from ..model_calls.grants import ROUTINE
 from ..state import RunState
 from ..step import Step
@@ -48,10 +48,10 @@ def follow_up(step: Step, before: RunState, m: ms.Message) -> None:
         rec = step.record(node)
         if step.state.version != before.version and rec is not None and rec.is_under_way:
             _end_attempt(step, node, "its inputs have changed")  # or a later yes would pay for the old ones
-        _wake(step, node, Wake(has_resumed=True))
+        wake(step, node, Wake(has_resumed=True))
     if any(isinstance(event, ev.RunResumed) for event in events):
         for node in sorted({*nodes, *before.ledger.refused}):
-            _wake(step, node, Wake(has_resumed=True))
+            wake(step, node, Wake(has_resumed=True))
 
 
 def wake_decided(step: Step, ids: Iterable[str]) -> None:
@@ -62,16 +62,7 @@ def wake_decided(step: Step, ids: Iterable[str]) -> None:
         if entry.id not in steps.waits or is_decided(step.state, entry.request):
             by_node[entry.node].append(entry.id)
     for node, decided in by_node.items():
-        _wake(step, node, Wake(tuple(decided)))
-
-
-def _wake(step: Step, node: str, wake: Wake) -> None:
-    steps = step.state.steps
-    if node in steps.parked or node in steps.given_up:  # at once, so that nobody takes the run for stuck
-        step.emit(ev.NodeUnparked, node=node, version=step.state.version)
-    rec = step.record(node)
-    if rec is not None and rec.is_under_way:
-        step.act(ef.Answer(rec.worker, node, rec.fence, number=0, content=wake))
+        wake(step, node, Wake(tuple(decided)))
 
 
 def note_idle(step: Step, node: str, *, is_idle: bool) -> None:
@@ -139,13 +130,15 @@ def end_step(step: Step, entry: StepEntry, outcome: StepOutcome) -> None:
     step.emit(ev.StepEnded, node=entry.node, version=version, step=entry.id, tool=entry.intent.name, outcome=outcome)
     asking = step.state.steps.scope(entry.node, entry.intent.place.scope).requests.get(entry.key, "")
     if asking in step.state.steps.waits:
-        _wake(step, entry.node, Wake((asking,)))
+        wake(step, entry.node, Wake((asking,)))
 
 
 def _end_lost_actions(step: Step, before: RunState, m: ms.Message) -> None:
+    changes = (event for event in step.events if isinstance(event, ev.ShardChanged))
+    lost_shards = {(event.node, event.worker): event.why for event in changes if event.change == "lost"}
     for id_ in step.state.steps.running:
         entry = step.state.steps.entries[id_]
-        if why := _why_lost(entry, before, m):
+        if why := _why_lost(entry, before, m) or lost_shards.get((entry.node, entry.worker)):
             end_step(step, entry, StepOutcome("unknown", error=why))
 
 

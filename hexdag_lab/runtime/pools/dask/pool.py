@@ -209,6 +209,10 @@ class DaskPool:
 
     def _submit(self, tasks: Sequence[Task], code: ReadCode, preferred: str = "") -> None:
         places = self._table.places(tasks[0])
+        if tasks[0].is_shard and tasks[0].avoids and not places:
+            for task in tasks:
+                self._put(task.run, Unbegun(time.time(), task.node, task.fence, "no other worker can run it"))
+            return
         memory = tasks[0].memory or self._versions.worker_memory(tasks[0].run)
         if memory and not places:
             places = self._table.with_memory(memory)

@@ -147,9 +147,10 @@ class WorkerTable:
         node that is being moved, it may return to its old one."""
         if task.worker:
             return {address: row.id for address, row in self.workers.items() if row.id == task.worker}
-        if not task.leaves:
+        if not (task.leaves or task.avoids):
             return {}
-        others = {address: row for address, row in self.workers.items() if row.state.works and row.id != task.leaves}
+        avoided = {task.leaves, *task.avoids}
+        others = {address: row for address, row in self.workers.items() if row.state.works and row.id not in avoided}
         return {address: row.id for address, row in others.items() if task.requires <= set(row.capabilities)}
 
     def with_memory(self, needed: int) -> dict[str, str]:

@@ -263,8 +263,8 @@ class Federation:
         able = [name for name, member in self._members.items() if member.takes(task.requires)]
         if (place := task.worker.partition("/")[0]) in able:
             return place
-        if task.leaves:  # a node that is being moved prefers a region with another worker
-            able = [name for name in able if self._members[name].has_other(_within(task.leaves, name))] or able
+        if task.leaves or task.avoids:  # a node that is being moved, or a shard, prefers a region with another worker
+            able = [name for name in able if self._members[name].has_other({task.leaves, *task.avoids})] or able
         if len(able) < 2:
             return able[0] if able else None
         wait = {name: (busy[name] + 1) / self._members[name].slots for name in able}
@@ -287,7 +287,8 @@ class Federation:
         needs = frozenset(need for need in task.requires if not need.startswith(LABEL))
         found = tuple(wanted for wanted in inputs if wanted)
         worker, leaves = _within(task.worker, region), _within(task.leaves, region)
-        return task._replace(inputs=found, requires=needs, worker=worker, leaves=leaves)
+        avoids = frozenset(_within(other, region) for other in task.avoids)
+        return task._replace(inputs=found, requires=needs, worker=worker, leaves=leaves, avoids=avoids)
 
     def _input(self, task: Task, wanted: Input, region: str) -> Input | None:
         if not wanted.from_pool:

@@ -123,9 +123,9 @@ class RegionPool:
         wanted = frozenset(requires)
         return any(wanted <= has for has in self.capabilities)
 
-    def has_other(self, worker: str) -> bool:
-        """Whether it has another active worker than this one."""
-        return any(row.state.works and row.id != worker for row in self.pool.workers())
+    def has_other(self, workers: set[str]) -> bool:
+        """Whether it has another active worker than these, which are named "region/name"."""
+        return any(row.state.works and self.named(row.id) not in workers for row in self.pool.workers())
 
     def workers(self) -> list[Worker]:
         """Its workers, with names of the form "region/name"."""

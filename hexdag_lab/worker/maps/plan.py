@@ -1,0 +1,40 @@
+"""`MapPlan`: what the first shard of a spread map has found out, for the other tasks of its attempt."""
+
+from __future__ import annotations
+
+import json
+from typing import NamedTuple
+
+from ...core.runs.items import Each
+from ...core.runs.value import Kept
+from ..results import stored, values
+
+
+class MapPlan(NamedTuple):
+    """Some values pickle differently in each process. So the items are identified only once.
+
+    Attributes:
+        scope: As in `Each`.
+        ids: The `ItemIds` of all items.
+        todo: The positions of those without an outcome.
+        gone_items: As in `StepIntent`.
+    """
+
+    scope: str
+    ids: list[tuple[str, str]]
+    todo: list[int]
+    gone_items: list[str]
+
+    def encode(self) -> Kept:
+        return values.kept("json", json.dumps(self).encode())
+
+
+def has_plan(each: Each | None) -> bool:
+    return each is not None and each.shard is not None and each.shard.plan is not None
+
+
+def read_plan(each: Each, fetch: stored.ReadBlob) -> MapPlan | None:
+    plan = None if each.shard is None else each.shard.plan
+    if plan is None or plan.codec != "json":  # it is not signed, so it must not be a pickle
+        return None
+    return MapPlan(*stored.read(plan, fetch))
