@@ -82,7 +82,7 @@ def test_more_workers_than_the_pool_has_run_each_item_once(any_lab, book, count)
     assert len(lines(book)) == run.state.paid == count
 
 
-def test_retries_reruns_and_trials_run_only_their_items(any_lab, book):
+def test_retries_and_trials_run_only_their_items(any_lab, book):
     @hx.node(each="numbers", workers=2, retries=1, backoff=0)
     def work(number, book):
         note(book, number)
@@ -158,6 +158,9 @@ def test_an_argument_that_pickles_differently_each_time_repeats_no_item(shared_l
         def __getstate__(self):
             return {"address": time.time_ns()}
 
+        def __setstate__(self, state):
+            note(f"{book}-copies", "read")
+
     @hx.node
     def weights():
         return Weights()
@@ -169,6 +172,7 @@ def test_an_argument_that_pickles_differently_each_time_repeats_no_item(shared_l
 
     result(shared_lab.start(hx.Dag.of(weights, work), inputs={"book": book, "numbers": list(range(20))}))
     assert len(lines(book)) == 20
+    assert len(lines(f"{book}-copies")) <= 5, "it is read by each task, and not for each item"
 
 
 @pytest.mark.dask
@@ -186,6 +190,37 @@ def test_a_worker_without_the_key_leaves_its_items_to_the_others(shared_lab, boo
         with pytest.raises(hx.RunFailed, match="NO_SUCH_API_KEY"):
             run.wait(30)
     assert f"worker {without[0]} cannot run the items" in str(run.story("work"))
+
+
+def test_an_edit_a_restart_and_a_rerun_repeat_no_action_in_any_region(tmp_path, book):
+    @hx.node(each="numbers", workers=2)
+    def work(number, book):
+        meet(book)
+        reserve(book, number)
+        send(book, number)
+
+    @hx.node(name="work", each="numbers", workers="all")
+    def edited(number, book):
+        reserve(book, number)
+        send(book, number)
+        note(f"{book}-ends", number)
+        return number
+
+    options = {"regions": {"eu": "inline", "us": "inline"}, "store": f"sqlite:///{tmp_path}/lab.db", "owner": ME}
+    with hx.Lab(**options) as lab:
+        run = start(lab, work, book=book, numbers=list(range(6)))
+        requests(lab, 6)
+        run.reload(edited)
+        suspended(run)
+    with hx.Lab(**options) as lab:
+        run = lab.resume(run.id)
+        for vote in requests(lab, 6):
+            vote.vote(ME, "approve")
+        assert result(run) == list(range(6))
+        run.rerun("work", items=[4])
+        assert result(run) == list(range(6))
+    assert sorted(lines(f"{book}-ends")) == list("0123445")
+    assert len(set(lines(book))) == len(lines(book)) == 12
 
 
 @pytest.mark.slow

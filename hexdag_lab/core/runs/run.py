@@ -10,6 +10,7 @@ from typing import NamedTuple
 from ..base.codec import enum, record
 from ..base.frozen import FrozenDict
 from ..base.safe_text import safe
+from ..base.secrets import is_secret_name
 from ..base.speedups import wide
 from .files import Files
 from .items import NO_ITEMS, ItemChoice, ItemRecord
@@ -289,6 +290,17 @@ LONGEST_WAIT = 86_400.0  #: seconds that a server can ask a retry to wait
 def is_final(failure: Failure, retry_on: Iterable[str] | None) -> bool:
     """Whether no further attempt is made, however many are left."""
     return failure.final or (retry_on is not None and set(retry_on).isdisjoint(failure.types))
+
+
+def lacks_setup(failure: Failure) -> bool:
+    """Whether a package or a valid key is missing, which another worker may have."""
+    if failure.kind == "KeyError":
+        name = failure.message.strip("'")
+        return name.isupper() and is_secret_name(name)
+    if failure.kind.endswith(("AuthenticationError", "ModuleNotFoundError")):
+        return True
+    text = failure.message.lower()  # SDKs have no class for a missing key, and the errors of imports come wrapped
+    return "api_key" in text or "no module named" in text
 
 
 def retry_delay(failure: Failure, seconds: float, failures: int) -> float:

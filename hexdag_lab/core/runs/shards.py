@@ -17,7 +17,7 @@ from .value import Kept
 MAX_ASKING = 100  #: items of a map; then no further one starts
 SHARD_FENCES = 100_000  #: that an attempt keeps below its own, for its shards
 PASSES_PER_TURN = 10**9  #: more than the shards can begin until one of them ends
-ALONE_AFTER = 2  #: lost workers, after which an item runs alone, to show whether it is the cause
+ALONE_AFTER = 3  #: lost workers, after which an item runs alone, to show whether it is the cause
 MAX_LOSSES = 4  #: lost workers, after which it fails
 
 ShardChange = Literal["submitted", "started", "idle", "busy", "closing", "ended", "no_room", "lost", "unfit"]

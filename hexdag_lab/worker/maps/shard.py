@@ -11,9 +11,8 @@ from functools import partial
 from itertools import count
 from typing import NoReturn
 
-from ...core.base.secrets import is_secret_name
 from ...core.runs.model_calls import MapReport
-from ...core.runs.run import Failure
+from ...core.runs.run import Failure, lacks_setup
 from ...core.runs.shards import MAX_LOSSES, ItemLease, ShardPlan, ShardReport
 from ...core.runs.steps import StepPlace
 from ..safepoint import Displaced
@@ -96,7 +95,7 @@ class ShardAttempt(MapAttempt):
         self._has_result |= outcome.failure is None
         calls = self._steps.calls
         is_untried = not (self._has_result or calls is None or calls.may_have_acted)
-        if is_untried and outcome.failure is not None and lacks_key(outcome.failure):
+        if is_untried and outcome.failure is not None and lacks_setup(outcome.failure):
             self._why_unfit = str(outcome.failure)  # it would fail all items, faster than the others can run them
             return None
         return outcome
@@ -185,11 +184,3 @@ class ShardAttempt(MapAttempt):
         self._has_changed.set()
         if self._places.has_waits:  # no decision will reach it any more
             self._steps.end_with(Displaced(), "its items have gone to another worker")
-
-
-def lacks_key(failure: Failure) -> bool:
-    """Whether an item has failed of a key that is missing or wrong. SDKs have no class for a missing one."""
-    if failure.kind == "KeyError":
-        name = failure.message.strip("'")
-        return name.isupper() and is_secret_name(name)
-    return failure.kind.endswith("AuthenticationError") or "api_key" in failure.message.lower()

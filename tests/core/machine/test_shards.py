@@ -9,6 +9,7 @@ from hexdag_lab.core.machine import effects as ef
 from hexdag_lab.core.machine import messages as ms
 from hexdag_lab.core.runs.items import ItemReport
 from hexdag_lab.core.runs.model_calls import CallReport, MapReport
+from hexdag_lab.core.runs.run import Failure
 from hexdag_lab.core.runs.shards import ShardPlan, ShardReport
 from hexdag_lab.core.runs.steps import StepIntent, StepPlace, StepReport
 from hexdag_lab.core.runs.worker import WorkerState
@@ -85,6 +86,17 @@ def test_a_new_worker_gets_a_place_only_when_another_has_given_it_up():
     lab.joins("w3")
     assert (lab.holds("w2", 2), lab.holds("w3", places=0)) == ([3], [])
     assert (lab.holds("w2", places=1), lab.holds("w3", places=0)) == ([3], [4])
+
+
+def test_a_first_worker_that_cannot_load_the_code_is_left_out():
+    lab = Reading()
+    lab.crash()
+    lab.joins("w1")
+    lab.send(ms.Failed(lab.now, "read", lab.fences["w1"], 0.0, Failure("KeyError", "'OPENAI_API_KEY'"), "w1"))
+    assert lab.last(ef.Submit).tasks[0].avoids == {"w1"}
+    lab.joins("w2")
+    lab.fails("read", "any other error", lab.fences["w2"])
+    assert lab.state.nodes["read"].state == "FAILED"
 
 
 def test_a_stop_takes_back_all_shards():

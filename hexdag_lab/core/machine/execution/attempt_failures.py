@@ -43,7 +43,8 @@ def failed(step: Step, m: ms.Failed, rec: NodeRecord) -> None:
     spec = step.state.dag.entries[m.node].spec
     step.take_back_below(m.node, f"upstream {m.node} failed")
     if spec.each is not None:  # its items have had their retries
-        _give_up(step, m.node, replace(m.failure, final=False), m.seconds)
+        of_shards = 0.0 if rec.spread is None else rec.spread.seconds
+        _give_up(step, m.node, replace(m.failure, final=False), m.seconds + of_shards)
         return
     final = is_final(m.failure, spec.retry_on)
     if rec.failures < spec.retries and rec.rescue is None and not final:

@@ -251,10 +251,11 @@ def submit_shard(step: Step, name: str, fence: int) -> Task:
         state = state._replace(dag=then.dag, inputs=then.inputs, nodes=then.nodes.set(name, rec))
     task = task_of(state, name)._replace(fence=fence, version=spread.version, sees=rec.saw)
     assert task.each is not None
-    if spread.plan is None:
-        return task._replace(each=task.each._replace(shard=ShardRole(None, 0, gathers=False)))
-    role = ShardRole(spread.plan.listed, spread.first_pass, gathers=fence == rec.fence)
-    each = task.each._replace(shard=role, saved=rec.items.saved if role.gathers else ())
+    plan = None if spread.plan is None else spread.plan.listed
+    role = ShardRole(plan, spread.first_pass, gathers=fence == rec.fence)
+    each = task.each._replace(shard=role, saved=rec.items.saved if plan is None or role.gathers else ())
+    if not rec.is_under_way:  # the first one goes where the node would go
+        return task._replace(each=each)
     avoids = spread.unfit.union(spread.shards, filter(None, [rec.leaves]))
     return task._replace(each=each, attempt=rec.started, worker="", leaves="", avoids=avoids)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...runs.model_calls import MapReport
+from ...runs.run import lacks_setup
 from ...runs.shards import ItemLease, ShardChange, ShardProgress, ShardReport, Spread
 from ...runs.steps import Wake
 from ...runs.worker import WorkerState
@@ -122,7 +123,9 @@ def _goes_on_after(step: Step, m: _End, spread: Spread) -> bool:
         change = "lost"
     _end(step, m.node, m.fence, change, why)
     is_last = spread.shards.keys() <= {worker}
-    if spread.plan is None or (is_last and change == "no_room" and not isinstance(m, ms.Unbegun)):
+    if spread.plan is None and isinstance(m, ms.Failed) and not lacks_setup(m.failure):
+        return False
+    if is_last and change == "no_room" and not (isinstance(m, ms.Unbegun) and (spread.plan or spread.unfit)):
         return False
     adjust(step, m.node)
     return True
@@ -147,10 +150,12 @@ def follow_pool(step: Step, m: ms.WorkerSeen | ms.PoolChanged) -> None:
 def adjust(step: Step, node: str, *, has_pool_changed: bool = False) -> None:
     """Submit the next task that a spread map needs, or end its attempt if it may not go on."""
     spread = _spread(step.state, node)
-    if spread is None or spread.plan is None or spread.last_fence == step.state.nodes[node].fence:
+    if spread is None or spread.last_fence == step.state.nodes[node].fence:
+        return
+    if spread.plan is None and spread.fences:  # only one shard writes the plan
         return
     rec, leases = step.state.nodes[node], _leases(step, node)
-    has_work = leases.has_work_for_new_shard()
+    has_work = spread.plan is None or leases.has_work_for_new_shard()
     if spread.is_joining:
         if has_work:
             return
