@@ -53,7 +53,7 @@ def reserve(book, number):
 
 def meet(book):
     """Wait until items run on two workers."""
-    note(f"{book}-workers", hx.context().worker)
+    note(f"{book}-workers", hx.context().task.fence)  # in two regions, they may have the same name
     until(lambda: len(set(lines(f"{book}-workers"))) > 1)
 
 
