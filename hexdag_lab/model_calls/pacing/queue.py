@@ -118,10 +118,8 @@ class SendQueue(Generic[Call]):
         return call.ready_at
 
     def _ready(self, now: float) -> list[Call]:
-        """A probe often fails, and the slots after it seldom do. So those go to calls with few tries left."""
+        """They go in turn. But a probe often fails, so it takes the call with the most tries left."""
         ready = [call for call in self.calls if self._ready_at(call) <= now]
         if self._is_probing:
             ready.sort(key=lambda call: call.refusals)
-        else:
-            ready.sort(key=lambda call: -call.refusals)
         return ready[:MAX_ASKED]

@@ -61,7 +61,7 @@ class _Noise:
 
     def learn(self, run: _Run) -> float | None:
         """Return the rate to go back to, if slowing down has not helped."""
-        self._share *= NOISE_MEMORY
+        self._share *= NOISE_MEMORY ** (run.refused**2)  # chance seldom refuses several probes in a row
         self._runs.append(run)
         runs = list(self._runs)
         if len(runs) != self._runs.maxlen:

@@ -1,0 +1,70 @@
+"""A map against a provider that allows 20 calls a second: 600 items, 100 at once, with answers of 200 ms.
+
+python -m tests.benchmarks.rate_limit [ITEMS] [LIMITER]
+
+It uses the default pool and the OpenAI SDK with its own retries. The server is local, and says `Retry-After: 1`. The time
+runs from its first request to the end of the run. The least time is that of a client that knows the limiter.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import tempfile
+import threading
+import time
+from http.server import ThreadingHTTPServer
+
+from openai import AsyncOpenAI
+
+import hexdag_lab as hx
+from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
+from tests.model_calls.limiters import Bucket, SlidingWindow, least_seconds
+
+RATE, AT_ONCE, LATENCY = 20, 100, 0.2
+MAX_RATIO, MAX_REFUSALS = 1.3, 200
+LIMITERS = {"bucket": Bucket, "window": SlidingWindow}
+
+
+class Provider:
+    def __init__(self, limiter):
+        self.limiter, self.lock = limiter, threading.Lock()
+        self.began, self.refusals = None, 0
+
+    def __call__(self, prompt):
+        with self.lock:
+            self.began = self.began or time.monotonic()
+            if not self.limiter.take(time.monotonic() - self.began, 1):
+                return Misbehaviour(text="yes", seconds=LATENCY)
+            self.refusals += 1
+        return Misbehaviour(429, b'{"error": {"message": "Rate limit reached"}}', retry_after=1)
+
+
+def measure(lab, count, name):
+    provider = Provider(LIMITERS[name](RATE, 1))
+    with ScriptedEndpoint(provider) as endpoint:
+        client = AsyncOpenAI(base_url=endpoint.url, api_key="none")
+
+        @hx.node(each="numbers", concurrency=AT_ONCE)
+        async def ask(number):
+            await client.chat.completions.create(model="gpt-4o", messages=[{"role": "user", "content": str(number)}])
+
+        run = lab.start(hx.Dag.of(ask), inputs={"numbers": list(range(count))})
+        with contextlib.suppress(hx.RunFailed):
+            run.wait()
+        seconds = time.monotonic() - provider.began
+    ratio = seconds / least_seconds(LIMITERS[name](RATE, 1), [1] * count, AT_ONCE, LATENCY)
+    done = run.nodes["ask"].items.done
+    print(f"{name}: {done} of {count} done, {provider.refusals} refusals, {ratio:.2f} times the least time")
+    return done == count and ratio <= MAX_RATIO and provider.refusals < MAX_REFUSALS
+
+
+def main(count="600", *names):
+    ThreadingHTTPServer.request_queue_size = 2 * AT_ONCE
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), hx.Lab() as lab:
+        met = [measure(lab, int(count), name) for name in names or LIMITERS]
+    return 0 if all(met) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
