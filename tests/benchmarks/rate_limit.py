@@ -2,8 +2,8 @@
 
 python -m tests.benchmarks.rate_limit [ITEMS] [LIMITER]
 
-It uses the default pool and the OpenAI SDK with its own retries. The server is local, and says `Retry-After: 1`. The time
-runs from its first request to the end of the run. The least time is that of a client that knows the limiter.
+It uses the default pool and the OpenAI SDK with its own retries. The server is local, and says `Retry-After: 1`.
+The time runs from its first request to the end of the run. The least time is that of a client that knows all.
 """
 
 from __future__ import annotations
@@ -15,10 +15,9 @@ import threading
 import time
 from http.server import ThreadingHTTPServer
 
-from openai import AsyncOpenAI
-
 import hexdag_lab as hx
 from hexdag_lab.testing.endpoint import Misbehaviour, ScriptedEndpoint
+from tests.benchmarks.model_calls import clients
 from tests.model_calls.limiters import Bucket, SlidingWindow, least_seconds
 
 RATE, AT_ONCE, LATENCY = 20, 100, 0.2
@@ -40,16 +39,19 @@ class Provider:
         return Misbehaviour(429, b'{"error": {"message": "Rate limit reached"}}', retry_after=1)
 
 
+@hx.node(each="numbers", concurrency=AT_ONCE)
+async def ask(number, url: str):
+    import openai
+
+    if url not in clients():
+        clients()[url] = openai.AsyncOpenAI(base_url=url, api_key="none")
+    await clients()[url].chat.completions.create(model="gpt-4o", messages=[{"role": "user", "content": str(number)}])
+
+
 def measure(lab, count, name):
     provider = Provider(LIMITERS[name](RATE, 1))
     with ScriptedEndpoint(provider) as endpoint:
-        client = AsyncOpenAI(base_url=endpoint.url, api_key="none")
-
-        @hx.node(each="numbers", concurrency=AT_ONCE)
-        async def ask(number):
-            await client.chat.completions.create(model="gpt-4o", messages=[{"role": "user", "content": str(number)}])
-
-        run = lab.start(hx.Dag.of(ask), inputs={"numbers": list(range(count))})
+        run = lab.start(hx.Dag.of(ask), inputs={"numbers": list(range(count)), "url": endpoint.url})
         with contextlib.suppress(hx.RunFailed):
             run.wait()
         seconds = time.monotonic() - provider.began

@@ -119,7 +119,8 @@ class Outcome(NamedTuple):
 
 
 class SimulatedMap:
-    def __init__(self, limiter, sizes, *, hint="none", at_once=100, workers=1, latency=0.2, seed=0):
+    def __init__(self, limiter, sizes, *, hint="none", at_once=100, workers=1, latency=0.2, seed=0, lag=0.02):
+        self.lag = lag  # seconds of each way, at most
         self.limiter, self.todo, self.hint, self.latency = limiter, deque(sizes), HINTS[hint], latency
         self.has_tokens = max(sizes) > 1
         self.queues = [SendQueue(("host", "model")) for _ in range(workers)]
@@ -141,13 +142,13 @@ class SimulatedMap:
                 queue.calls.append(call)
 
     def send(self, queue, call):
-        self.after(self.random.uniform(0.005, 0.02), self.arrive, queue, call)
+        self.after(self.random.uniform(self.lag / 4, self.lag), self.arrive, queue, call)
 
     def arrive(self, queue, call):
         if wait := self.limiter.take(self.now, call.size):
-            self.after(0.02, self.refuse, queue, call, wait)
+            self.after(self.lag, self.refuse, queue, call, wait)
         else:
-            self.after(self.latency, self.answer, queue, self.now - 0.02)
+            self.after(self.latency, self.answer, queue, self.now - self.lag)
 
     def answer(self, queue, sent_at):
         queue.last_accepted = sent_at
@@ -157,7 +158,7 @@ class SimulatedMap:
     def refuse(self, queue, call, wait):
         self.refusals += 1
         self.pace = self.pace or Pace(self.now)
-        refusal = RateRefusal(self.hint(wait), is_for_tokens=self.has_tokens, seconds=0.035)
+        refusal = RateRefusal(self.hint(wait), is_for_tokens=self.has_tokens, seconds=1.75 * self.lag)
         if queue.note_refusal(call, refusal, self.now):
             queue.calls.append(call)
         else:

@@ -10,6 +10,7 @@ from hexdag_lab.model_calls.failures import is_denied
 from hexdag_lab.model_calls.formats import format_of
 from hexdag_lab.model_calls.response import read_response
 from hexdag_lab.testing.endpoint import Misbehaviour
+from tests.cli.conftest import Shell
 from tests.model_calls.billing import ask
 
 WRONG_KEY = Misbehaviour(401, b'{"error": {"message": "This key is not known."}}')
@@ -75,3 +76,31 @@ def test_one_answer_keeps_the_map_going(inline_lab, model):
 def test_on_error_gets_every_item(inline_lab, model):
     model.script = lambda prompt: WRONG_KEY
     assert start(inline_lab, model, 20, on_error=lambda failure: "none").result("answers") == ["none"] * 20
+
+
+FILE = """
+import httpx
+import hexdag_lab as hx
+
+API_KEY = {key}
+
+@hx.node
+def capital():
+    body = dict(model="gpt-4o", messages=[dict(role="user", content="?")])
+    httpx.post("{url}/chat/completions", json=body, headers=dict(authorization=API_KEY)).raise_for_status()
+
+dag = hx.Dag.of(capital)
+"""
+
+
+@pytest.mark.slow
+def test_the_command_retry_says_how_to_use_a_key_that_was_corrected_in_the_file(tmp_path, model):
+    wrong, right = "sk-made-up-0123456789-wrong", "sk-made-up-0123456789-right"
+    model.script = lambda prompt: None if model.asked[-1].headers["authorization"] == right else WRONG_KEY
+    shell, file = Shell(tmp_path), tmp_path / "asking.py"
+    command = "run", file.name, "--run-id", "r", "--pool", "inline"
+    file.write_text(FILE.format(key=repr(wrong), url=model.url))
+    shell.elsewhere(*command, code=1)
+    file.write_text(FILE.format(key=repr(right), url=model.url) + "# corrected")
+    assert "--run-id r --retry" in shell.elsewhere("retry", "r", "--pool", "inline", code=1)
+    shell.elsewhere(*command, "--retry")

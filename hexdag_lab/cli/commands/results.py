@@ -14,6 +14,9 @@ from ...lab import Lab, Run
 from ...lab.proposal import ProposalHandle
 from ..parser import WORDS, Commands, must_exist, screen, version, watched
 
+KEY_ADVICE = """This command runs the stored code, with the keys in its own environment.
+If you have corrected a key in your file, use: hexdag-lab run FILE --run-id {run} --retry
+If a notebook or a script has started the run, call lab.attach("{run}").retry() there."""
 MEANING = {
     "node?": "the name of a node; default: all failed nodes",
     "node": WORDS["node"],
@@ -100,7 +103,15 @@ def _propose(change: Callable[[Run, argparse.Namespace], ProposalHandle], option
         follow(run, console, lab.owner.id if sys.stdin.isatty() else None, after=seen)
         console.print(terminal.versions(run.view.state, console.width, VersionScores().of(run.view)))
         console.print(f"run {run.id} is {run.status}", highlight=False)
+        if run.status == "FAILED" and _has_wrong_key(run):
+            console.print(KEY_ADVICE.format(run=run.id), highlight=False, markup=False, soft_wrap=True)
         return 0 if run.status == "SUCCEEDED" else 1
+
+
+def _has_wrong_key(run: Run) -> bool:
+    if any(rec.items.denied for rec in run.state.nodes.values()):
+        return True
+    return any(call.fault in ("HTTP 401", "HTTP 403") for call in run.calls[-1:])
 
 
 def _compare(options: argparse.Namespace) -> None:

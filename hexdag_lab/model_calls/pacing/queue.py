@@ -11,7 +11,8 @@ from ...core.runs.pacing import NO_SLOT, PaceTarget, RateRefusal, SendSlots, Slo
 from .rule import WINDOW
 
 MAX_RESENDS = 5
-FIRST_BACKOFF = 0.25  #: seconds that a refused call waits, if the provider names none. They double
+FIRST_BACKOFF = 0.25  #: seconds that a refused call waits, if the provider names none
+BACKOFF_FACTOR, TOKENS_BACKOFF_FACTOR = 2.0, 3.5  #: a large call may fit only into the next minute
 #: By a call's refusals, how long nothing must have got through before it is a probe. So its tries outlast a minute.
 PROBE_WAITS = (0.0, 0.0, 1.0, 5.0, 20.0, WINDOW)
 MAX_OVERTAKEN = 2  #: refusals while others get through, after which the call itself may be the cause
@@ -51,7 +52,7 @@ class SendQueue(Generic[Call]):
         self._refusals: list[RateRefusal] = []
         self._booked = deque[tuple[float, int, Call]]()  # the time, the slot and the call
         self._ask_at = self._heard_at = self._stalled_at = 0.0
-        self._is_probing = self._is_patient = False
+        self._is_probing = self._is_patient = self._counts_tokens = False
         self.last_accepted = -inf  #: when the latest call was sent that has ended without a refusal
 
     @property
@@ -61,13 +62,15 @@ class SendQueue(Generic[Call]):
     def note_refusal(self, call: Call, refusal: RateRefusal, now: float) -> bool:
         """Return whether the call may be added again."""
         call.refusals += 1
+        self._counts_tokens |= refusal.is_for_tokens
         call.overtaken += call.tried_at < self.last_accepted < call.tried_at + OVERTAKEN_WITHIN
         call.tried_at = now - refusal.seconds
-        is_singled_out = call.overtaken >= MAX_OVERTAKEN
+        is_singled_out = call.overtaken >= MAX_OVERTAKEN and not refusal.is_for_tokens
         self._refusals.append(replace(refusal, slot=call.slot, is_singled_out=is_singled_out))
         if call.refusals > MAX_RESENDS:
             return False
-        call.ready_at = now + (refusal.wait or FIRST_BACKOFF * 2 ** (call.refusals - 1))
+        factor = TOKENS_BACKOFF_FACTOR if refusal.is_for_tokens else BACKOFF_FACTOR
+        call.ready_at = now + (refusal.wait or FIRST_BACKOFF * factor ** (call.refusals - 1))
         call.probe_wait = PROBE_WAITS[call.refusals] if refusal.wait is None else 0.0
         return True
 
@@ -122,4 +125,6 @@ class SendQueue(Generic[Call]):
         ready = [call for call in self.calls if self._ready_at(call) <= now]
         if self._is_probing:
             ready.sort(key=lambda call: call.refusals)
+        elif self._counts_tokens:  # small calls would take each bit of room that a large one waits for
+            ready.sort(key=lambda call: -call.refusals)
         return ready[:MAX_ASKED]

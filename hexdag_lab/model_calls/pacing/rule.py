@@ -12,6 +12,8 @@ from ...core.runs.pacing import NO_SLOT, RateRefusal, SendSlots, SlotRequest
 
 FIRST_RATE, MIN_RATE, MAX_RATE = 16.0, 1 / 60, 5000.0  #: calls a second
 CUT, DEEPEST_CUT = 0.85, 0.4  #: what a refusal leaves of the rate
+LATE_CUT = 0.95  #: the same, for a call that was sent before the latest cut
+QUICK_REFUSAL = 0.1  #: seconds; if refusals take longer to come, the rate grows more slowly
 HEADROOM = 1.2  #: how far the rate may stay above what has lately got through
 MEMORY = 0.7  #: the weight that this measurement keeps at each refusal
 GROWTH, GROWTH_IN_SECOND = (
@@ -29,7 +31,7 @@ FORGET_AFTER = 120.0  #: seconds without a refusal
 SIZE_MEMORY = 50  #: calls over which their size is averaged
 NOISE_RUNS = 3  #: runs of accepted calls that make one measurement of the throughput
 NOISE_FALL = 0.82  #: a throughput that falls below this twice in a row follows our own rate, and no limit
-NOISE_MARGIN, MAX_NOISE, NOISE_MEMORY = 2.0, 0.75, 0.9
+NOISE_MARGIN, MAX_NOISE, NOISE_MEMORY = 2.0, 0.6, 0.5
 MAX_EXCUSED = 5.0  #: refusals in a row
 
 
@@ -61,7 +63,7 @@ class _Noise:
 
     def learn(self, run: _Run) -> float | None:
         """Return the rate to go back to, if slowing down has not helped."""
-        self._share *= NOISE_MEMORY ** (run.refused**2)  # chance seldom refuses several probes in a row
+        self._share *= NOISE_MEMORY  # more were refused than chance explains
         self._runs.append(run)
         runs = list(self._runs)
         if len(runs) != self._runs.maxlen:
@@ -72,7 +74,7 @@ class _Noise:
         if late < DEEPEST_CUT * run.rate:  # the rate is still on its way down to a real limit
             return None
         share = sum(each.refused for each in runs) / sum(each.refused + each.accepted for each in runs)
-        self._share = min(MAX_NOISE, self._share + NOISE_MARGIN * share)
+        self._share = min(MAX_NOISE, NOISE_MARGIN * share)
         self._credit = MAX_EXCUSED
         self._runs.clear()
         return runs[0].rate
@@ -139,12 +141,14 @@ class Pace:
         self._counts_tokens |= refusal.is_for_tokens
         if refusal.slot >= self._next_slot:  # it is from a pace that is forgotten
             refusal = replace(refusal, slot=NO_SLOT)
-        may_be_chance = (refusal.wait or 0.0) <= ROUNDED_WAIT and refusal.slot > self._probe
+        may_be_chance = (refusal.wait or 0.0) <= ROUNDED_WAIT and refusal.slot > self._probe and not self._counts_tokens
         if may_be_chance and (refusal.is_singled_out or self._noise.excuses(self._next_slot)):
             return
         is_news = refusal.slot >= self._probe
         if is_news:
             self._cut(refusal, now)
+        elif refusal.slot != NO_SLOT and self._seconds:  # many of these show that the rate was far too high
+            self.rate = max(self.rate * LATE_CUT, min(self.rate, self._accepted / self._seconds))
         wait = refusal.wait or 0.0
         # While most calls get through, a second's rest for all would waste much of a limit by the second.
         if wait == ROUNDED_WAIT and self._next_slot and self._failed_probes < 3:
@@ -168,7 +172,7 @@ class Pace:
             deepest = DEEPEST_CUT if self._failed_probes or not self._is_guessing else CUT  # else the pause was ours
             self.rate = max(self.rate * deepest, min(self.rate * CUT, most))
             run = _Run(self.rate, accepted, 1 + self._failed_probes, max(now - self._stalled_at, MIN_PAUSE))
-            if (restored := self._noise.learn(run)) is not None:
+            if not self._counts_tokens and (restored := self._noise.learn(run)) is not None:
                 self.rate, self._accepted, self._seconds = restored, 0.0, 0.0
             self._stalled_at, self._failed_probes = now, 0
         else:
@@ -207,4 +211,5 @@ class Pace:
         if self._probe > 0:
             calm = (self._next_slot - self._probe) / max(CALM_CALLS, self.rate)
             growth = min(growth, min(GROWTH, GROWTH_IN_SECOND / self.rate) * max(1.0, calm))
+        growth /= max(1.0, self._probe_seconds / QUICK_REFUSAL) ** 0.5
         self.rate = min(self.rate * (1 + growth), MAX_RATE)
