@@ -26,7 +26,6 @@ from ..core.dag.code_change import with_current_code
 from ..core.dag.dag import Dag
 from ..core.dag.options import Amount, exact
 from ..core.machine import messages as ms
-from ..core.machine.proposals.tool_voters import is_left_to_agents
 from ..core.machine.state import RunState
 from ..core.proposals.proposal import run_of
 from ..core.runs.budget import Budget
@@ -66,7 +65,6 @@ from .connection.launch import Launch
 from .connection.paths import address_of, key_of, login
 from .connection.registry import Announcement
 from .drafts.draft import SharedDraft
-from .file_check import check_files
 from .inbox import InboxList
 from .inputs import check_start, checked_goal
 from .kernel import current_shell, in_kernel, keep_app_globals, public_names
@@ -89,7 +87,7 @@ from .run_index import GOING_ON, RunRow, checked_id, credits_of, run_ids, run_ro
 from .study.experimenters import keep_experimenting
 from .study.study import Study
 from .tools import disk
-from .waiting import told_left, undecided
+from .waiting import told_left
 
 if TYPE_CHECKING:
     from distributed import Client
@@ -637,18 +635,12 @@ class Lab:
         Runs without a leader are included. Those that a deadline has decided are left out, and so are calls of tools
         while agents vote on them who have earned the trust to decide.
         """
-        found, now = list[ProposalHandle | QuestionHandle](), time.time()
+        found = list[ProposalHandle | QuestionHandle]()
         for row in self.runs():
             if row.status in GOING_ON and row.open:
                 with nullcontext() if row.led else suppress(HexdagError):  # an old run that is damaged hides no other
-                    run = self.open_run(row.id)
-                    state = run.state
-                    if any(p.evidence is not None for p in state.open_proposals()):
-                        check_files(self._connection, run.id)  # a changed file outdates the evidence
-                    waiting = [p for p in state.open_proposals() if undecided(state, p, now)]
-                    found += [run.proposal(p.id) for p in waiting if not is_left_to_agents(state, p)]
-                    found += [run.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
-        return InboxList(sorted(found, key=lambda p: (-p.priority, p.at)))
+                    found += self.open_run(row.id).inbox()
+        return InboxList.by_urgency(found)
 
     def proposal(self, proposal: str) -> ProposalHandle:
         """Return a proposal by its id, such as "run-1/p2".

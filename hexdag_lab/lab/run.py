@@ -46,6 +46,7 @@ from ..core.machine.explain.pass_cost import versions_cost
 from ..core.machine.explain.story import OrderedEvent, chronicle, story
 from ..core.machine.explain.work import version_at_end
 from ..core.machine.proposals import other_results
+from ..core.machine.proposals.tool_voters import is_left_to_agents
 from ..core.machine.state import RunState, Version
 from ..core.proposals.steer import GRACE, End, Move
 from ..core.runs.budget import Budget
@@ -84,8 +85,9 @@ from . import runs
 from .connection.connection import Connection
 from .connection.owner_names import namespaces_of
 from .corrected_keys import with_corrected_keys
-from .file_check import checked_state
+from .file_check import check_files, checked_state
 from .file_support import file_support
+from .inbox import InboxList
 from .inputs import checked_place, inputs_of
 from .kernel import in_cell, public_names
 from .notebook.live_graph import REPEAT_AT_ONCE, LiveGraph, check_other_followers, live_graph_of
@@ -102,7 +104,7 @@ from .tools.saved_votes import pending_approvals
 from .trial import TrialHandle, start_trial
 from .trial_plans import AS_RECORDED, plan_for_code, rewind_of
 from .turn import TurnHandle, tell
-from .waiting import await_previews, awaited, people_only, wait
+from .waiting import await_previews, awaited, people_only, undecided, wait
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -314,6 +316,17 @@ class Run:
             UnknownNode: If there is no such version.
         """
         return self.view.version(number)
+
+    def inbox(self) -> list[ProposalHandle | QuestionHandle]:
+        """Return this run's part of `Lab.inbox`: its open proposals and questions, the most urgent first."""
+        state = self.state
+        now = time.time()
+        if any(p.evidence is not None for p in state.open_proposals()):
+            check_files(self._connection, self.id)  # a changed file outdates the evidence
+        waiting = [p for p in state.open_proposals() if undecided(state, p, now)]
+        proposals = [self.proposal(p.id) for p in waiting if not is_left_to_agents(state, p)]
+        questions = [self.question(q.id) for q in state.open_questions() if q.due is None or q.due > now]
+        return InboxList.by_urgency([*proposals, *questions])
 
     def proposal(self, id_: str) -> ProposalHandle:
         """Return a proposal by its id, such as "run-1/p2".

@@ -12,12 +12,12 @@ from tests.docs.readme_example import CELL, README, answer
 from tests.docs.test_docs import NOTEBOOK, run
 
 ROOT = Path(__file__).parents[2]
-APPROVE = 'lab.inbox()[0].vote(lab.owner.id, "approve")'
+APPROVE = 'run.inbox()[0].vote(lab.owner.id, "approve")'
 WAIT_FOR_VOTES = """\
 import time
-while not lab.inbox() or len(lab.inbox()[0].tally.ballots) < 2:
+while not run.inbox() or len(run.inbox()[0].tally.ballots) < 2:
     time.sleep(0.05)
-print(sorted(f"{ballot.voter} {ballot.choice}" for ballot in lab.inbox()[0].tally.ballots))
+print(sorted(f"{ballot.voter} {ballot.choice}" for ballot in run.inbox()[0].tally.ballots))
 """
 
 

@@ -138,7 +138,8 @@ def test_a_cell_that_runs_twice_names_the_run_that_still_waits(lab, tmp_path, mo
     monkeypatch.setattr("hexdag_lab.lab.lab.in_kernel", lambda: True)
     first, _ = with_proposal(lab, tmp_path / "gate")
     assert capsys.readouterr().out == ""
-    with_proposal(lab, tmp_path / "gate")
+    second, proposal = with_proposal(lab, tmp_path / "gate")
+    assert [request.id for request in second.inbox()] == [proposal.id]
     open_gate(tmp_path / "gate")
     assert f"lab.attach({first.id!r}).cancel()" in capsys.readouterr().out
 
