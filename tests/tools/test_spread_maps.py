@@ -213,7 +213,7 @@ def test_an_edit_a_restart_and_a_rerun_repeat_no_action_in_any_region(tmp_path, 
         run.reload(edited)
         suspended(run)
     with hx.Lab(**options) as lab:
-        run = lab.resume(run.id)
+        run = lab.attach(run.id)
         for vote in requests(lab, 6):
             vote.vote(ME, "approve")
         assert result(run) == list(range(6))

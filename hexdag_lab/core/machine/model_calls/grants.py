@@ -130,9 +130,12 @@ def answer(
     grants: list[CallGrant],
     of_steps: Sequence[StepGrant] = (),
     items: int | ItemLease = 1,
+    fence: int = 0,
 ) -> None:
+    """Reply to a report. A shard waits for that under its own `fence`."""
     pace = None if m.pace is None else decide_pace(step, m, m.pace)
-    step.act(ef.Answer(m.worker, m.node, m.fence, m.number, Grants(tuple(grants), tuple(of_steps), items, pace)))
+    reply = Grants(tuple(grants), tuple(of_steps), items, pace)
+    step.act(ef.Answer(m.worker, m.node, fence or m.fence, m.number, reply))
 
 
 def note_refusal(step: Step, m: ms.CallsReported, grants: list[CallGrant]) -> None:

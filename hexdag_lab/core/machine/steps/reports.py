@@ -23,7 +23,7 @@ def on_report(step: Step, sent: ms.CallsReported) -> None:
     of_models = grants.decide_report(step, m)
     of_steps = [_decide(step, m, intent) for intent in report.intents]
     items = _decide_items(step, m)
-    grants.answer(step, sent, of_models, of_steps, items)
+    grants.answer(step, m, of_models, of_steps, items, sent.fence)
     if m is sent:
         counts = (report != NO_STEPS or m.node in step.state.steps.parked) and _is_running(step, m)
     else:  # also if the shard has ended with this report

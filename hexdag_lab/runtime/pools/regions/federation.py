@@ -287,7 +287,7 @@ class Federation:
         needs = frozenset(need for need in task.requires if not need.startswith(LABEL))
         found = tuple(wanted for wanted in inputs if wanted)
         worker, leaves = _within(task.worker, region), _within(task.leaves, region)
-        avoids = frozenset(_within(other, region) for other in task.avoids)
+        avoids = frozenset(_within(other, region) for other in task.avoids) - {""}
         return task._replace(inputs=found, requires=needs, worker=worker, leaves=leaves, avoids=avoids)
 
     def _input(self, task: Task, wanted: Input, region: str) -> Input | None:
